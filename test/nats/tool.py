@@ -5,7 +5,8 @@
 # LEAT_NATS_SERVER names the other server, LEAT_NATS_TOOL the tool: ./dev compare builds both. The
 # commands run in their order, each at both servers, whose states stay alike. Not here: commands
 # that ask no server (auth, context, errors, jwt, schema), those that draw until they are stopped
-# (top, graph, watch), and what only clusters have.
+# (top, graph, watch), and what only clusters have. Every `consumer next` has a message to get:
+# without one, the tool's timeout and the server's status 408 come at once, in either order.
 import concurrent.futures
 import json
 import os
@@ -78,6 +79,7 @@ consumer state S C
 consumer find S --pull
 consumer next S C --no-ack
 consumer next S C --count 2
+pub s.b y --jetstream
 consumer next S C --nak
 consumer next S NONE
 consumer pause S C 1h -f
