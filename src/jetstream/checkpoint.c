@@ -171,10 +171,13 @@ static void end_some(struct core *core, struct core_task *task)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(task, struct jetstream_checkpoint, task);
     struct jetstream_ledger *ledger = &checkpoint->ledger;
-    if (jetstream_index_cut_end(checkpoint->stream->index, &ledger->cut, !ledger->err))
-        written(checkpoint, ledger->err);
-    else
+    if (!jetstream_index_cut_end(checkpoint->stream->index, &ledger->cut, !ledger->err)) {
         core_task_post_long(core, task);
+        return;
+    }
+    jetstream_index_remap(checkpoint->stream->index, ledger->mapped, ledger->mapped_size);
+    ledger->mapped = NULL;
+    written(checkpoint, ledger->err);
 }
 
 /* Notes and steps until now, for the helper thread. False: out of memory. */

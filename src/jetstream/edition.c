@@ -6,6 +6,15 @@
 
 #include "jetstream/memory.h"
 
+void *jetstream_edition_copy(struct budget *budget, const void *memory, size_t size)
+{
+    void *copy = malloc(size);
+    CHECK(copy);
+    if (budget)
+        budget_charge_always(budget, size);
+    return memcpy(copy, memory, size);
+}
+
 void *jetstream_edition_take(struct jetstream_edition *edition, struct budget *budget,
                              uint32_t number, void *memory, size_t size)
 {
@@ -19,11 +28,7 @@ void *jetstream_edition_take(struct jetstream_edition *edition, struct budget *b
             budget_charge_always(budget, charge);
         return memory;
     }
-    void *copy = malloc(size);
-    CHECK(copy);
-    if (budget)
-        budget_charge_always(budget, size);
-    return memcpy(copy, memory, size);
+    return jetstream_edition_copy(budget, memory, size);
 }
 
 void jetstream_edition_free(const struct jetstream_edition *edition, struct budget *budget,

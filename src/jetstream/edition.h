@@ -4,8 +4,9 @@
 // An index lies in pieces: pages of its subjects, and blocks of messages. Who writes to a piece
 // asks first whether it belongs to the edition; one that does not is taken into it, by a copy if a
 // helper thread is writing pieces to the file. So a checkpoint takes no longer than it takes to
-// begin the next edition, and has the pieces that have changed. Memory that a start has mapped is
-// written in its place: the file does not get that, and keeps the room of such pieces.
+// begin the next edition, and has the pieces that have changed. A start maps the file, and so does
+// a checkpoint with many new pieces. Mapped memory is written in its place: the file does not get
+// that, and keeps the room of such pieces until the next mapping.
 #pragma once
 
 #include "base/budget.h"
@@ -14,15 +15,14 @@
 struct jetstream_edition {
     uint32_t number;       /* of the pieces that may be written */
     bool is_leaving;       /* those of the number before are being written to the file */
-    const uint8_t *mapped; /* memory that a start has mapped; NULL: none */
+    const uint8_t *mapped; /* the file's memory; NULL: none */
     size_t mapped_size;
     size_t mapped_charge; /* bytes of it that were written, as the budget counts them */
     size_t size;          /* bytes of the pieces with the number, or more */
 };
 
 /* The number of a piece that is as the file has it; 0: and nobody has written to it since the
- * start.
- */
+ * file was mapped. */
 #define JETSTREAM_EDITION_STORED UINT32_MAX
 
 /* A piece as the file has it. */
@@ -39,8 +39,9 @@ static inline bool jetstream_edition_keeps(const struct jetstream_edition *editi
     return (edition->is_leaving && number + 1 == edition->number) ||
            (uintptr_t)memory - (uintptr_t)edition->mapped < edition->mapped_size;
 }
-/* The memory for a piece that shall be written: its own, or a copy. Charges even beyond the budget,
- * because removals must not fail. */
+/* A copy of a piece. Charges even beyond the budget, because removals must not fail. */
+void *jetstream_edition_copy(struct budget *budget, const void *memory, size_t size);
+/* The memory for a piece that shall be written: its own, or a copy. */
 void *jetstream_edition_take(struct jetstream_edition *edition, struct budget *budget,
                              uint32_t number, void *memory, size_t size);
 /* Frees the piece's memory unless somebody else does. */

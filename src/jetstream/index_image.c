@@ -295,6 +295,54 @@ bool jetstream_index_cut_end(struct jetstream_index *index, struct jetstream_ind
     return true;
 }
 
+/* --- into a new mapping ----------------------------------------------------------------------- */
+
+/* The memory of a piece from now on. copy.size is the size of a piece that is mapped or stored. */
+static void *remap(struct jetstream_index *index, const uint8_t *mapped, void *memory,
+                   uint32_t *number, struct jetstream_copy copy)
+{
+    struct jetstream_edition *edition = &index->subjects.cells.edition;
+    if (is_new(edition, *number, &copy)) {
+        bool is_mapped = jetstream_edition_keeps(edition, *number, memory);
+        *number = edition->number;
+        return is_mapped ? jetstream_edition_copy(index->budget, memory, copy.size) : memory;
+    }
+    jetstream_edition_free(edition, index->budget, *number, memory, copy.size);
+    *number = 0;
+    return (void *)(uintptr_t)(mapped + (size_t)copy.unit * JETSTREAM_INDEX_UNIT);
+}
+
+void jetstream_index_remap(struct jetstream_index *index, const void *mapped, size_t size)
+{
+    struct jetstream_cells *cells = &index->subjects.cells;
+    struct jetstream_names *names = &index->subjects.names;
+    struct jetstream_edition *edition = &cells->edition;
+    if (!mapped)
+        return;
+    CHECK(!edition->is_leaving);
+    for (size_t i = 0; i < cells->page_count; i++) {
+        struct jetstream_page *at = &cells->pages[i];
+        at->cells = remap(index, mapped, at->cells, &at->edition, at->copy);
+    }
+    for (size_t i = index->block_start; i < index->block_end; i++) {
+        struct jetstream_index_block *at = &index->blocks[i];
+        if (at->edition == edition->number) /* a look at other blocks may cost a read */
+            at->copy.size = (uint32_t)at->block->size;
+        at->block = remap(index, mapped, at->block, &at->edition, at->copy);
+    }
+    for (size_t i = 0; i < names->count; i++) {
+        struct jetstream_names_page *at = &names->pages[i];
+        at->bytes = remap(index, mapped, at->bytes, &at->edition, at->copy);
+    }
+    if (edition->mapped)
+        os_map_end(edition->mapped, edition->mapped_size);
+    if (index->budget)
+        budget_release(index->budget, edition->mapped_charge);
+    edition->mapped = mapped;
+    edition->mapped_size = size;
+    edition->mapped_charge = 0;
+}
+
 /* --- from a file ------------------------------------------------------------------------------ */
 
 /* NULL: the file has no such bytes. */

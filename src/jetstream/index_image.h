@@ -69,6 +69,10 @@ NODISCARD bool jetstream_index_cut(struct jetstream_index *index, struct jetstre
  * it was freed meanwhile. is_written: the file has all pieces; else the next cut has them again. */
 bool jetstream_index_cut_end(struct jetstream_index *index, struct jetstream_index_cut *cut,
                              bool is_written);
+/* After the end of a cut that was written: pieces that are as the file has them lie in this mapping
+ * of the file from now on, and their memory is freed. The mapping replaces the one before, and goes
+ * with the index. mapped NULL: no effect. */
+void jetstream_index_remap(struct jetstream_index *index, const void *mapped, size_t size);
 
 /* The index of a cut whose head, pieces and unused subjects were read again, with the pieces in
  * memory that os_map() has made. That goes with the index. NULL: out of memory, or not of a cut;

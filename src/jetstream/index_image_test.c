@@ -165,6 +165,11 @@ static void run(uint64_t seed)
         }
         while (!jetstream_index_cut_end(index, &cut, is_written))
             change(&dice, index, other, &next);
+        if (is_written && below(&dice, 2)) {
+            size_t size;
+            const void *mapped = disk_map(&disk, &size);
+            jetstream_index_remap(index, mapped, size);
+        }
         assert_int_equal(sum_of(index), sum_of(other));
         jetstream_filter_free(filter);
         if (below(&dice, 6) == 0)
@@ -286,6 +291,39 @@ static void a_cut_has_what_has_changed(void **state)
     test_free(disk.bytes);
 }
 
+static void what_the_file_has_takes_no_memory(void **state)
+{
+    struct budget budget;
+    struct disk disk = {.bytes = test_malloc((size_t)UNITS * JETSTREAM_INDEX_UNIT), .units = 2};
+    budget_init(&budget, (size_t)1 << 20);
+    struct jetstream_index *index =
+        jetstream_index_new(&(struct jetstream_index_options){.budget = &budget});
+    struct jetstream_index_cut cut;
+    struct jetstream_subject subject;
+    for (uint64_t seq = 1; seq <= 500000; seq++) { /* 7 MB of blocks */
+        char name[32];
+        size_t size;
+        (void)snprintf(name, sizeof(name), "s.%u", (unsigned)(seq % 1000));
+        struct jetstream_message message = {
+            .seq = seq, .time_ms = 1, .size = 50, .subject = slice_text(name)};
+        assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
+        if (seq % 20000 != 0)
+            continue;
+        assert_true(jetstream_index_cut(index, &cut));
+        disk_write(&disk, &cut);
+        while (!jetstream_index_cut_end(index, &cut, true))
+            continue;
+        const void *mapped = disk_map(&disk, &size);
+        jetstream_index_remap(index, mapped, size);
+    }
+    assert_true(jetstream_index_subject(index, SLICE_LITERAL("s.7"), &subject));
+    assert_int_equal(subject.count, 500);
+    assert_int_equal(subject.first_seq, 7);
+    jetstream_index_free(index);
+    assert_int_equal(budget_used(&budget), 0);
+    test_free(disk.bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -293,6 +331,7 @@ int main(void)
         cmocka_unit_test(steps_are_made_again),
         cmocka_unit_test(steps_of_another_index_are_refused),
         cmocka_unit_test(a_cut_has_what_has_changed),
+        cmocka_unit_test(what_the_file_has_takes_no_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

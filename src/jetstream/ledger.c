@@ -21,6 +21,7 @@
 
 #define STEP_SIZE   ((size_t)8 << 20) /* bytes written or checked at once */
 #define STEP_PIECES 4096
+#define MAP_SIZE    ((size_t)1 << 20) /* bytes of new pieces that are worth a new mapping */
 
 struct top {
     uint32_t run_count;
@@ -318,6 +319,7 @@ static enum err write_step(struct jetstream_ledger *ledger)
         const struct jetstream_index_new *new = &cut->news[ledger->done++];
         parts[count] = (struct jetstream_shelf_part){new->memory, &cut->pieces[new->piece].copy};
         size += cut->pieces[new->piece].copy.size;
+        ledger->unmapped_size += cut->pieces[new->piece].copy.size;
     }
     enum err err = count > 0 ? jetstream_shelf_write(&ledger->shelf, parts, count) : ERR_OK;
     free(parts);
@@ -356,6 +358,16 @@ static bool has_room(const struct jetstream_ledger *ledger)
     return error < 0 || space.free_bytes / 4 > size + space.total_bytes / 100;
 }
 
+/* The check of a start's pieces needs their room, which a new mapping gives up. */
+static void map_again(struct jetstream_ledger *ledger)
+{
+    if (ledger->unmapped_size < MAP_SIZE || ledger->unchecked_count > 0 || ledger->is_last)
+        return;
+    ledger->mapped = jetstream_shelf_map(&ledger->shelf, &ledger->mapped_size);
+    if (ledger->mapped)
+        ledger->unmapped_size = 0;
+}
+
 /* What is fresh, which is little; or else some pieces. */
 static enum err write_next(struct jetstream_ledger *ledger)
 {
@@ -367,9 +379,11 @@ static enum err write_next(struct jetstream_ledger *ledger)
     ledger->is_published = !err && (ledger->has_fresh || ledger->is_over);
     ledger->has_fresh = false;
     if (ledger->is_published)
-        return publish(ledger, has_pieces);
-    if (!err) /* so that the last sync is not a long one */
+        err = publish(ledger, has_pieces);
+    else if (!err) /* so that the last sync is not a long one */
         (void)ledger->os->ops->fdatasync(ledger->os, ledger->shelf.fd);
+    if (!err && has_pieces && ledger->is_over)
+        map_again(ledger);
     return err;
 }
 

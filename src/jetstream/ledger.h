@@ -59,8 +59,9 @@ struct jetstream_ledger {
     size_t unchecked_count;
     bool is_over;
     enum err err;
-    const void *mapped;
+    const void *mapped; /* the file, until the index takes it; NULL: none */
     size_t mapped_size;
+    size_t unmapped_size;                      /* bytes of pieces written since the last mapping */
     bool is_doubtful;                          /* it must be checked before it is used */
     bool is_last;                              /* of this run */
     struct text names[JETSTREAM_LEDGER_NAMES]; /* of the file: ledger.c */
@@ -72,7 +73,8 @@ struct jetstream_ledger {
 /* Opens the file, reads its directory, maps its pieces. mapped NULL: there is no checkpoint. */
 void jetstream_ledger_read(struct jetstream_ledger *ledger);
 /* Writes what is fresh if has_fresh, else some pieces; is_over: the checkpoint is whole and
- * durable, or err says why not. */
+ * durable, or err says why not. Then mapped may be set: the index must take it before the next
+ * call. */
 void jetstream_ledger_write(struct jetstream_ledger *ledger);
 /* Looks at some pieces of the start; unchecked_count 0: all are good. ERR_CORRUPT. */
 enum err jetstream_ledger_check(struct jetstream_ledger *ledger);

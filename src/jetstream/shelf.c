@@ -34,7 +34,8 @@ static size_t units_of(size_t size)
 
 static bool is_used(const struct jetstream_shelf *shelf, size_t unit)
 {
-    return shelf->used[unit / 8] >> unit % 8 & 1;
+    uint8_t kept = unit / 8 < shelf->kept_size ? shelf->kept[unit / 8] : 0;
+    return (shelf->used[unit / 8] | kept) >> unit % 8 & 1;
 }
 
 static bool reserve(struct jetstream_shelf *shelf, size_t count)
@@ -154,13 +155,17 @@ void *jetstream_shelf_map(struct jetstream_shelf *shelf, size_t *out_size)
     size_t size = (shelf->unit_count + 7) / 8;
     if (shelf->os->ops->fstat(shelf->os, shelf->fd, &stat) < 0 || stat.size_bytes == 0)
         return NULL;
-    shelf->kept = malloc(size);
-    if (!shelf->kept)
+    uint8_t *kept = malloc(size);
+    void *mapped = kept ? os_map(shelf->os, shelf->fd, (size_t)stat.size_bytes) : NULL;
+    if (!mapped) {
+        free(kept);
         return NULL;
-    memcpy(shelf->kept, shelf->used, size);
+    }
+    free(shelf->kept);
+    shelf->kept = memcpy(kept, shelf->used, size);
     shelf->kept_size = size;
     *out_size = (size_t)stat.size_bytes;
-    return os_map(shelf->os, shelf->fd, *out_size);
+    return mapped;
 }
 
 /* --- heads ------------------------------------------------------------------------------------ */
@@ -313,8 +318,6 @@ enum err jetstream_shelf_publish(struct jetstream_shelf *shelf, struct slice dir
     if (err)
         return err;
     memset(shelf->used, 0, (shelf->unit_count + 7) / 8);
-    if (shelf->kept_size > 0)
-        memcpy(shelf->used, shelf->kept, shelf->kept_size);
     set(shelf->used, 0, HEADS);
     return jetstream_shelf_mark(shelf, &shelf->directory);
 }

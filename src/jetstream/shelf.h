@@ -29,8 +29,8 @@ void jetstream_shelf_close(struct jetstream_shelf *shelf);
 /* The piece is in use: call it for all of the directory before the first write. */
 NODISCARD enum err jetstream_shelf_mark(struct jetstream_shelf *shelf,
                                         const struct jetstream_copy *copy);
-/* The memory that the marked pieces lie in: the file leaves their room alone until it is closed.
- * NULL: it cannot be had. */
+/* The memory that the marked pieces lie in: the file leaves their room alone until it is closed or
+ * mapped again. NULL: it cannot be had, and the mapping before still counts. */
 void *jetstream_shelf_map(struct jetstream_shelf *shelf, size_t *out_size);
 /* Whether the piece is as it was written, here or by an earlier run. */
 bool jetstream_shelf_check(const struct jetstream_shelf *shelf, const struct jetstream_copy *copy);

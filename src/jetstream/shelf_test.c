@@ -149,11 +149,36 @@ static void damage_is_found(void **state)
     os_fake_free(f.fake);
 }
 
+/* The pieces of the newest mapping stay as they are; the room of earlier ones is used again. */
+static void a_new_mapping_frees_the_one_before(void **state)
+{
+    struct fixture f = {.fake = os_fake_new(1), .dice = 1};
+    uint8_t *memory[PIECES] = {NULL};
+    struct slice directory;
+    struct list_of_pieces list = {.number = 0};
+    assert_int_equal(jetstream_shelf_open(&f.shelf, os_fake_os(f.fake), PATH, &directory), ERR_OK);
+    assert_int_equal(publish(&f, &list, memory), ERR_OK);
+    for (int round = 0; round < 30; round++) {
+        struct list_of_pieces mapped = list;
+        check(&f, &mapped);
+        for (int i = 0; i < 3; i++)
+            assert_int_equal(publish(&f, &list, memory), ERR_OK);
+        for (size_t i = 0; i < PIECES; i++)
+            assert_true(jetstream_shelf_check(&f.shelf, &mapped.copies[i]));
+    }
+    assert_true(os_fake_size(f.fake, PATH, false) < (int64_t)PIECES * 30000 * 3);
+    for (size_t i = 0; i < PIECES; i++)
+        free(memory[i]);
+    jetstream_shelf_close(&f.shelf);
+    os_fake_free(f.fake);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_crash_leaves_one_directory_whole),
         cmocka_unit_test(damage_is_found),
+        cmocka_unit_test(a_new_mapping_frees_the_one_before),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

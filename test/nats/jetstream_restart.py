@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """Streams are the same after a clean stop and after kill -9, from the checkpoints of large ones."""
 # SPDX-License-Identifier: Apache-2.0
+import pathlib
 import shutil
 import struct
 import unittest
 
+from lib import case
 from lib import jetstream
 
 MESSAGES = 12_000  # smaller streams have no checkpoint
@@ -107,6 +109,30 @@ class Restart(jetstream.StreamCase):
             read.append(self.bytes_read())
         self.assertGreater(read[1] - read[0], 20_000_000, read)
         client.must("STREAM.DELETE.long")
+
+    def test_the_index_moves_to_its_file(self):
+        """A running server uses its checkpoint as a start does, and changes the stream there."""
+        client = self.client()
+        client.must("STREAM.CREATE.wide", {"name": "wide", "subjects": ["wide.>"]})
+        block = "".join(f"PUB wide.{number % 1000} 1\r\nx\r\n" for number in range(10_000)).encode()
+        maps = pathlib.Path(f"/proc/{self.server.process.pid}/maps")
+        name = self.server.data / "indexes"
+        before = maps.read_text().count(f"{name}/")
+        last = 0
+        while last < 150_000:  # 2 MB of index
+            client.send(block)
+            last = client.request("wide.last", "x").json()["seq"]
+        self.assertTrue(case.eventually(lambda: maps.read_text().count(f"{name}/") > before,
+                                        60 * case.SLOWER, 0.1))
+        self.assertEqual(client.must("STREAM.PURGE.wide", {"filter": "wide.7"})["purged"], 150)
+        client.request("wide.8", "x")
+        seen = self.see(client)
+        self.assertEqual(seen["wide"][1]["subjects"]["wide.8"], 151)
+        self.assertEqual(seen["wide"][1]["messages"], last - 149)
+        self.server.restart(kill=True)
+        client = self.client()
+        self.assertEqual(self.see(client)["wide"], seen["wide"])
+        client.must("STREAM.DELETE.wide")
 
     def damage(self):
         """Another time for the first message of a block, in the only checkpoint."""
