@@ -24,6 +24,8 @@ _Noreturn void check_failed(const char *file, int line, const char *expression);
 #define MIN(a, b)                           ((a) < (b) ? (a) : (b))
 #define MAX(a, b)                           ((a) > (b) ? (a) : (b))
 #define NODISCARD                           __attribute__((warn_unused_result))
+/* For small code on a hot path that gcc would call. */
+#define INLINE inline __attribute__((always_inline))
 /* Keeps rarely needed code out of a hot caller. */
 #define NOINLINE               __attribute__((noinline))
 #define PRINTF_LIKE(at, first) __attribute__((format(printf, at, first)))

@@ -23,6 +23,22 @@ static inline char *digits_before(char *end, uint64_t number)
     return end;
 }
 
+static inline size_t digits_count(uint64_t number)
+{
+    size_t count = 1;
+    for (; number >= 10000; number /= 10000)
+        count += 4;
+    return count + (number >= 10) + (number >= 100) + (number >= 1000);
+}
+
+/* Writes them from at on; returns the place behind them. */
+static inline uint8_t *digits_put(uint8_t *at, uint64_t number)
+{
+    at += digits_count(number);
+    (void)digits_before((char *)at, number);
+    return at;
+}
+
 static inline void digits_add(struct text *text, uint64_t number)
 {
     char digits[DIGITS_MAX];

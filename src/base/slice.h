@@ -61,6 +61,33 @@ static inline bool slice_equal_short(struct slice a, struct slice b)
     return at == a.size;
 }
 
+/* Copies the bytes, up to 64 without a call; returns the place behind the copy. */
+static INLINE uint8_t *slice_put(uint8_t *to, struct slice from)
+{
+    const uint8_t *at = from.data;
+    size_t size = from.size;
+    if (size > 64) {
+        memcpy(to, at, size);
+    } else if (size > 32) { /* the second half overlaps the first */
+        memcpy(to, at, 32);
+        memcpy(to + size - 32, at + size - 32, 32);
+    } else if (size >= 16) {
+        memcpy(to, at, 16);
+        memcpy(to + size - 16, at + size - 16, 16);
+    } else if (size >= 8) {
+        memcpy(to, at, 8);
+        memcpy(to + size - 8, at + size - 8, 8);
+    } else if (size >= 4) {
+        memcpy(to, at, 4);
+        memcpy(to + size - 4, at + size - 4, 4);
+    } else if (size > 0) {
+        to[0] = at[0];
+        to[size / 2] = at[size / 2];
+        to[size - 1] = at[size - 1];
+    }
+    return to + size;
+}
+
 static inline bool slice_equal_text(struct slice a, const char *text)
 {
     return slice_equal(a, slice_text(text));

@@ -50,12 +50,26 @@ static void test_equal_short(void **state)
     }
 }
 
+static void test_put(void **state)
+{
+    uint8_t from[100], to[102];
+    for (size_t size = 0; size <= sizeof(from); size++) {
+        for (size_t i = 0; i < size; i++)
+            from[i] = (uint8_t)(i + 1);
+        memset(to, 0, sizeof(to));
+        assert_ptr_equal(slice_put(to + 1, slice_make(from, size)), to + 1 + size);
+        assert_true(slice_equal(slice_make(to + 1, size), slice_make(from, size)));
+        assert_int_equal(to[0] | to[1 + size], 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_equal),
         cmocka_unit_test(test_compare),
         cmocka_unit_test(test_equal_short),
+        cmocka_unit_test(test_put),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

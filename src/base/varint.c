@@ -19,16 +19,6 @@ static size_t get(const uint8_t *data, size_t size, unsigned bits, uint64_t *out
     return 0;
 }
 
-static uint32_t zigzag_u32(int32_t value)
-{
-    return ((uint32_t)value << 1) ^ (value < 0 ? UINT32_MAX : 0);
-}
-
-static uint64_t zigzag_u64(int64_t value)
-{
-    return ((uint64_t)value << 1) ^ (value < 0 ? UINT64_MAX : 0);
-}
-
 size_t varint_u32_get(const uint8_t *data, size_t size, uint32_t *out)
 {
     uint64_t value;
@@ -75,14 +65,4 @@ size_t varint_u64_put(uint8_t *data, uint64_t value)
     }
     data[size++] = (uint8_t)value;
     return size;
-}
-
-size_t varint_i32_put(uint8_t *data, int32_t value)
-{
-    return varint_u64_put(data, zigzag_u32(value));
-}
-
-size_t varint_i64_put(uint8_t *data, int64_t value)
-{
-    return varint_u64_put(data, zigzag_u64(value));
 }

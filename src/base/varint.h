@@ -17,12 +17,14 @@ static inline size_t varint_i64_get(const uint8_t *data, size_t size, int64_t *o
 /* Returns the bytes written; data needs VARINT_*_SIZE_MAX bytes. */
 size_t varint_u32_put(uint8_t *data, uint32_t value);
 size_t varint_u64_put(uint8_t *data, uint64_t value);
-size_t varint_i32_put(uint8_t *data, int32_t value);
-size_t varint_i64_put(uint8_t *data, int64_t value);
+static inline size_t varint_i32_put(uint8_t *data, int32_t value);
+static inline size_t varint_i64_put(uint8_t *data, int64_t value);
 /* The size of _put's output. */
 static inline size_t varint_u64_size(uint64_t value)
 {
-    unsigned bits = 64 - (unsigned)__builtin_clzll(value | 1);
+    if (value < 1 << 14)
+        return value < 1 << 7 ? 1 : 2;
+    unsigned bits = 64 - (unsigned)__builtin_clzll(value);
     return (bits + 6) / 7;
 }
 static inline size_t varint_u32_size(uint32_t value)
@@ -57,6 +59,25 @@ static inline size_t varint_get_short(const uint8_t *data, size_t size, int32_t 
     int32_t value = is_one ? data[0] : (data[0] & 0x7f) | data[1] << 7;
     *out = value >> 1 ^ -(value & 1);
     return is_one ? 1 : 2;
+}
+
+static inline size_t varint_i64_put(uint8_t *data, int64_t value)
+{
+    uint64_t zigzag = (uint64_t)value << 1 ^ (value < 0 ? UINT64_MAX : 0);
+    if (zigzag < 1 << 7) {
+        data[0] = (uint8_t)zigzag;
+        return 1;
+    }
+    if (zigzag >= 1 << 14)
+        return varint_u64_put(data, zigzag);
+    data[0] = (uint8_t)(zigzag | 0x80);
+    data[1] = (uint8_t)(zigzag >> 7);
+    return 2;
+}
+
+static inline size_t varint_i32_put(uint8_t *data, int32_t value)
+{
+    return varint_i64_put(data, value);
 }
 
 static inline size_t varint_i32_get(const uint8_t *data, size_t size, int32_t *out)

@@ -67,10 +67,13 @@ struct exchange_lane {
     void *sub;          /* the exchange's */
     struct slice sid;   /* for the lines */
     bool takes_headers; /* a message with headers may be written */
-    uint8_t *at;        /* where the next message begins; NULL: the lane is closed */
-    uint8_t *end;       /* of the room for messages */
-    uint64_t messages;  /* written since it was opened; */
-    uint64_t bytes;     /* those of their headers and payloads */
+    /* The lane also serves subjects that differ in one last token behind this many bytes; 0: no
+     * other subject is known. */
+    size_t start_size;
+    uint8_t *at;       /* where the next message begins; NULL: the lane is closed */
+    uint8_t *end;      /* of the room for messages */
+    uint64_t messages; /* written since it was opened; */
+    uint64_t bytes;    /* those of their headers and payloads */
 };
 
 /* Reports that a subject gets its first subscriber or loses its last one; perhaps also when neither

@@ -163,6 +163,10 @@ NODISCARD enum err interest_match(struct interest *interest, struct slice subjec
  * do: these are matched together. The match has no tap. */
 NODISCARD enum err interest_match_series(struct interest *interest, struct slice subject,
                                          const struct interest_match **out);
+/* Right after interest_match_series(): subjects that begin with as many bytes of its subject, and
+ * have one token behind them, have this match, too. 0: not known. */
+size_t interest_series_start_size(const struct interest *interest,
+                                  const struct interest_match *match);
 /* Call when results of options.tap have changed. */
 void interest_tap_changed(struct interest *interest);
 /* Whether a subscription on any core may match a subject that matches the filter. May be wrongly

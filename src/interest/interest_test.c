@@ -288,6 +288,9 @@ static void test_series_is_matched_once(void **state)
             assert_int_equal(interest_add(interest, &one), ERR_OK);
         assert_int_equal(interest_match_series(interest, text, &match), ERR_OK);
         assert_int_equal(match->plain_count, 1 + (i == 500));
+        if (i % 100 == 0 && i > 0)
+            assert_int_equal(interest_series_start_size(interest, match),
+                             i == 500 ? 0 : strlen("_INBOX.abc."));
         if (i == 500)
             interest_remove(interest, &one);
     }

@@ -13,10 +13,21 @@ static uint64_t dots(uint64_t bytes)
     return (~(((others & low) + low) | others) >> 7) & EACH_BYTE;
 }
 
-/* Whether the text has so many tokens, none of them empty. */
-static bool has_tokens(struct slice text, uint32_t count)
+/* The last 1 to 7 bytes of the subject as a number. */
+static uint64_t last_bytes(struct slice subject, size_t size)
 {
-    const uint8_t *at = text.data, *end = at + text.size;
+    uint64_t bytes = 0;
+    if (subject.size >= 8)
+        return le64_get(subject.data + subject.size - 8) >> (8 - size) * 8;
+    for (size_t i = 1; i <= size; i++)
+        bytes = bytes << 8 | subject.data[subject.size - i];
+    return bytes;
+}
+
+/* Whether the subject has count tokens from start on, none of them empty. */
+static bool has_tokens(struct slice subject, size_t start, uint32_t count)
+{
+    const uint8_t *at = subject.data + start, *end = subject.data + subject.size;
     uint64_t before = 1; /* the byte before was a dot */
     for (; end - at >= 8; at += 8) {
         uint64_t now = dots(le64_get(at));
@@ -25,14 +36,9 @@ static bool has_tokens(struct slice text, uint32_t count)
         count -= (uint32_t)(now * EACH_BYTE >> 56);
         before = now >> 56;
     }
-    for (; at != end; at++) {
-        uint64_t now = *at == '.';
-        if (now & before)
-            return false;
-        count -= (uint32_t)now;
-        before = now;
-    }
-    return count == 1 && !before;
+    uint64_t rest = at == end ? 0 : dots(last_bytes(subject, (size_t)(end - at)));
+    return !(rest & (rest << 8 | before)) && count - (rest * EACH_BYTE >> 56) == 1 &&
+           end[-1] != '.';
 }
 
 static bool fits(const struct interest *interest, const struct interest_series *series,
@@ -40,8 +46,9 @@ static bool fits(const struct interest *interest, const struct interest_series *
 {
     size_t size = series->start_size;
     return series->token_count > 0 && series->changes == interest->cache.changes &&
-           subject.size > size && memcmp(subject.data, series->start, size) == 0 &&
-           has_tokens(slice_make(subject.data + size, subject.size - size), series->token_count);
+           subject.size > size &&
+           slice_equal_short(slice_make(subject.data, size), slice_make(series->start, size)) &&
+           has_tokens(subject, size, series->token_count);
 }
 
 struct interest_box *interest_series_get(struct interest *interest, struct slice subject)
@@ -54,6 +61,13 @@ struct interest_box *interest_series_get(struct interest *interest, struct slice
         return interest->series[index].box;
     }
     return NULL;
+}
+
+size_t interest_series_start_size(const struct interest *interest,
+                                  const struct interest_match *match)
+{
+    const struct interest_series *series = &interest->series[interest->series_last];
+    return series->token_count == 1 && &series->box->match == match ? series->start_size : 0;
 }
 
 struct interest_box *interest_series_put(struct interest *interest, struct slice subject,

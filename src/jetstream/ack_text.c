@@ -45,21 +45,33 @@ static char *before(char *at, uint64_t number)
     return at;
 }
 
-/* Makes the numbers those of the next message, if that changes one digit of each. */
+/* digit: the last one of a number behind a dot. False: the number needs one more, and is spoilt. */
+static bool increment(char *digit)
+{
+    for (; *digit == '9'; digit--)
+        *digit = '0';
+    return *digit != '.' && ++*digit;
+}
+
+/* The same for a number above 0. False: its first digit has become 0. */
+static bool decrement(char *digit)
+{
+    for (; *digit == '0'; digit--)
+        *digit = '9';
+    return --*digit != '0' || digit[-1] != '.';
+}
+
+/* Makes the numbers those of the next message, if each keeps its length. */
 static bool count_on(struct jetstream_ack_text *ack, const struct jetstream_delivery *delivery,
                      int64_t time_ms)
 {
     const struct jetstream_delivery *last = &ack->last;
-    char *pending_digit = ack->numbers + sizeof(ack->numbers) - 1;
-    if (last->count == 0 || delivery->count != last->count || time_ms != ack->time_ms ||
-        delivery->stream_seq != last->stream_seq + 1 || *ack->stream_digit == '9' ||
-        delivery->consumer_seq != last->consumer_seq + 1 || *ack->consumer_digit == '9' ||
-        delivery->pending + 1 != last->pending || *pending_digit == '0')
-        return false;
-    ++*ack->stream_digit;
-    ++*ack->consumer_digit;
-    --*pending_digit;
-    return true;
+    return last->count > 0 && delivery->count == last->count && time_ms == ack->time_ms &&
+           delivery->stream_seq > 0 && delivery->stream_seq - 1 == last->stream_seq &&
+           delivery->consumer_seq > 0 && delivery->consumer_seq - 1 == last->consumer_seq &&
+           last->pending > 0 && delivery->pending == last->pending - 1 &&
+           increment(ack->stream_digit) && increment(ack->consumer_digit) &&
+           decrement(ack->numbers + sizeof(ack->numbers) - 1);
 }
 
 /* All behind the consumer's name. */
@@ -112,7 +124,5 @@ uint8_t *jetstream_ack_text_write(struct jetstream_ack_text *ack,
                                   uint8_t *at)
 {
     struct slice numbers = write_numbers(ack, delivery, time_ms);
-    memcpy(at, ack->text.data, ack->start);
-    memcpy(at + ack->start, numbers.data, numbers.size);
-    return at + ack->start + numbers.size;
+    return slice_put(slice_put(at, slice_make(ack->text.data, ack->start)), numbers);
 }

@@ -48,30 +48,28 @@ static bool read_numbers(const struct slice *tokens, struct jetstream_delivery *
 }
 
 /* Takes "text." from the start of *rest. */
-static bool take_name(struct slice *rest, struct slice text)
+static INLINE bool take_name(struct slice *rest, struct slice text)
 {
     if (rest->size <= text.size || rest->data[text.size] != '.' ||
-        memcmp(rest->data, text.data, text.size) != 0)
+        !slice_equal_short(slice_make(rest->data, text.size), text))
         return false;
     *rest = slice_make(rest->data + text.size + 1, rest->size - text.size - 1);
     return true;
 }
 
-/* Takes "<number>." or, at the end, "<number>". False also for what text_parse_u64() may know. */
-static bool take_number(struct slice *rest, uint64_t *out)
+/* Takes "<number>.". False also for what text_parse_u64() may know. */
+static INLINE bool take_number(struct slice *rest, uint64_t *out)
 {
     uint64_t number = 0;
     size_t size = 0;
-    for (; size < rest->size && rest->data[size] != '.'; size++) {
-        unsigned digit = (unsigned)rest->data[size] - '0';
-        if (digit > 9 || size == DIGITS_MAX - 1)
-            return false;
+    for (unsigned digit; size < rest->size && (digit = (unsigned)rest->data[size] - '0') <= 9;
+         size++)
         number = number * 10 + digit;
-    }
-    size_t whole = MIN(size + 1, rest->size);
-    *rest = slice_make(rest->data + whole, rest->size - whole);
+    if (size == 0 || size >= DIGITS_MAX || size == rest->size || rest->data[size] != '.')
+        return false;
+    *rest = slice_make(rest->data + size + 1, rest->size - size - 1);
     *out = number;
-    return size > 0;
+    return true;
 }
 
 /* "<ns>.<pending>", which tell the client, not the server. */
@@ -89,11 +87,11 @@ static struct jetstream_outlet *read_next(const struct jetstream_account *accoun
 {
     struct jetstream_outlet *outlet = account->js->ack_outlet;
     if (!outlet || outlet->stream->account != account ||
-        outlet->stream->stage != JETSTREAM_STAGE_OPEN || !take_name(&subject, slice_text("$JS")) ||
-        !take_name(&subject, slice_text("ACK")) || !take_name(&subject, outlet->stream->name) ||
-        !take_name(&subject, outlet->name) || !take_number(&subject, &out->count) ||
-        !take_number(&subject, &out->stream_seq) || !take_number(&subject, &out->consumer_seq) ||
-        !is_rest(subject))
+        outlet->stream->stage != JETSTREAM_STAGE_OPEN ||
+        !take_name(&subject, SLICE_LITERAL("$JS.ACK")) ||
+        !take_name(&subject, outlet->stream->name) || !take_name(&subject, outlet->name) ||
+        !take_number(&subject, &out->count) || !take_number(&subject, &out->stream_seq) ||
+        !take_number(&subject, &out->consumer_seq) || !is_rest(subject))
         return NULL;
     return outlet;
 }

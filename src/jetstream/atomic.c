@@ -315,7 +315,7 @@ static bool commit(struct jetstream_atomic *atomic, struct slice reply,
     struct jetstream_stream *stream = atomic->stream;
     size_t size = atomic->size;
     struct buf *buf = buf_new(size + reply.size);
-    struct jetstream_batch *batch = buf ? jetstream_batch_new(stream, RECORDS_MAX) : NULL;
+    struct jetstream_batch *batch = buf ? jetstream_batch_new(stream, RECORDS_MAX, 0) : NULL;
     bool is_fine = false;
     jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     if (batch) {
@@ -327,9 +327,7 @@ static bool commit(struct jetstream_atomic *atomic, struct slice reply,
         is_fine = fill(batch, buf, size, reply, fault);
     }
     if (is_fine) {
-        struct jetstream_item *last = &batch->items[batch->count - 1];
-        last->group = last->asked.batch;
-        last->group_count = batch->count;
+        batch->is_atomic = true;
         jetstream_batch_send(batch);
     } else if (batch) {
         jetstream_batch_drop(batch);

@@ -10,11 +10,13 @@
 #include "jetstream/counters.h"
 #include "jetstream/fast.h"
 #include "jetstream/json.h"
+#include "jetstream/lane.h"
+#include "jetstream/limits.h"
 #include "jetstream/memo.h"
 #include "jetstream/publish.h"
 #include "jetstream/stream.h"
 
-#define ITEMS_MIN      64
+#define ITEMS_MIN      16
 #define BUILD_SIZE_MAX ((size_t)1 << 20) /* of memory that is kept for the next batch */
 
 static struct jetstream_batch *batch_of(const struct broker_append *append)
@@ -61,28 +63,55 @@ void jetstream_batch_fail(struct jetstream_stream *stream, const struct jetstrea
     jetstream_batch_refuse(stream, item->reply, &fault);
 }
 
-/* What all confirmations of the stream begin with. */
-static void confirm_start(const struct jetstream_stream *stream, struct text *text)
+static const struct jetstream_asked *asked_of(const struct jetstream_batch *batch,
+                                              const struct jetstream_batched *item)
 {
-    text_add_text(text, "{\"stream\":");
-    jetstream_json_text(text, stream->config->name);
-    text_add_text(text, ",\"seq\":");
+    static const struct jetstream_asked nothing;
+    return item->header_size > 0 ? &batch->askeds[item->asked] : &nothing;
 }
 
-/* text: the start of a confirmation, which has this size. */
-static void confirm(const struct jetstream_stream *stream, const struct jetstream_item *item,
-                    struct text *text, size_t start_size)
+/* The answers to a batch's publishers. */
+struct answers {
+    struct jetstream_stream *stream;
+    struct exchange_lane lane;  /* that is open */
+    struct exchange_lane found; /* while it is: for this reply subject */
+    struct slice reply;
+    struct text text;
+    size_t start_size; /* bytes of text that all confirmations begin with */
+    uint64_t seq;      /* text confirms this sequence and says nothing else; 0: it does not */
+};
+
+/* Makes the text that of the next sequence, if that changes the last digit alone. */
+static bool count_on(struct answers *answers, uint64_t seq)
 {
-    text->size = start_size;
+    struct text *text = &answers->text;
+    if (answers->seq == 0 || seq != answers->seq + 1 || text->failed ||
+        text->data[text->size - 2] == '9')
+        return false;
+    text->data[text->size - 2]++;
+    answers->seq = seq;
+    return true;
+}
+
+static void write_confirmation(struct answers *answers, const struct jetstream_batch *batch,
+                               const struct jetstream_batched *item)
+{
+    struct text *text = &answers->text;
+    bool is_counter = answers->stream->config->allow_counter;
+    bool is_plain = !item->is_repeat && !batch->is_atomic && !is_counter;
+    if (is_plain && count_on(answers, item->seq))
+        return;
+    answers->seq = is_plain ? item->seq : 0;
+    text->size = answers->start_size;
     digits_add(text, item->seq);
     if (item->is_repeat)
         text_add_text(text, ",\"duplicate\": true");
-    if (item->group.size > 0) {
+    if (batch->is_atomic) { /* only its last message has a reply subject */
         text_add_text(text, ",\"batch\":");
-        jetstream_json_text(text, item->group);
+        jetstream_json_text(text, asked_of(batch, item)->batch);
         text_add_text(text, ",\"count\":");
-        digits_add(text, item->group_count);
-    } else if (stream->config->allow_counter && !item->is_repeat) {
+        digits_add(text, batch->count);
+    } else if (is_counter && !item->is_repeat) {
         const uint8_t *payload = item->content + item->header_size; /* {"val":"5"} */
         text_add_text(text, ",\"val\":");
         text_add(text, slice_make(payload + strlen("{'val':"), item->payload_size - 8));
@@ -90,42 +119,71 @@ static void confirm(const struct jetstream_stream *stream, const struct jetstrea
     text_add_text(text, "}");
 }
 
-static void refuse(struct jetstream_stream *stream, const struct jetstream_item *item,
-                   const struct jetstream_fault *fault)
+static void send_confirmation(struct answers *answers, struct slice reply)
 {
-    if (item->is_fast)
-        jetstream_fast_refuse(stream, item, fault);
-    else
-        jetstream_batch_refuse(stream, item->reply, fault);
+    struct jetstream_stream *stream = answers->stream;
+    struct exchange *exchange = stream->js->exchange;
+    struct exchange_lane *lane = &answers->lane;
+    struct exchange_lane *found = &answers->found;
+    struct slice payload = text_slice(&answers->text);
+    if (stream->config->no_ack || answers->text.failed)
+        return;
+    bool has_lane = (lane->at && jetstream_lane_serves(found, answers->reply, reply)) ||
+                    exchange->ops->lane_find(exchange, stream->account->number, reply, found);
+    answers->reply = reply;
+    if (has_lane && jetstream_lane_reserve(exchange, lane, found, reply.size + payload.size)) {
+        jetstream_lane_end(lane, wire_nats_line_begin(lane->at, reply, lane->sid, false),
+                           SLICE_NULL, payload);
+        return;
+    }
+    jetstream_lane_close(exchange, lane);
+    jetstream_batch_answer(stream, reply, &answers->text);
 }
 
-static void batch_answer(struct jetstream_batch *batch, enum err err)
+/* For a message that is lost, or whose batch has failed. */
+static void refuse(struct jetstream_batch *batch, const struct jetstream_batched *item)
+{
+    const struct broker_call *call = &batch->append.call;
+    struct jetstream_fault fault;
+    if (item->is_lost)
+        jetstream_fault_set(&fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+    else
+        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
+                               call->diag.text[0] ? call->diag.text : err_text(call->err));
+    if (item->is_fast)
+        jetstream_fast_refuse(batch->stream, item->reply, &fault);
+    else
+        jetstream_batch_refuse(batch->stream, item->reply, &fault);
+}
+
+static void batch_answer(struct jetstream_batch *batch)
 {
     struct jetstream_stream *stream = batch->stream;
-    struct jetstream_fault fault, lost;
-    struct text text;
-    text_init(&text);
-    confirm_start(stream, &text);
-    size_t start_size = text.size;
-    jetstream_fault_set(&lost, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
-    if (err)
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
-                               batch->append.call.diag.text[0] ? batch->append.call.diag.text
-                                                               : err_text(err));
+    struct exchange *exchange = stream->js->exchange;
+    struct answers answers = {.stream = stream};
+    text_init(&answers.text);
+    text_add_text(&answers.text, "{\"stream\":");
+    jetstream_json_text(&answers.text, stream->config->name);
+    text_add_text(&answers.text, ",\"seq\":");
+    answers.start_size = answers.text.size;
     for (size_t i = 0; i < batch->count; i++) {
-        struct jetstream_item *item = &batch->items[i];
+        const struct jetstream_batched *item = &batch->items[i];
+        bool is_refused = (item->is_lost || batch->append.call.err) && !item->is_repeat;
         if (!item->reply.data)
             continue;
-        if ((item->is_lost || err) && !item->is_repeat) {
-            refuse(stream, item, item->is_lost ? &lost : &fault);
-        } else if (item->is_fast) {
-            jetstream_fast_confirm(stream, item);
-        } else {
-            confirm(stream, item, &text, start_size);
-            jetstream_batch_answer(stream, item->reply, &text);
+        if (!is_refused && !item->is_fast) {
+            write_confirmation(&answers, batch, item);
+            send_confirmation(&answers, item->reply);
+            continue;
         }
+        jetstream_lane_close(exchange, &answers.lane);
+        if (is_refused)
+            refuse(batch, item);
+        else
+            jetstream_fast_confirm(stream, item);
     }
-    text_deinit(&text);
+    jetstream_lane_close(exchange, &answers.lane);
+    text_deinit(&answers.text);
 }
 
 /* --- batches ---------------------------------------------------------------------------------- */
@@ -145,19 +203,24 @@ static void batch_free(struct jetstream_batch *batch)
 {
     struct jetstream_stream *stream = batch->stream;
     for (size_t i = 0; i < batch->count; i++)
-        buf_unref(batch->items[i].buf);
+        if (batch->items[i].buf)
+            buf_unref(batch->items[i].buf);
     stream->out_size -= batch->size;
     build_deinit(&batch->build);
     free(batch->items);
+    free(batch->askeds);
     free(batch);
     jetstream_stream_unref(stream);
 }
 
-struct jetstream_batch *jetstream_batch_new(struct jetstream_stream *stream, size_t size_max)
+struct jetstream_batch *jetstream_batch_new(struct jetstream_stream *stream, size_t size_max,
+                                            size_t count)
 {
     struct jetstream_batch *batch = calloc(1, sizeof(*batch));
     if (!batch)
         return NULL;
+    batch->items = count > 0 ? reallocarray(NULL, count, sizeof(*batch->items)) : NULL;
+    batch->capacity = batch->items ? count : 0;
     batch->stream = jetstream_stream_ref(stream);
     batch->build = stream->js->build;
     build_init(&stream->js->build, 0);
@@ -195,7 +258,7 @@ static void batch_done(struct broker_call *call)
                   batch->first_seq, err_text(call->err));
     if (call->err && batch->first_seq == 0)
         batch_undo(batch);
-    batch_answer(batch, call->err);
+    batch_answer(batch);
     exchange->ops->flush(exchange);
     struct jetstream *js = stream->js;
     stream->appends_out--;
@@ -239,6 +302,30 @@ void jetstream_batch_send(struct jetstream_batch *batch)
         batch_undo(batch);
 }
 
+/* Adds the messages behind item `at`, which the stream has, as long as they have its subject and no
+ * headers. Returns their number. */
+static size_t add_alike(struct jetstream_batch *batch, size_t at)
+{
+    struct jetstream_stream *stream = batch->stream;
+    const struct jetstream_batched *first = &batch->items[at];
+    size_t count = 0;
+    if (first->header_size > 0 || !jetstream_stream_only_counts(stream))
+        return 0;
+    for (; at + count + 1 < batch->count; count++) {
+        struct jetstream_batched *item = &batch->items[at + count + 1];
+        uint64_t seq = first->seq + count + 1;
+        if (item->header_size > 0 || !slice_equal_short(item->subject, first->subject) ||
+            !jetstream_index_add_again(
+                stream->index, seq,
+                jetstream_stream_size(stream, item->subject.size, 0, item->payload_size)))
+            break;
+        item->seq = seq;
+    }
+    if (count > 0)
+        jetstream_limits_apply(stream, first->subject);
+    return count;
+}
+
 void jetstream_batch_appended(struct jetstream_stream *stream, const struct broker_append *append)
 {
     struct jetstream_batch *batch = batch_of(append);
@@ -248,7 +335,7 @@ void jetstream_batch_appended(struct jetstream_stream *stream, const struct brok
         append->store.append_time ? header->max_timestamp_ms : header->base_timestamp_ms;
     batch->first_seq = seq;
     for (size_t i = 0; i < batch->count; i++) {
-        struct jetstream_item *item = &batch->items[i];
+        struct jetstream_batched *item = &batch->items[i];
         if (item->is_repeat)
             continue;
         item->seq = seq++;
@@ -258,26 +345,68 @@ void jetstream_batch_appended(struct jetstream_stream *stream, const struct brok
             .subject = item->subject,
             .header = slice_make(item->content, item->header_size),
             .payload = slice_make(item->content + item->header_size, item->payload_size),
-            .asked = &item->asked,
+            .asked = asked_of(batch, item),
         };
-        if (jetstream_stream_add(stream, &news) != ERR_OK)
-            item->is_lost = true;
+        item->is_lost = jetstream_stream_add(stream, &news) != ERR_OK;
+        size_t alike = item->is_lost ? 0 : add_alike(batch, i);
+        seq += alike;
+        i += alike;
     }
     if (batch->bookmark)
         jetstream_bookmark_move(stream, batch->bookmark, batch->bookmark_seq, seq - 1);
 }
 
-static bool batch_reserve(struct jetstream_batch *batch)
+/* The array with room for more. NULL: no memory, and it stays as it is. */
+static void *grow(void *array, size_t *capacity, size_t size)
 {
-    if (batch->count < batch->capacity)
-        return true;
-    size_t capacity = MAX(batch->capacity * 2, (size_t)ITEMS_MIN);
-    struct jetstream_item *items = reallocarray(batch->items, capacity, sizeof(*items));
-    if (!items)
-        return false;
-    batch->items = items;
-    batch->capacity = capacity;
+    size_t more = MAX(*capacity * 2, (size_t)ITEMS_MIN);
+    void *grown = reallocarray(array, more, size);
+    if (grown)
+        *capacity = more;
+    return grown;
+}
+
+static INLINE bool batch_reserve(struct jetstream_batch *batch, const struct jetstream_item *item)
+{
+    if (batch->count == batch->capacity) {
+        void *items = grow(batch->items, &batch->capacity, sizeof(*batch->items));
+        if (!items)
+            return false;
+        batch->items = items;
+    }
+    if (item->header_size > 0 && batch->asked_count == batch->asked_capacity) {
+        void *askeds = grow(batch->askeds, &batch->asked_capacity, sizeof(*batch->askeds));
+        if (!askeds)
+            return false;
+        batch->askeds = askeds;
+    }
     return true;
+}
+
+/* There is room for it. */
+static INLINE void batch_keep(struct jetstream_batch *batch, const struct jetstream_item *item)
+{
+    size_t size = (size_t)item->header_size + item->payload_size + sizeof(*batch->items);
+    batch->items[batch->count++] = (struct jetstream_batched){
+        .subject = item->subject,
+        .reply = item->reply,
+        .buf = item->buf == batch->buf ? NULL : buf_ref(item->buf),
+        .content = item->content,
+        .header_size = item->header_size,
+        .payload_size = item->payload_size,
+        .seq = item->seq,
+        .asked = (uint32_t)batch->asked_count,
+        .is_repeat = item->is_repeat,
+        .is_fast = item->is_fast,
+    };
+    if (item->header_size > 0) {
+        batch->askeds[batch->asked_count++] = item->asked;
+        size += sizeof(item->asked);
+    }
+    batch->buf = item->buf;
+    batch->stored += !item->is_repeat;
+    batch->size += size;
+    batch->stream->out_size += size;
 }
 
 /* The id counts from now on, so that a repeat in the same batch is seen. */
@@ -300,7 +429,7 @@ enum err jetstream_batch_add(struct jetstream_batch *batch, const struct jetstre
     };
     struct build_record record;
     struct arena arena;
-    if (!batch_reserve(batch))
+    if (!batch_reserve(batch, item))
         return ERR_NO_MEMORY;
     arena_init(&arena, 0);
     enum err err = item->is_repeat
@@ -315,15 +444,33 @@ enum err jetstream_batch_add(struct jetstream_batch *batch, const struct jetstre
             jetstream_repeats_undo(&stream->repeats, stream->next_seq + batch->stored);
     }
     arena_deinit(&arena);
-    if (err)
-        return err;
-    buf_ref(item->buf);
-    batch->items[batch->count++] = *item;
-    batch->stored += !item->is_repeat;
-    size_t size = (size_t)item->header_size + item->payload_size + sizeof(*item);
-    batch->size += size;
-    stream->out_size += size;
-    return ERR_OK;
+    if (!err)
+        batch_keep(batch, item);
+    return err;
+}
+
+bool jetstream_batch_add_plain(struct jetstream_batch *batch,
+                               const struct jetstream_publish *publish)
+{
+    struct build_record record;
+    struct jetstream_item item; /* what it asks is not looked at, and not cleared */
+    item.subject = publish->subject;
+    item.reply = publish->reply;
+    item.header_size = 0;
+    item.payload_size = publish->payload.size;
+    item.buf = publish->payload.buf;
+    item.content = item.buf->data + publish->payload.offset;
+    item.seq = 0;
+    item.is_repeat = item.is_fast = false;
+    if (!batch_reserve(batch, &item) ||
+        !jetstream_record_make_plain(item.subject, buf_range_slice(publish->payload),
+                                     batch->stream->place.key_prefix, &record))
+        return false;
+    record.timestamp_ms = batch->build.header.max_timestamp_ms;
+    if (build_add(&batch->build, &record) != ERR_OK)
+        return false;
+    batch_keep(batch, &item);
+    return true;
 }
 
 /* --- other contents --------------------------------------------------------------------------- */

@@ -18,6 +18,7 @@ struct plan {
     size_t entry_count;
     uint16_t order[JETSTREAM_BLOCK_MESSAGES]; /* new entries to old ones */
     uint16_t place[JETSTREAM_BLOCK_MESSAGES]; /* old entries to new ones */
+    uint16_t first[JETSTREAM_BLOCK_MESSAGES]; /* new entries to the rows of their first messages */
 };
 
 static uint8_t bits_of(uint64_t value)
@@ -73,6 +74,24 @@ void jetstream_block_free(struct budget *budget, struct jetstream_block *block)
 
 /* --- Copies --- */
 
+struct row {
+    int64_t time_ms;
+    uint64_t seq;
+    uint32_t size;
+    size_t entry;
+};
+
+/* Most rows that are copied are those of the open block, which need no shifts. */
+static INLINE struct row row_at(const struct jetstream_block *block, size_t row)
+{
+    if (block->fields[JETSTREAM_BLOCK_ENTRY].bits != 16)
+        return (struct row){jetstream_block_time(block, row), jetstream_block_seq(block, row),
+                            jetstream_block_size(block, row), jetstream_block_entry(block, row)};
+    const uint8_t *at = block->data + row * JETSTREAM_BLOCK_OPEN_ROW_SIZE;
+    return (struct row){(int64_t)le64_get(at), block->first_seq + le32_get(at + 8),
+                        le32_get(at + 12), at[16] | (size_t)at[17] << 8};
+}
+
 /* Entries that have messages keep their order. */
 static void plan_entries(struct plan *plan, const struct jetstream_block *block)
 {
@@ -103,40 +122,72 @@ static void sort_entries(struct plan *plan, const struct jetstream_block *block)
     }
 }
 
-static void copy_entries(struct jetstream_block *to, struct plan *plan,
-                         const struct jetstream_block *from)
+/* Writes fields one after the other. jetstream_block_set() would wait for each store before. */
+struct writer {
+    uint8_t *at;
+    uint64_t bits; /* of the byte at `at` */
+    unsigned count;
+};
+
+/* The value fits into the bits. Also clears up to 8 bytes behind the field. */
+static INLINE void put(struct writer *writer, uint64_t value, unsigned bits)
 {
-    for (size_t i = 0; i < plan->entry_count; i++) {
-        plan->place[plan->order[i]] = (uint16_t)i;
-        for (enum jetstream_block_field field = JETSTREAM_BLOCK_SUBJECT;
-             field < JETSTREAM_BLOCK_FIELDS; field++)
-            jetstream_block_set(to, field, i, jetstream_block_get(from, field, plan->order[i]));
+    if (bits == 0)
+        return;
+    if (bits > ODD_BITS_MAX) { /* it begins with a byte */
+        le64_put(writer->at, value);
+        writer->at += 8;
+        return;
     }
-    to->entries = (uint16_t)plan->entry_count;
+    writer->bits |= value << writer->count;
+    writer->count += bits;
+    le64_put(writer->at, writer->bits);
+    writer->at += writer->count / 8;
+    writer->bits >>= writer->count & ~7U;
+    writer->count &= 7;
 }
 
-/* From the last to the first, so that the first message of an entry is known in the end. */
-static void copy_rows(struct jetstream_block *to, const struct plan *plan,
+static void copy_rows(struct jetstream_block *to, struct plan *plan,
                       const struct jetstream_block *from)
 {
-    size_t at = from->live;
-    for (size_t row = from->rows; row-- > 0;) {
-        size_t entry = jetstream_block_entry(from, row);
-        if (entry >= from->entries)
-            continue;
-        at--;
-        entry = plan->place[entry];
-        jetstream_block_set(to, JETSTREAM_BLOCK_TIME, at,
-                            (uint64_t)jetstream_block_time(from, row) - (uint64_t)to->time_min_ms);
-        jetstream_block_set(to, JETSTREAM_BLOCK_SEQ, at,
-                            jetstream_block_seq(from, row) - to->first_seq);
-        jetstream_block_set(to, JETSTREAM_BLOCK_SIZE, at,
-                            jetstream_block_size(from, row) - to->size_min);
-        jetstream_block_set(to, JETSTREAM_BLOCK_ENTRY, at, entry);
-        jetstream_block_set(to, JETSTREAM_BLOCK_FIRST, entry, at);
+    const uint8_t *bits = plan->bits;
+    struct writer writer = {.at = to->data};
+    uint16_t count = 0;
+    for (size_t i = 0; i < plan->entry_count; i++) {
+        plan->place[plan->order[i]] = (uint16_t)i;
+        plan->first[i] = UINT16_MAX;
     }
-    CHECK(at == 0);
-    to->rows = to->live = from->live;
+    for (size_t i = from->low; i < from->rows; i++) {
+        struct row row = row_at(from, i);
+        if (row.entry >= from->entries)
+            continue;
+        size_t entry = plan->place[row.entry];
+        put(&writer, (uint64_t)row.time_ms - (uint64_t)to->time_min_ms, bits[JETSTREAM_BLOCK_TIME]);
+        put(&writer, row.seq - to->first_seq, bits[JETSTREAM_BLOCK_SEQ]);
+        put(&writer, row.size - to->size_min, bits[JETSTREAM_BLOCK_SIZE]);
+        put(&writer, entry, bits[JETSTREAM_BLOCK_ENTRY]);
+        if (bits[JETSTREAM_BLOCK_TIME] > ODD_BITS_MAX)
+            put(&writer, 0, -writer.count & 7);
+        plan->first[entry] = MIN(plan->first[entry], count);
+        count++;
+    }
+    CHECK(count == from->live);
+    to->rows = to->live = count;
+}
+
+/* After the rows, whose writer reaches into the entries. */
+static void copy_entries(struct jetstream_block *to, const struct plan *plan,
+                         const struct jetstream_block *from)
+{
+    struct writer writer = {.at = to->data + to->fields[JETSTREAM_BLOCK_SUBJECT].start / 8};
+    for (size_t i = 0; i < plan->entry_count; i++)
+        for (enum jetstream_block_field field = JETSTREAM_BLOCK_SUBJECT;
+             field < JETSTREAM_BLOCK_FIELDS; field++)
+            put(&writer,
+                field == JETSTREAM_BLOCK_FIRST ? plan->first[i]
+                                               : jetstream_block_get(from, field, plan->order[i]),
+                plan->bits[field]);
+    to->entries = (uint16_t)plan->entry_count;
 }
 
 struct jetstream_block *jetstream_block_open(struct budget *budget,
@@ -162,8 +213,8 @@ struct jetstream_block *jetstream_block_open(struct budget *budget,
     block->time_max_ms = like->time_max_ms;
     block->bytes = like->bytes;
     block->first_seq = like->live ? jetstream_block_seq(like, like->low) : like->first_seq;
-    copy_entries(block, &plan, like);
     copy_rows(block, &plan, like);
+    copy_entries(block, &plan, like);
     return block;
 }
 
@@ -188,14 +239,15 @@ struct jetstream_block *jetstream_block_pack(struct budget *budget,
     uint32_t size_min = UINT32_MAX;
     uint32_t size_max = 0;
     size_t last = block->low;
-    for (size_t row = block->low; row < block->rows; row++) {
-        if (!jetstream_block_has(block, row))
+    for (size_t i = block->low; i < block->rows; i++) {
+        struct row row = row_at(block, i);
+        if (row.entry >= block->entries)
             continue;
-        last = row;
-        time_min = MIN(time_min, jetstream_block_time(block, row));
-        time_max = MAX(time_max, jetstream_block_time(block, row));
-        size_min = MIN(size_min, jetstream_block_size(block, row));
-        size_max = MAX(size_max, jetstream_block_size(block, row));
+        last = i;
+        time_min = MIN(time_min, row.time_ms);
+        time_max = MAX(time_max, row.time_ms);
+        size_min = MIN(size_min, row.size);
+        size_max = MAX(size_max, row.size);
     }
     uint64_t first_seq = jetstream_block_seq(block, block->low);
     uint64_t span = jetstream_block_seq(block, last) - first_seq;
@@ -219,8 +271,8 @@ struct jetstream_block *jetstream_block_pack(struct budget *budget,
     packed->size_min = size_min;
     packed->first_seq = first_seq;
     packed->span = (uint32_t)span;
-    copy_entries(packed, &plan, block);
     copy_rows(packed, &plan, block);
+    copy_entries(packed, &plan, block);
     return packed;
 }
 

@@ -75,6 +75,25 @@ static inline void jetstream_block_set(struct jetstream_block *block,
     le64_put(block->data + bit / 8, others | (value << bit % 8 & mask));
 }
 
+/* Bytes of a row of an open block, whose fields are whole words. */
+#define JETSTREAM_BLOCK_OPEN_ROW_SIZE 18
+
+/* Adds a row to an open block that has room for it. */
+static inline void jetstream_block_append(struct jetstream_block *block, int64_t time_ms,
+                                          uint64_t seq, uint32_t size, size_t entry)
+{
+    uint8_t *at = block->data + (size_t)block->rows++ * JETSTREAM_BLOCK_OPEN_ROW_SIZE;
+    DCHECK(block->fields[JETSTREAM_BLOCK_TIME].stride == JETSTREAM_BLOCK_OPEN_ROW_SIZE * 8);
+    le64_put(at, (uint64_t)time_ms);
+    le32_put(at + 8, (uint32_t)(seq - block->first_seq));
+    le32_put(at + 12, size);
+    at[16] = (uint8_t)entry;
+    at[17] = (uint8_t)(entry >> 8);
+    block->live++;
+    block->bytes += size;
+    block->time_max_ms = MAX(block->time_max_ms, time_ms);
+}
+
 static inline uint64_t jetstream_block_seq(const struct jetstream_block *block, size_t row)
 {
     bool has_gaps = block->fields[JETSTREAM_BLOCK_SEQ].bits > 0;

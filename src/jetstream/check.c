@@ -154,7 +154,6 @@ static bool is_there_room(const struct jetstream_stream *stream, const struct je
                           const struct jetstream_staged *staged, struct jetstream_fault *fault)
 {
     int64_t size = (int64_t)item->header_size + item->payload_size;
-    const char *why = NULL;
     if (budget_is_full(stream->js->budget)) {
         jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return false;
@@ -167,7 +166,9 @@ static bool is_there_room(const struct jetstream_stream *stream, const struct je
         jetstream_fault_set(fault, JETSTREAM_ERROR_MESSAGE_TTL_INVALID);
         return false;
     }
-    why = jetstream_limits_refuse(
+    if (!jetstream_limits_may_refuse(stream->config))
+        return true;
+    const char *why = jetstream_limits_refuse(
         stream, item->subject,
         jetstream_stream_size(stream, item->subject.size, item->header_size, item->payload_size),
         item->asked.rollup.size > 0, staged);

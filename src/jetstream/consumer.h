@@ -128,15 +128,27 @@ struct jetstream_step {
  * deadline. */
 bool jetstream_consumer_next(struct jetstream_consumer *consumer, uint64_t durable_seq,
                              int64_t now_ns, struct jetstream_step *out);
+
+#define JETSTREAM_STRETCH_REQUESTS_MAX 16
+#define JETSTREAM_STRETCH_MESSAGES_MAX 256
+
 /* Messages that jetstream_consumer_next() would give one after another, to requests that wait, each
- * for the first time: how many at most, and the first delivery. For each, _to says which subject
- * gets it (null: the stretch ends here), and _pass that it was sent, which makes *delivery the
- * next. Nothing else may be asked of the consumer meanwhile. */
-size_t jetstream_consumer_stretch(struct jetstream_consumer *consumer, uint64_t durable_seq,
-                                  int64_t now_ns, struct jetstream_delivery *out);
-struct slice jetstream_consumer_stretch_to(struct jetstream_consumer *consumer, int64_t now_ns);
-void jetstream_consumer_stretch_pass(struct jetstream_consumer *consumer, int64_t now_ns,
-                                     struct jetstream_delivery *delivery);
+ * for the first time. Message i of the stretch goes to to[i % to_count]. */
+struct jetstream_stretch {
+    size_t count;                    /* messages */
+    struct jetstream_delivery first; /* the numbers of the others follow from these */
+    struct slice to[JETSTREAM_STRETCH_REQUESTS_MAX];
+    size_t to_count;
+    uint64_t batch; /* messages that the first request has asked for */
+};
+
+/* False: there is no stretch. Else _pass may follow, and no other call of the consumer before. */
+bool jetstream_consumer_stretch(struct jetstream_consumer *consumer, uint64_t durable_seq,
+                                int64_t now_ns, struct jetstream_stretch *out);
+/* The first count messages of the stretch were sent. */
+void jetstream_consumer_stretch_pass(struct jetstream_consumer *consumer,
+                                     const struct jetstream_stretch *stretch, size_t count,
+                                     int64_t now_ns);
 /* INT64_MAX: none. */
 int64_t jetstream_consumer_deadline(const struct jetstream_consumer *consumer);
 /* Whether the consumer has still to deliver the message, or waits for its acknowledgement. */

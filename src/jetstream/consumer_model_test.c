@@ -77,15 +77,19 @@ static void check_delivery(struct model *m, const struct jetstream_delivery *del
 /* The same messages as from jetstream_consumer_next(), perhaps not all. */
 static void run_stretch(struct model *m)
 {
-    struct jetstream_delivery delivery;
-    size_t count = jetstream_consumer_stretch(m->f.consumer, m->last, m->f.now_ns, &delivery);
-    for (size_t left = pick(m, count + 1); left > 0; left--) {
-        if (!jetstream_consumer_stretch_to(m->f.consumer, m->f.now_ns).data)
-            return;
+    struct jetstream_stretch stretch;
+    if (!jetstream_consumer_stretch(m->f.consumer, m->last, m->f.now_ns, &stretch))
+        return;
+    struct jetstream_delivery delivery = stretch.first;
+    size_t count = pick(m, stretch.count + 1);
+    for (size_t i = 0; i < count; i++) {
         check_delivery(m, &delivery);
-        m->stretched++;
-        jetstream_consumer_stretch_pass(m->f.consumer, m->f.now_ns, &delivery);
+        delivery.stream_seq++;
+        delivery.consumer_seq++;
+        delivery.pending--;
     }
+    m->stretched += count;
+    jetstream_consumer_stretch_pass(m->f.consumer, &stretch, count, m->f.now_ns);
 }
 
 static void run(struct model *m)

@@ -276,18 +276,40 @@ static void serve(struct jetstream_consumer *consumer, struct jetstream_pull *re
     count_served(consumer, request, now_ns);
 }
 
-struct slice jetstream_consumer_pull_first(const struct jetstream_consumer *consumer,
-                                           int64_t now_ns)
+uint64_t jetstream_consumer_pull_turns(const struct jetstream_consumer *consumer, int64_t now_ns,
+                                       struct jetstream_stretch *out)
 {
-    if (consumer->request_count == 0)
-        return SLICE_NULL;
-    const struct jetstream_pull *request = pull_of(consumer->requests.next);
-    return request->bytes > 0 || now_ns >= request->expires_ns ? SLICE_NULL : request->reply;
+    int64_t rounds = JETSTREAM_STRETCH_MESSAGES_MAX;
+    out->to_count = 0;
+    list_for_each (node, &consumer->requests) {
+        const struct jetstream_pull *request = pull_of(node);
+        if (request->bytes > 0 || now_ns >= request->expires_ns ||
+            out->to_count == COUNT_OF(out->to))
+            return out->to_count;
+        if (out->to_count == 0)
+            out->batch = (uint64_t)(request->batch + request->delivered);
+        out->to[out->to_count++] = request->reply;
+        rounds = MIN(rounds, MAX(request->batch, INT64_C(1)));
+    }
+    return (uint64_t)rounds * out->to_count;
 }
 
-void jetstream_consumer_pull_served(struct jetstream_consumer *consumer, int64_t now_ns)
+void jetstream_consumer_pull_served(struct jetstream_consumer *consumer,
+                                    const struct jetstream_stretch *stretch, size_t count,
+                                    int64_t now_ns)
 {
-    count_served(consumer, pull_of(consumer->requests.next), now_ns);
+    /* Whole rounds leave the order as it is, and all but the last end no request. */
+    size_t rounds = MAX(count / stretch->to_count, (size_t)1) - 1;
+    for (struct list *node = consumer->requests.next; rounds > 0 && node != &consumer->requests;
+         node = node->next) {
+        pull_of(node)->delivered += (int64_t)rounds;
+        pull_of(node)->batch -= (int64_t)rounds;
+    }
+    for (count -= rounds * stretch->to_count; count > 0; count--) {
+        jetstream_consumer_pull_free(consumer, consumer->served);
+        consumer->served = NULL;
+        count_served(consumer, pull_of(consumer->requests.next), now_ns);
+    }
 }
 
 /* Whether the message fits into what is left of the request's bytes, which are taken. */

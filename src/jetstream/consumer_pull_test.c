@@ -30,30 +30,45 @@ static void requests_take_turns(void **state)
     fixture_close(&f);
 }
 
+/* Passes up to count_max messages of the next stretch, and notes who gets which. */
+static void pass_stretch(struct consumer_fixture *f, uint64_t durable_seq, size_t count_max,
+                         struct text *order)
+{
+    struct jetstream_stretch stretch;
+    assert_true(jetstream_consumer_stretch(f->consumer, durable_seq, f->now_ns, &stretch));
+    size_t count = MIN(stretch.count, count_max);
+    for (size_t i = 0; i < count; i++) {
+        text_add(order, stretch.to[i % stretch.to_count]);
+        text_add_format(order, "%d ", (int)(stretch.first.stream_seq + i));
+    }
+    jetstream_consumer_stretch_pass(f->consumer, &stretch, count, f->now_ns);
+}
+
 /* Those that follow each other without a step between them go the same way. */
 static void requests_take_turns_in_a_stretch(void **state)
 {
     struct consumer_fixture f;
-    struct jetstream_delivery delivery;
+    struct jetstream_stretch stretch;
     struct text order;
     fixture_open(&f);
     fixture_start(&f, &(struct jetstream_consumer_config){.ack = JETSTREAM_ACK_NONE});
     text_init(&order);
-    fixture_pull(&f, "a", "3");
-    fixture_pull(&f, "b", "2");
-    for (int i = 0; i < 7; i++)
+    fixture_pull(&f, "a", "7");
+    fixture_pull(&f, "b", "4");
+    for (int i = 0; i < 14; i++)
         fixture_publish(&f, "s.1", 5);
-    assert_int_equal(jetstream_consumer_stretch(f.consumer, 6, f.now_ns, &delivery), 6);
-    for (struct slice to; (to = jetstream_consumer_stretch_to(f.consumer, f.now_ns)).data;) {
-        text_add(&order, to);
-        text_add_format(&order, "%d ", (int)delivery.stream_seq);
-        jetstream_consumer_stretch_pass(f.consumer, f.now_ns, &delivery);
-    }
-    assert_string_equal(order.data, "a1 b2 a3 b4 a5 ");
-    assert_int_equal(jetstream_consumer_stretch(f.consumer, 7, f.now_ns, &delivery), 0);
-    fixture_pull(&f, "c", "{\"batch\":1,\"max_bytes\":1}");
-    assert_int_equal(jetstream_consumer_stretch(f.consumer, 7, f.now_ns, &delivery), 2);
-    assert_null(jetstream_consumer_stretch_to(f.consumer, f.now_ns).data);
+    pass_stretch(&f, 14, 5, &order);
+    pass_stretch(&f, 14, SIZE_MAX, &order);
+    pass_stretch(&f, 10, SIZE_MAX, &order);
+    assert_false(jetstream_consumer_stretch(f.consumer, 10, f.now_ns, &stretch));
+    pass_stretch(&f, 14, SIZE_MAX, &order);
+    assert_string_equal(order.data, "a1 b2 a3 b4 a5 b6 a7 b8 a9 a10 a11 ");
+    assert_false(jetstream_consumer_stretch(f.consumer, 14, f.now_ns, &stretch));
+    fixture_pull(&f, "c", "3");
+    fixture_pull(&f, "d", "{\"batch\":1,\"max_bytes\":1}");
+    pass_stretch(&f, 14, SIZE_MAX, &order);
+    assert_string_equal(order.data, "a1 b2 a3 b4 a5 b6 a7 b8 a9 a10 a11 c12 ");
+    assert_false(jetstream_consumer_stretch(f.consumer, 14, f.now_ns, &stretch));
     text_deinit(&order);
     fixture_close(&f);
 }

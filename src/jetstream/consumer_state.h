@@ -205,12 +205,14 @@ struct jetstream_spent *jetstream_consumer_spent_find(const struct jetstream_con
 /* Finds a request for the message, takes its share and fills in out->to and out->pin_id. */
 bool jetstream_consumer_pull_take(struct jetstream_consumer *consumer, struct jetstream_next *next,
                                   int64_t now_ns, struct jetstream_step *out);
-/* Where the request that is next in turn wants its message; null: none is, or it must be looked at.
- */
-struct slice jetstream_consumer_pull_first(const struct jetstream_consumer *consumer,
-                                           int64_t now_ns);
-/* That request has got a message. */
-void jetstream_consumer_pull_served(struct jetstream_consumer *consumer, int64_t now_ns);
+/* Fills in the requests of a stretch, up to one that must be looked at. Returns the number of
+ * messages that they take in turn. */
+uint64_t jetstream_consumer_pull_turns(const struct jetstream_consumer *consumer, int64_t now_ns,
+                                       struct jetstream_stretch *out);
+/* The requests of the stretch have got count messages. */
+void jetstream_consumer_pull_served(struct jetstream_consumer *consumer,
+                                    const struct jetstream_stretch *stretch, size_t count,
+                                    int64_t now_ns);
 /* Ends expired requests, and with is_end those that do not wait; sends heartbeats. */
 void jetstream_consumer_pull_tidy(struct jetstream_consumer *consumer, bool is_end, int64_t now_ns);
 /* Drops the requests whose clients are gone. */

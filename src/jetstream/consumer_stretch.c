@@ -21,40 +21,45 @@ static bool has_other_steps(struct jetstream_consumer *consumer, int64_t now_ns)
            jetstream_unacked_deadline(&consumer->unacked) <= now_ns;
 }
 
-size_t jetstream_consumer_stretch(struct jetstream_consumer *consumer, uint64_t durable_seq,
-                                  int64_t now_ns, struct jetstream_delivery *out)
+bool jetstream_consumer_stretch(struct jetstream_consumer *consumer, uint64_t durable_seq,
+                                int64_t now_ns, struct jetstream_stretch *out)
 {
     uint64_t seq = consumer->next_seq;
     uint64_t pending_max = (uint64_t)MAX(consumer->config->max_ack_pending, INT64_C(0));
     if (consumer->request_count == 0 || seq > durable_seq || is_special(consumer) ||
         has_other_steps(consumer, now_ns) ||
         !jetstream_filter_run(consumer->filter, seq, &consumer->run))
-        return 0;
+        return false;
+    uint64_t taken = jetstream_consumer_pull_turns(consumer, now_ns, out);
     uint64_t count = MIN(consumer->run.end, durable_seq + 1) - seq;
     if (pending_max > 0)
         count = MIN(count, pending_max - MIN(pending_max, consumer->unacked.count));
-    *out = (struct jetstream_delivery){.count = 1,
-                                       .stream_seq = seq,
-                                       .consumer_seq = consumer->delivered.consumer_seq + 1,
-                                       .pending = consumer->run.pending - 1};
-    return count;
+    out->count = (size_t)MIN(MIN(count, taken), (uint64_t)JETSTREAM_STRETCH_MESSAGES_MAX);
+    out->first = (struct jetstream_delivery){.count = 1,
+                                             .stream_seq = seq,
+                                             .consumer_seq = consumer->delivered.consumer_seq + 1,
+                                             .pending = consumer->run.pending - 1};
+    return out->count > 0 && (consumer->config->ack == JETSTREAM_ACK_NONE ||
+                              jetstream_unacked_reserve_new(&consumer->unacked, out->count));
 }
 
-struct slice jetstream_consumer_stretch_to(struct jetstream_consumer *consumer, int64_t now_ns)
+void jetstream_consumer_stretch_pass(struct jetstream_consumer *consumer,
+                                     const struct jetstream_stretch *stretch, size_t count,
+                                     int64_t now_ns)
 {
-    bool has_room = consumer->config->ack == JETSTREAM_ACK_NONE ||
-                    jetstream_unacked_reserve(&consumer->unacked);
-    return has_room ? jetstream_consumer_pull_first(consumer, now_ns) : SLICE_NULL;
-}
-
-void jetstream_consumer_stretch_pass(struct jetstream_consumer *consumer, int64_t now_ns,
-                                     struct jetstream_delivery *delivery)
-{
-    jetstream_consumer_pull_free(consumer, consumer->served);
-    consumer->served = NULL;
-    jetstream_consumer_pull_served(consumer, now_ns);
-    jetstream_consumer_delivered(consumer, delivery->stream_seq, now_ns);
-    delivery->stream_seq++;
-    delivery->consumer_seq++;
-    delivery->pending--;
+    const struct jetstream_delivery *first = &stretch->first;
+    if (count == 0)
+        return;
+    jetstream_consumer_pull_served(consumer, stretch, count, now_ns);
+    /* The last delivery overwrites all that the others leave, but for these. */
+    size_t others = count - 1;
+    for (size_t i = 0; i < others && consumer->config->ack != JETSTREAM_ACK_NONE; i++)
+        jetstream_unacked_add(&consumer->unacked, first->stream_seq + i, first->consumer_seq + i,
+                              now_ns);
+    consumer->run.next += others;
+    consumer->run.pending -= others;
+    consumer->delivered.consumer_seq += others;
+    if (others > 0)
+        consumer->delivered.stream_seq = first->stream_seq + others - 1;
+    jetstream_consumer_delivered(consumer, first->stream_seq + others, now_ns);
 }

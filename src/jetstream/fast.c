@@ -287,17 +287,16 @@ bool jetstream_fast_take(struct jetstream_stream *stream, const struct jetstream
     return true;
 }
 
-void jetstream_fast_refuse(struct jetstream_stream *stream, const struct jetstream_item *item,
+void jetstream_fast_refuse(struct jetstream_stream *stream, struct slice reply,
                            const struct jetstream_fault *fault)
 {
     struct asked asked;
-    struct jetstream_fast *fast =
-        parse(item->reply, &asked) ? map_get(&stream->fasts, asked.id) : NULL;
+    struct jetstream_fast *fast = parse(reply, &asked) ? map_get(&stream->fasts, asked.id) : NULL;
     if (!fast)
         return;
     fast->pending--;
     if (!fast->may_have_gaps && fast->last == 1) {
-        jetstream_batch_refuse(stream, item->reply, fault);
+        jetstream_batch_refuse(stream, reply, fault);
         fast_free(fast);
         return;
     }
@@ -306,16 +305,16 @@ void jetstream_fast_refuse(struct jetstream_stream *stream, const struct jetstre
     text_add_format(&text, "{\"type\":\"err\",\"seq\":%" PRIu64 ",\"error\":", asked.seq);
     jetstream_fault_write(fault, &text);
     text_add_text(&text, "}");
-    jetstream_batch_answer(stream, item->reply, &text);
+    jetstream_batch_answer(stream, reply, &text);
     text_deinit(&text);
     if (fast->may_have_gaps && !fast->is_ending)
         return;
     if (fast->last == asked.seq)
         fast->last--;
-    (void)end(fast, item->reply, false);
+    (void)end(fast, reply, false);
 }
 
-void jetstream_fast_confirm(struct jetstream_stream *stream, const struct jetstream_item *item)
+void jetstream_fast_confirm(struct jetstream_stream *stream, const struct jetstream_batched *item)
 {
     struct asked asked;
     struct jetstream_fast *fast =

@@ -13,9 +13,9 @@ bool jetstream_fast_is_meant(struct slice reply);
  * Else one of the calls below must follow. */
 bool jetstream_fast_take(struct jetstream_stream *stream, const struct jetstream_item *item);
 /* The stream refuses the message. */
-void jetstream_fast_refuse(struct jetstream_stream *stream, const struct jetstream_item *item,
+void jetstream_fast_refuse(struct jetstream_stream *stream, struct slice reply,
                            const struct jetstream_fault *fault);
 /* The message is durable, or is a repeat of one. */
-void jetstream_fast_confirm(struct jetstream_stream *stream, const struct jetstream_item *item);
+void jetstream_fast_confirm(struct jetstream_stream *stream, const struct jetstream_batched *item);
 /* Forgets all batches. */
 void jetstream_fast_close(struct jetstream_stream *stream);

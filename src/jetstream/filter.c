@@ -245,6 +245,8 @@ static uint64_t count_rows(struct jetstream_filter *filter, const struct jetstre
                            size_t from, size_t to)
 {
     uint64_t count = 0;
+    if (filter->count == 0 && block->live == block->rows && from < to)
+        return to - from;
     for (size_t row = from; row < to; row++) {
         if (row - from == ROWS_WITHOUT_MASK && filter->count > 0 && !filter->is_literal)
             make_mask(filter, block);
@@ -503,6 +505,9 @@ bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq, struct 
         return false;
     const struct jetstream_block *block = index->blocks[jetstream_index_place(index, seq)].block;
     size_t row = jetstream_block_row(block, seq), end = row;
+    if (row < block->rows && block->live == block->rows &&
+        jetstream_block_seq(block, block->rows - 1U) - seq == block->rows - 1U - row)
+        end = block->rows; /* no gap, no removed message */
     while (end < block->rows && end < row + RUN_MAX && jetstream_block_has(block, end) &&
            jetstream_block_seq(block, end) == seq + (end - row))
         end++;

@@ -53,7 +53,7 @@ struct jetstream_haul *jetstream_haul_new(struct jetstream_inlet *inlet)
     haul->build.header.attributes |= BATCH_DELIVERED;
     if (jetstream_inlet_is_mirror(inlet))
         return haul;
-    haul->batch = jetstream_batch_new(haul->stream, size_max);
+    haul->batch = jetstream_batch_new(haul->stream, size_max, 0);
     if (haul->batch)
         return haul;
     haul_free(haul);

@@ -325,14 +325,7 @@ enum err jetstream_index_add(struct jetstream_index *index, const struct jetstre
         entry = add_entry(index, open, subject, row);
     uint64_t count = jetstream_block_get(open, JETSTREAM_BLOCK_COUNT, entry);
     jetstream_block_set(open, JETSTREAM_BLOCK_COUNT, entry, count + 1);
-    jetstream_block_set(open, JETSTREAM_BLOCK_TIME, row, (uint64_t)message->time_ms);
-    jetstream_block_set(open, JETSTREAM_BLOCK_SEQ, row, message->seq - open->first_seq);
-    jetstream_block_set(open, JETSTREAM_BLOCK_SIZE, row, message->size);
-    jetstream_block_set(open, JETSTREAM_BLOCK_ENTRY, row, entry);
-    open->rows++;
-    open->live++;
-    open->bytes += message->size;
-    open->time_max_ms = MAX(open->time_max_ms, message->time_ms);
+    jetstream_block_append(open, message->time_ms, message->seq, message->size, entry);
     struct jetstream_chain *chain = jetstream_subjects_own(&index->subjects, subject);
     if (index->has_steps)
         jetstream_index_steps_add(index, message, chain);

@@ -153,12 +153,18 @@ static void add(struct model *model, uint32_t name, uint64_t history)
         .size = (uint32_t)pick(model, pick(model, 100) == 0 ? UINT32_MAX : 300),
         .name = name,
     };
+    const struct model_message *before = model->count ? &model->messages[model->count - 1] : NULL;
+    bool is_again =
+        before && before->seq + 1 == message.seq && before->name == name && pick(model, 4);
+    if (is_again)
+        message.time_ms = before->time_ms;
     struct jetstream_message added = {.seq = message.seq,
                                       .time_ms = message.time_ms,
                                       .size = message.size,
                                       .subject = model->names[name]};
     allow_memory(model);
-    enum err err = jetstream_index_add(model->index, &added);
+    is_again = is_again && jetstream_index_add_again(model->index, added.seq, added.size);
+    enum err err = is_again ? ERR_OK : jetstream_index_add(model->index, &added);
     if (err) {
         assert_int_equal(err, ERR_NO_MEMORY);
         assert_true(model->budget.size_max < SIZE_MAX / 2);

@@ -71,6 +71,12 @@ void jetstream_index_steps_add(struct jetstream_index *index,
         add(index, message->subject.data, message->subject.size);
 }
 
+void jetstream_index_steps_again(struct jetstream_index *index, uint32_t size)
+{
+    struct step step = {1, size, 0};
+    add(index, &step, sizeof(step));
+}
+
 void jetstream_index_steps_note(struct jetstream_index *index, enum jetstream_index_step what,
                                 uint64_t seq)
 {

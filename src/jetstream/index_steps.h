@@ -25,6 +25,8 @@ NODISCARD enum err jetstream_index_steps_apply(struct jetstream_index *index, st
 void jetstream_index_steps_add(struct jetstream_index *index,
                                const struct jetstream_message *message,
                                const struct jetstream_chain *chain);
+/* The same for jetstream_index_add_again(). */
+void jetstream_index_steps_again(struct jetstream_index *index, uint32_t size);
 enum jetstream_index_step {
     JETSTREAM_INDEX_STEP_NAMED = 1U << 31,
     JETSTREAM_INDEX_STEP_REMOVE,

@@ -333,18 +333,19 @@ static void outlet_run(struct core *core, struct core_task *task)
     }
     jetstream_outlet_judge(outlet);
     jetstream_ack_text_reset(&js->ack_text);
+    size_t left = JETSTREAM_STRETCH_ANY;
     for (unsigned i = 1;; i++) {
-        bool has_stretch = !outlet->has_step && jetstream_stretch_send(outlet, now_ns) > 0;
+        bool has_stretch = !outlet->has_step && jetstream_stretch_send(outlet, now_ns, &left) > 0;
+        if (left == 0 || ((has_stretch || i % LOOK_EVERY == 0) && core_time_is_up(core))) {
+            core_task_post(core, task);
+            exchange->ops->flush(exchange);
+            return;
+        }
         if (!outlet->has_step &&
             !jetstream_consumer_next(outlet->consumer, outlet->stream->durable_seq, now_ns,
                                      &outlet->step))
             break;
         if (!do_step(outlet)) {
-            exchange->ops->flush(exchange);
-            return;
-        }
-        if ((has_stretch || i % LOOK_EVERY == 0) && core_time_is_up(core)) {
-            core_task_post(core, task);
             exchange->ops->flush(exchange);
             return;
         }

@@ -30,21 +30,29 @@ static bool is_ready(const struct jetstream_stream *stream)
            broker_keeper_is_ready(broker_partition_at(stream->topic, 0));
 }
 
-static void item_init(struct jetstream_item *item, const struct jetstream_publish *publish)
+/* item: zeros, or the message before. To clear what it asks would cost more than all the rest. */
+static void item_set(struct jetstream_item *item, const struct jetstream_publish *publish)
 {
     struct slice payload = buf_range_slice(publish->payload);
-    *item = (struct jetstream_item){
-        .subject = publish->subject,
-        .reply = publish->reply,
-        .header_size = publish->header_size,
-        .payload_size = publish->payload.size - publish->header_size,
-        .buf = publish->payload.buf,
-        .content = payload.data,
-        .is_fast = jetstream_fast_is_meant(publish->reply),
-        .is_own = publish->is_own,
-    };
-    if (item->header_size > 0)
-        jetstream_asked_read(slice_make(payload.data, item->header_size), &item->asked);
+    if (item->header_size > 0 || publish->header_size > 0)
+        jetstream_asked_read(slice_make(payload.data, publish->header_size), &item->asked);
+    item->subject = publish->subject;
+    item->reply = publish->reply;
+    item->header_size = publish->header_size;
+    item->payload_size = publish->payload.size - publish->header_size;
+    item->buf = publish->payload.buf;
+    item->content = payload.data;
+    item->seq = 0;
+    item->is_repeat = false;
+    item->is_fast = jetstream_fast_is_meant(publish->reply);
+    item->is_own = publish->is_own;
+}
+
+static void release(struct jetstream_publish *publish)
+{
+    if (publish->has_ref)
+        buf_unref(publish->payload.buf);
+    publish->has_ref = false;
 }
 
 /* Whether messages of the batch could change the answer. */
@@ -64,8 +72,8 @@ static bool is_known(struct jetstream_stream *stream, const struct jetstream_ite
 }
 
 /* Tells who traces the message what becomes of it. fault NULL: it is stored. */
-static void tell(const struct jetstream_stream *stream, struct jetstream_publish *publish,
-                 const struct jetstream_fault *fault)
+static inline void tell(const struct jetstream_stream *stream, struct jetstream_publish *publish,
+                        const struct jetstream_fault *fault)
 {
     struct exchange_trace *trace = publish->trace;
     publish->trace = NULL;
@@ -86,14 +94,18 @@ static void add(struct jetstream_stream *stream, struct jetstream_publish *publi
     struct jetstream_fault fault;
     if (!jetstream_check(stream, item, &(struct jetstream_staged){0}, &fault)) {
         if (item->is_fast)
-            jetstream_fast_refuse(stream, item, &fault);
+            jetstream_fast_refuse(stream, item->reply, &fault);
         else
             jetstream_batch_refuse(stream, item->reply, &fault);
         tell(stream, publish, &fault);
         return;
     }
-    if (!*batch)
-        *batch = jetstream_batch_new(stream, (size_t)stream->topic->config->max_message_bytes);
+    if (!*batch) {
+        size_t left = stream->inbox_count - (size_t)(publish - stream->inbox);
+        *batch = jetstream_batch_new(
+            stream, (size_t)stream->topic->config->max_message_bytes,
+            needs_order(stream, item) ? 0 : MIN(left, (size_t)JETSTREAM_PUBLISH_BATCH_COUNT));
+    }
     enum err err = *batch ? jetstream_batch_add(*batch, item) : ERR_NO_MEMORY;
     if (err) {
         jetstream_batch_fail(stream, item, err);
@@ -113,34 +125,60 @@ static void deny(struct jetstream_stream *stream, struct jetstream_publish *publ
     tell(stream, publish, &fault);
 }
 
+static bool has_room(const struct jetstream_batch *batch, size_t size)
+{
+    return batch->stored < JETSTREAM_PUBLISH_BATCH_COUNT &&
+           batch->build.records.size + size <= JETSTREAM_PUBLISH_BATCH_SIZE;
+}
+
 /* Adds the message to *batch, which it may send first. False: the log takes nothing now. */
 static bool take(struct jetstream_stream *stream, struct jetstream_publish *publish,
-                 struct jetstream_batch **batch)
+                 struct jetstream_item *item, struct jetstream_batch **batch)
 {
     struct slice payload = buf_range_slice(publish->payload);
-    struct jetstream_item item;
+    item_set(item, publish);
+    if (*batch && (!has_room(*batch, payload.size) || needs_order(stream, item))) {
+        jetstream_batch_send(*batch);
+        *batch = NULL;
+    }
+    if (!is_ready(stream))
+        return false;
     if (publish->is_denied) {
         deny(stream, publish);
         return true;
     }
-    item_init(&item, publish);
-    if (*batch && ((*batch)->stored == JETSTREAM_PUBLISH_BATCH_COUNT ||
-                   (*batch)->build.records.size + payload.size > JETSTREAM_PUBLISH_BATCH_SIZE ||
-                   needs_order(stream, &item))) {
-        jetstream_batch_send(*batch);
-        *batch = NULL;
-    }
-    if (!is_ready(stream) || !is_known(stream, &item))
+    if (!is_known(stream, item))
         return false;
-    if (item.asked.batch.size > 0 && !item.is_fast) {
-        jetstream_atomic_take(stream, &item, payload);
+    if (item->asked.batch.size > 0 && !item->is_fast) {
+        jetstream_atomic_take(stream, item, payload);
         return true;
     }
-    if (item.is_fast && !jetstream_fast_take(stream, &item))
+    if (item->is_fast && !jetstream_fast_take(stream, item))
         return true;
-    add(stream, publish, &item, batch);
-    jetstream_batch_release(&item);
+    add(stream, publish, item, batch);
+    jetstream_batch_release(item);
     return true;
+}
+
+/* Behind a message without headers that has joined the batch, another one passes the same checks
+ * unless it is larger. Takes such messages from at on; returns the place of the next one. */
+static size_t take_plain(struct jetstream_stream *stream, struct jetstream_batch *batch, size_t at)
+{
+    const struct jetstream_batched *last = &batch->items[batch->count - 1];
+    if (last->header_size > 0 || jetstream_limits_may_refuse(stream->config))
+        return at;
+    batch->plain_size_max = MAX(batch->plain_size_max, last->payload_size);
+    for (; at < stream->inbox_count; at++) {
+        struct jetstream_publish *publish = &stream->inbox[at];
+        if (publish->header_size > 0 || publish->is_denied || publish->trace ||
+            publish->payload.size > batch->plain_size_max ||
+            !has_room(batch, publish->payload.size) || jetstream_fast_is_meant(publish->reply) ||
+            !jetstream_batch_add_plain(batch, publish))
+            break;
+        stream->inbox_size -= publish->payload.size;
+        release(publish);
+    }
+    return at;
 }
 
 void jetstream_publish_expire(struct jetstream_stream *stream)
@@ -155,14 +193,15 @@ static void publish_run(struct core *core, struct core_task *task)
     struct jetstream_stream *stream = CONTAINER_OF(task, struct jetstream_stream, publish_task);
     struct exchange *exchange = stream->js->exchange;
     struct jetstream_batch *batch = NULL;
+    struct jetstream_item item = {.header_size = 0};
     size_t at = 0;
     jetstream_publish_expire(stream);
-    while (at < stream->inbox_count && is_ready(stream) &&
-           take(stream, &stream->inbox[at], &batch)) {
+    while (at < stream->inbox_count && take(stream, &stream->inbox[at], &item, &batch)) {
         tell(stream, &stream->inbox[at], NULL);
         stream->inbox_size -= stream->inbox[at].payload.size;
-        buf_unref(stream->inbox[at].payload.buf);
-        at++;
+        release(&stream->inbox[at++]);
+        if (batch && batch->count > 0)
+            at = take_plain(stream, batch, at);
     }
     if (batch)
         jetstream_batch_send(batch);
@@ -189,6 +228,21 @@ static bool inbox_reserve(struct jetstream_stream *stream)
     return true;
 }
 
+/* There is room for it. One reference serves all messages in a row that lie in one buffer. */
+static void inbox_add(struct jetstream_stream *stream, const struct jetstream_publish *publish)
+{
+    struct jetstream_publish *at = &stream->inbox[stream->inbox_count++];
+    *at = *publish;
+    if (!at->has_ref && at != stream->inbox && at[-1].has_ref &&
+        at[-1].payload.buf == at->payload.buf)
+        at[-1].has_ref = false;
+    else if (!at->has_ref)
+        buf_ref(at->payload.buf);
+    at->has_ref = true;
+    stream->inbox_size += at->payload.size;
+    jetstream_publish_resume(stream);
+}
+
 /* The message under the name that the stream gives it, in a buffer of its own. */
 static bool transform(struct jetstream_stream *stream, struct jetstream_publish *publish)
 {
@@ -212,6 +266,7 @@ static bool transform(struct jetstream_stream *stream, struct jetstream_publish 
         memcpy(at, payload.data, payload.size);
         publish->payload =
             (struct buf_range){buf, (uint32_t)(at - buf->data), (uint32_t)payload.size};
+        publish->has_ref = true;
     }
     text_deinit(&subject);
     return buf != NULL;
@@ -228,6 +283,7 @@ bool jetstream_publish_own(struct jetstream_stream *stream, const struct text *t
         .payload = {buf, (uint32_t)subject_size, (uint32_t)(text->size - subject_size)},
         .header_size = (uint32_t)header_size,
         .subject = slice_make(buf->data, subject_size),
+        .has_ref = true,
         .is_own = true,
     };
     if (stream->has_transform && subject_matches(publish.subject, stream->transform.source)) {
@@ -236,9 +292,7 @@ bool jetstream_publish_own(struct jetstream_stream *stream, const struct text *t
         if (!is_good)
             return false;
     }
-    stream->inbox[stream->inbox_count++] = publish;
-    stream->inbox_size += publish.payload.size;
-    jetstream_publish_resume(stream);
+    inbox_add(stream, &publish);
     return true;
 }
 
@@ -274,19 +328,16 @@ bool jetstream_publish_receive(struct exchange_service *service, struct exchange
                      !broker_mandate_writes(stream->js->core, message->mandate,
                                             stream->account->name, stream->topic->name),
     };
-    if (!stream->has_transform || !subject_matches(message->subject, stream->transform.source))
-        buf_ref(message->payload.buf);
-    else if (!transform(stream, &publish))
+    if (stream->has_transform && subject_matches(message->subject, stream->transform.source) &&
+        !transform(stream, &publish))
         return false;
     message->trace = NULL;
     if (publish.trace && publish.trace->is_only) {
         tell(stream, &publish, NULL);
-        buf_unref(publish.payload.buf);
+        release(&publish);
         return true;
     }
-    stream->inbox[stream->inbox_count++] = publish;
-    stream->inbox_size += message->payload.size;
-    jetstream_publish_resume(stream);
+    inbox_add(stream, &publish);
     return true;
 }
 
@@ -304,7 +355,7 @@ void jetstream_publish_refuse_all(struct jetstream_stream *stream,
     for (size_t i = 0; i < stream->inbox_count; i++) {
         jetstream_batch_refuse(stream, stream->inbox[i].reply, fault);
         tell(stream, &stream->inbox[i], fault);
-        buf_unref(stream->inbox[i].payload.buf);
+        release(&stream->inbox[i]);
     }
     stream->inbox_count = 0;
     stream->inbox_size = 0;
@@ -325,7 +376,7 @@ void jetstream_publish_deinit(struct jetstream_stream *stream)
     jetstream_fault_set(&gone, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     for (size_t i = 0; i < stream->inbox_count; i++) {
         tell(stream, &stream->inbox[i], &gone);
-        buf_unref(stream->inbox[i].payload.buf);
+        release(&stream->inbox[i]);
     }
     core_task_cancel(&stream->publish_task);
     jetstream_atomic_close(stream);

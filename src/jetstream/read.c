@@ -4,7 +4,8 @@
 
 #include <stdlib.h>
 
-#define NEAR 8 /* records that are passed one by one */
+#define NEAR       8    /* records that are passed one by one */
+#define AHEAD_SIZE 1024 /* bytes: the processor is asked for records before they are read */
 
 struct jetstream_window {
     struct list node; /* of windows; the one used last comes first */
@@ -111,11 +112,19 @@ static struct jetstream_window *window_open(struct jetstream_stream *stream, int
     return window;
 }
 
+static enum err window_take(const struct jetstream_window *window, const struct record *record,
+                            struct jetstream_found *out)
+{
+    const struct jetstream_walk *walk = &window->walk;
+    out->time_ms = jetstream_walk_time_ms(walk, record);
+    return jetstream_record_read(&window->stream->place, walk->header.attributes & BATCH_DELIVERED,
+                                 record, &window->js->scratch, &out->parts);
+}
+
 static enum err window_get(struct jetstream_window *window, int64_t offset,
                            struct jetstream_found *out)
 {
     struct jetstream_walk *walk = &window->walk;
-    struct jetstream *js = window->js;
     struct record record;
     if (window->err) { /* the next one who asks reads again */
         window->next = window->first;
@@ -132,12 +141,8 @@ static enum err window_get(struct jetstream_window *window, int64_t offset,
         window->at = err ? INT64_MAX : found + 1;
         if (err || found > offset)
             return ERR_NOT_FOUND;
-        if (found < offset)
-            continue;
-        out->time_ms = jetstream_walk_time_ms(walk, &record);
-        return jetstream_record_read(&window->stream->place,
-                                     walk->header.attributes & BATCH_DELIVERED, &record,
-                                     &js->scratch, &out->parts);
+        if (found == offset)
+            return window_take(window, &record, out);
     }
 }
 
@@ -179,6 +184,21 @@ enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool 
         return ERR_NO_MEMORY;
     list_push_back(&window->waits, &wait->node);
     return ERR_AGAIN;
+}
+
+bool jetstream_read_next(struct jetstream *js, struct jetstream_found *out)
+{
+    struct jetstream_window *window = LIST_ENTRY(js->windows.next, struct jetstream_window, node);
+    struct slice records = window->walk.records;
+    struct record record;
+    for (size_t at = AHEAD_SIZE; at < AHEAD_SIZE + 192 && at < records.size; at += 64)
+        __builtin_prefetch(records.data + at);
+    if (record_next(&records, &record) != ERR_OK ||
+        jetstream_walk_offset(&window->walk, &record) != window->at)
+        return false;
+    window->walk.records = records;
+    window->at++;
+    return window_take(window, &record, out) == ERR_OK;
 }
 
 void jetstream_read_durable(struct jetstream_stream *stream)

@@ -18,6 +18,9 @@ struct jetstream_found {
  * following messages will be wanted, too. ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
                                       struct jetstream_wait *wait, struct jetstream_found *out);
+/* Right after a call of _get or _next that has returned a message: the message with the next
+ * sequence, which must be durable. False: it needs jetstream_read_get(). */
+NODISCARD bool jetstream_read_next(struct jetstream *js, struct jetstream_found *out);
 /* More of the stream is durable. */
 void jetstream_read_durable(struct jetstream_stream *stream);
 /* Forgets what was read of the stream, which is being closed or has lost messages. */

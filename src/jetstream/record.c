@@ -102,9 +102,8 @@ enum err jetstream_record_make(const struct jetstream_parts *parts, struct slice
                                struct arena *arena, struct build_record *out)
 {
     struct slice subject = parts->subject;
-    bool is_plain = !prefix.data || begins_with(subject, prefix);
-    struct slice key = prefix.data && is_plain ? behind(subject, prefix.size) : subject;
-    *out = (struct build_record){.key = key, .value = parts->payload};
+    bool is_plain = jetstream_record_make_plain(subject, parts->payload, prefix, out);
+    struct slice key = out->key;
     if (parts->header.size == 0 && is_plain)
         return ERR_OK;
     struct record_header *headers = make_headers(parts, arena, out);
@@ -234,6 +233,12 @@ enum err jetstream_record_read(const struct jetstream_place *place, bool is_ours
                                const struct record *record, struct text *scratch,
                                struct jetstream_parts *out)
 {
+    struct slice payload = slice_or_empty(record->value);
+    if (is_ours && record->header_count == 0 && record->key.data && !place->key_prefix.data) {
+        *out = (struct jetstream_parts){
+            .subject = record->key, .header = SLICE_LITERAL(""), .payload = payload};
+        return ERR_OK;
+    }
     text_clear(scratch);
     struct slice subject = jetstream_record_subject(place, is_ours, record, scratch);
     if (!subject.data)
@@ -248,10 +253,6 @@ enum err jetstream_record_read(const struct jetstream_place *place, bool is_ours
         return ERR_NO_MEMORY;
     if (at != SIZE_MAX)
         subject.data = (const uint8_t *)scratch->data + at;
-    *out = (struct jetstream_parts){
-        .subject = subject,
-        .header = header,
-        .payload = record->value.data ? record->value : SLICE_LITERAL(""),
-    };
+    *out = (struct jetstream_parts){.subject = subject, .header = header, .payload = payload};
     return ERR_OK;
 }

@@ -25,6 +25,17 @@ struct slice jetstream_record_prefix(struct slice stream, uint8_t *memory);
 /* *out points into the parts and the arena. ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_record_make(const struct jetstream_parts *parts, struct slice prefix,
                                          struct arena *arena, struct build_record *out);
+/* The same for a message without headers. False: the record needs a header for its subject. */
+static inline bool jetstream_record_make_plain(struct slice subject, struct slice payload,
+                                               struct slice prefix, struct build_record *out)
+{
+    bool is_plain = subject.size >= prefix.size &&
+                    slice_equal_short(slice_make(subject.data, prefix.size), prefix);
+    size_t cut = is_plain ? prefix.size : 0;
+    *out = (struct build_record){.key = slice_make(subject.data + cut, subject.size - cut),
+                                 .value = payload};
+    return is_plain;
+}
 
 /* Where a record lies. */
 struct jetstream_place {

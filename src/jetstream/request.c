@@ -450,12 +450,12 @@ enum jetstream_request_ack jetstream_request_ack(struct slice body, struct slice
         enum jetstream_request_ack ack;
         bool has_rest;
     } words[] = {
-        {"+ACK", JETSTREAM_REQUEST_ACK, false}, {"+OK", JETSTREAM_REQUEST_ACK, false},
-        {"+NXT", JETSTREAM_REQUEST_NXT, true},  {"-NAK", JETSTREAM_REQUEST_NAK, true},
-        {"+WPI", JETSTREAM_REQUEST_WPI, false}, {"+TERM", JETSTREAM_REQUEST_TERM, true},
+        {"+OK", JETSTREAM_REQUEST_ACK, false},   {"+NXT", JETSTREAM_REQUEST_NXT, true},
+        {"-NAK", JETSTREAM_REQUEST_NAK, true},   {"+WPI", JETSTREAM_REQUEST_WPI, false},
+        {"+TERM", JETSTREAM_REQUEST_TERM, true},
     };
     *out_rest = SLICE_NULL;
-    if (body.size == 0)
+    if (body.size == 0 || slice_equal_short(body, SLICE_LITERAL("+ACK")))
         return JETSTREAM_REQUEST_ACK;
     for (size_t i = 0; i < COUNT_OF(words); i++) {
         size_t size = strlen(words[i].word);

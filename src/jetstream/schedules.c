@@ -122,16 +122,13 @@ static void update(struct jetstream_stream *stream, const struct jetstream_sched
     }
 }
 
-enum err jetstream_schedules_take(struct jetstream_stream *stream,
-                                  const struct jetstream_news *news)
+static NOINLINE enum err take(struct jetstream_stream *stream, const struct jetstream_news *news)
 {
     struct jetstream_schedule said = {0};
     enum jetstream_error error;
     enum err err = ERR_OK;
     struct jetstream_schedule_entry entry = {
         .seq = news->seq, .subject_size = news->subject.size, .subject = news->subject.data};
-    if (!stream->config->allow_schedules)
-        return ERR_OK;
     if (news->asked->has_schedule)
         jetstream_schedule_read(news->header, &said);
     enum jetstream_cron kind =
@@ -149,6 +146,12 @@ enum err jetstream_schedules_take(struct jetstream_stream *stream,
     if (stream->stage == JETSTREAM_STAGE_OPEN && news->asked->has_schedule)
         jetstream_schedules_watch(stream);
     return err;
+}
+
+enum err jetstream_schedules_take(struct jetstream_stream *stream,
+                                  const struct jetstream_news *news)
+{
+    return stream->config->allow_schedules ? take(stream, news) : ERR_OK;
 }
 
 void jetstream_schedules_forget(struct jetstream_stream *stream, uint64_t seq)

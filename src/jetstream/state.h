@@ -145,8 +145,9 @@ struct jetstream_schedules {
 
 /* A message that was published on a subject of the stream. */
 struct jetstream_publish {
-    struct buf_range payload; /* a reference */
+    struct buf_range payload;
     uint32_t header_size;
+    bool has_ref; /* of payload.buf; else a later message of the inbox has it */
     struct slice subject;
     struct slice reply;
     bool is_own;                  /* of the server, not of a client */

@@ -115,6 +115,13 @@ bool jetstream_stream_keeps(const struct jetstream_stream *stream, struct slice 
            jetstream_outlet_is_wanted(stream, subject);
 }
 
+bool jetstream_stream_only_counts(const struct jetstream_stream *stream)
+{
+    const struct jetstream_stream_config *config = stream->config;
+    return !stream->has_republish && !config->allow_schedules &&
+           config->retention != JETSTREAM_RETENTION_INTEREST && config->max_msgs_per_subject <= 0;
+}
+
 enum err jetstream_stream_add(struct jetstream_stream *stream, const struct jetstream_news *news)
 {
     struct jetstream_message message = {

@@ -61,6 +61,9 @@ struct jetstream_news {
     struct slice payload;
     const struct jetstream_asked *asked;
 };
+/* Whether jetstream_stream_add() has nothing to do for messages without headers but to add them to
+ * the index, and to apply limits on the whole stream. */
+bool jetstream_stream_only_counts(const struct jetstream_stream *stream);
 /* Adds it to the index, and removes what the limits of the stream no longer allow. ERR_NO_MEMORY:
  * not added. */
 NODISCARD enum err jetstream_stream_add(struct jetstream_stream *stream,

@@ -2,114 +2,101 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stretch.h"
 
-#include "wire/nats_line.h"
+#include "jetstream/lane.h"
 
-#define MESSAGES_MAX 64 /* until somebody looks at the clock */
-#define WAYS_MAX     4  /* requests in turn */
-/* "HMSG ", blanks, two numbers, line ends. */
-#define LINE_SIZE ((size_t)5 + 4 + 2 * DIGITS_MAX + 2 + 2)
+/* Messages that are worth a write of their own to a client. */
+#define SHARE_MIN 64
 
-/* Where one request has its messages. */
-struct way {
-    const uint8_t *to; /* the address of its subject, which stays while the request waits */
-    struct exchange_lane lane;
-};
-
-struct stretch {
+struct sender {
     struct jetstream_outlet *outlet;
     struct exchange *exchange;
-    struct way ways[WAYS_MAX];
-    unsigned way_count;
-    struct exchange_lane lane; /* at is NULL: none is open */
-    size_t ack_size;           /* most bytes of a subject for acknowledgements */
+    struct exchange_lane found[JETSTREAM_STRETCH_REQUESTS_MAX]; /* of each request */
+    struct exchange_lane lane;                                  /* that is open */
+    size_t ack_size; /* most bytes of a subject for acknowledgements */
 };
 
-static void close_lane(struct stretch *stretch)
+/* Returns the number of messages before the first one whose subject needs the exchange's look. */
+static size_t find_lanes(struct sender *sender, const struct jetstream_stretch *stretch)
 {
-    if (stretch->lane.at)
-        stretch->exchange->ops->lane_close(stretch->exchange, &stretch->lane);
+    uint32_t account = sender->outlet->stream->account->number;
+    for (size_t i = 0; i < MIN(stretch->to_count, stretch->count); i++)
+        if (!sender->exchange->ops->lane_find(sender->exchange, account, stretch->to[i],
+                                              &sender->found[i]))
+            return i;
+    return stretch->count;
 }
 
-/* NULL: messages to this subject need the exchange's look. */
-static const struct exchange_lane *find_lane(struct stretch *stretch, struct slice to)
+/* A client with two requests gets the messages of one in a turn: it works on them and asks again
+ * while the next ones are written. Larger requests overlap anyway, as turns end. */
+static bool asks_ahead(const struct sender *sender, const struct jetstream_stretch *stretch)
 {
-    for (unsigned i = 0; i < stretch->way_count; i++)
-        if (stretch->ways[i].to == to.data)
-            return &stretch->ways[i].lane;
-    struct way *way = &stretch->ways[stretch->way_count < WAYS_MAX ? stretch->way_count++ : 0];
-    way->to = to.data;
-    if (stretch->exchange->ops->lane_find(stretch->exchange,
-                                          stretch->outlet->stream->account->number, to, &way->lane))
-        return &way->lane;
-    way->to = NULL;
-    return NULL;
+    return stretch->to_count > 1 && sender->found[0].sub == sender->found[1].sub &&
+           stretch->batch >= SHARE_MIN && stretch->batch <= JETSTREAM_STRETCH_MESSAGES_MAX;
 }
 
-/* Opens the lane of the subject with room for the message. */
-static bool open_lane(struct stretch *stretch, struct slice to, const struct jetstream_parts *parts)
-{
-    const struct exchange_lane *lane = find_lane(stretch, to);
-    if (!lane || (parts->header.size > 0 && !lane->takes_headers))
-        return false;
-    size_t size = LINE_SIZE + parts->subject.size + lane->sid.size + stretch->ack_size +
-                  parts->header.size + parts->payload.size;
-    bool is_open = stretch->lane.at && stretch->lane.sub == lane->sub;
-    if (is_open && size <= (size_t)(stretch->lane.end - stretch->lane.at))
-        return true;
-    close_lane(stretch);
-    stretch->lane = *lane;
-    return stretch->exchange->ops->lane_open(stretch->exchange, &stretch->lane, size);
-}
-
-static void write_message(struct stretch *stretch, const struct jetstream_found *found,
+/* False: the message needs publish. */
+static bool write_message(struct sender *sender, const struct exchange_lane *to,
+                          const struct jetstream_found *found,
                           const struct jetstream_delivery *delivery)
 {
     const struct jetstream_parts *parts = &found->parts;
-    struct exchange_lane *lane = &stretch->lane;
-    size_t size = parts->header.size + parts->payload.size;
-    uint8_t *at = wire_nats_line_begin(lane->at, parts->subject, lane->sid, parts->header.size > 0);
-    at = jetstream_ack_text_write(&stretch->outlet->stream->js->ack_text, delivery, found->time_ms,
+    struct exchange_lane *lane = &sender->lane;
+    bool has_header = parts->header.size > 0;
+    size_t size = parts->subject.size + sender->ack_size + parts->header.size + parts->payload.size;
+    if ((has_header && !to->takes_headers) ||
+        !jetstream_lane_reserve(sender->exchange, lane, to, size))
+        return false;
+    uint8_t *at = wire_nats_line_begin(lane->at, parts->subject, lane->sid, has_header);
+    at = jetstream_ack_text_write(&sender->outlet->stream->js->ack_text, delivery, found->time_ms,
                                   at);
     *at++ = ' ';
-    if (parts->header.size > 0) {
-        at = wire_nats_line_number(at, parts->header.size);
-        *at++ = ' ';
-    }
-    at = wire_nats_line_number(at, size);
-    *at++ = '\r';
-    *at++ = '\n';
-    at = wire_nats_line_add(at, parts->header);
-    at = wire_nats_line_add(at, parts->payload);
-    *at++ = '\r';
-    *at++ = '\n';
-    lane->at = at;
-    lane->messages++;
-    lane->bytes += size;
+    jetstream_lane_end(lane, at, parts->header, parts->payload);
+    return true;
 }
 
-size_t jetstream_stretch_send(struct jetstream_outlet *outlet, int64_t now_ns)
+/* Returns the number of messages that were written, count at most. */
+static size_t write_all(struct sender *sender, const struct jetstream_stretch *stretch,
+                        size_t count)
 {
-    struct jetstream_consumer *consumer = outlet->consumer;
-    struct jetstream_stream *stream = outlet->stream;
-    struct jetstream_delivery delivery;
+    struct jetstream_outlet *outlet = sender->outlet;
+    struct jetstream_delivery delivery = stretch->first;
     struct jetstream_found found;
-    size_t count = jetstream_consumer_stretch(consumer, stream->durable_seq, now_ns, &delivery);
     size_t sent = 0;
-    if (count < 2)
-        return 0;
-    struct stretch stretch = {.outlet = outlet, .exchange = stream->js->exchange};
-    stretch.ack_size =
-        jetstream_ack_text_start(&stream->js->ack_text, stream->config->name, outlet->name);
-    for (; stretch.ack_size > 0 && sent < MIN(count, (size_t)MESSAGES_MAX); sent++) {
-        struct slice to = jetstream_consumer_stretch_to(consumer, now_ns);
-        if (!to.data ||
-            jetstream_read_get(stream, delivery.stream_seq, true, &outlet->wait, &found) ||
-            !open_lane(&stretch, to, &found.parts))
+    for (size_t turn = 0; sent < count; sent++) {
+        if (!(sent > 0 && jetstream_read_next(outlet->stream->js, &found)) &&
+            jetstream_read_get(outlet->stream, delivery.stream_seq, true, &outlet->wait, &found))
             break;
-        write_message(&stretch, &found, &delivery);
-        jetstream_consumer_stretch_pass(consumer, now_ns, &delivery);
+        if (!write_message(sender, &sender->found[turn], &found, &delivery))
+            break;
+        turn = turn + 1 == stretch->to_count ? 0 : turn + 1;
+        delivery.stream_seq++;
+        delivery.consumer_seq++;
+        delivery.pending--;
     }
     list_remove(&outlet->wait.node); /* the step that comes now waits for itself */
-    close_lane(&stretch);
+    jetstream_lane_close(sender->exchange, &sender->lane);
+    return sent;
+}
+
+size_t jetstream_stretch_send(struct jetstream_outlet *outlet, int64_t now_ns, size_t *left)
+{
+    struct jetstream_stream *stream = outlet->stream;
+    struct jetstream_stretch stretch;
+    struct sender sender; /* lanes are not cleared: most stretches use one or two */
+    if (!jetstream_consumer_stretch(outlet->consumer, stream->durable_seq, now_ns, &stretch) ||
+        stretch.count < 2)
+        return 0;
+    sender.outlet = outlet;
+    sender.exchange = stream->js->exchange;
+    sender.lane.at = NULL;
+    sender.ack_size =
+        jetstream_ack_text_start(&stream->js->ack_text, stream->config->name, outlet->name);
+    size_t count = sender.ack_size > 0 ? find_lanes(&sender, &stretch) : 0;
+    if (*left == JETSTREAM_STRETCH_ANY && count > 1 && asks_ahead(&sender, &stretch))
+        *left = (size_t)stretch.batch;
+    size_t sent = write_all(&sender, &stretch, MIN(count, *left));
+    if (*left != JETSTREAM_STRETCH_ANY)
+        *left -= sent;
+    jetstream_consumer_stretch_pass(outlet->consumer, &stretch, sent, now_ns);
     return sent;
 }

@@ -4,5 +4,9 @@
 
 #include "jetstream/outlet.h"
 
-/* Sends messages of which none needs a step of its own, up to some number; returns how many. */
-size_t jetstream_stretch_send(struct jetstream_outlet *outlet, int64_t now_ns);
+#define JETSTREAM_STRETCH_ANY SIZE_MAX
+
+/* Sends messages of which none needs a step of its own, up to some number; returns how many.
+ * *left: limit on the messages of this turn, which it counts down; JETSTREAM_STRETCH_ANY at first.
+ */
+size_t jetstream_stretch_send(struct jetstream_outlet *outlet, int64_t now_ns, size_t *left);

@@ -144,15 +144,15 @@ static void compact(struct jetstream_unacked *unacked)
     unacked->end = end;
 }
 
-static bool reserve_message(struct jetstream_unacked *unacked)
+bool jetstream_unacked_reserve_new(struct jetstream_unacked *unacked, size_t count)
 {
-    if (unacked->end < unacked->capacity)
+    if (unacked->end + count <= unacked->capacity)
         return true;
-    if (unacked->count < unacked->capacity / 2) {
+    if (unacked->count + count <= unacked->capacity / 2) {
         compact(unacked);
         return true;
     }
-    size_t capacity = MAX(unacked->capacity * 2, (size_t)CAPACITY_MIN);
+    size_t capacity = MAX(MAX(unacked->capacity * 2, unacked->end + count), (size_t)CAPACITY_MIN);
     struct jetstream_unacked_message *messages = jetstream_memory_resize(
         unacked->budget, unacked->messages, unacked->capacity * sizeof(*messages),
         capacity * sizeof(*messages));
@@ -320,7 +320,8 @@ int64_t jetstream_unacked_deadline(struct jetstream_unacked *unacked)
 
 bool jetstream_unacked_reserve(struct jetstream_unacked *unacked)
 {
-    return reserve_message(unacked) && (unacked->queued == 0 || reserve_timer(unacked));
+    return jetstream_unacked_reserve_new(unacked, 1) &&
+           (unacked->queued == 0 || reserve_timer(unacked));
 }
 
 void jetstream_unacked_add(struct jetstream_unacked *unacked, uint64_t seq, uint64_t consumer_seq,
@@ -345,7 +346,7 @@ void jetstream_unacked_resend(struct jetstream_unacked *unacked,
 enum err jetstream_unacked_restore(struct jetstream_unacked *unacked,
                                    const struct jetstream_unacked_message *message, bool is_queued)
 {
-    if (!reserve_message(unacked) || !reserve_timer(unacked))
+    if (!jetstream_unacked_reserve_new(unacked, 1) || !reserve_timer(unacked))
         return ERR_NO_MEMORY;
     jetstream_unacked_add(unacked, message->seq, message->consumer_seq, message->sent_ns);
     struct jetstream_unacked_message *added = &unacked->messages[unacked->end - 1];

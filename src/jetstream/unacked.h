@@ -52,6 +52,8 @@ void jetstream_unacked_set_waits(struct jetstream_unacked *unacked, const int64_
 
 /* Room for one jetstream_unacked_add() or _resend(), which cannot fail then. */
 NODISCARD bool jetstream_unacked_reserve(struct jetstream_unacked *unacked);
+/* Room for count calls of jetstream_unacked_add(). */
+NODISCARD bool jetstream_unacked_reserve_new(struct jetstream_unacked *unacked, size_t count);
 /* The first delivery of a message; seq is greater than all before. */
 void jetstream_unacked_add(struct jetstream_unacked *unacked, uint64_t seq, uint64_t consumer_seq,
                            int64_t now_ns);

@@ -57,17 +57,17 @@ static uint8_t *put_line(uint8_t *at, const struct delivery *delivery, const str
     const struct nats_message *message = delivery->message;
     at = wire_nats_line_begin(at, message->subject, nats_conn_sid(sub), delivery->has_headers);
     if (message->reply.data) {
-        at = wire_nats_line_add(at, message->reply);
+        at = slice_put(at, message->reply);
         *at++ = ' ';
     }
     if (delivery->has_headers) {
-        at = wire_nats_line_add(at, message->header_text);
+        at = slice_put(at, message->header_text);
         *at++ = ' ';
     }
     if (delivery->has_headers || message->header_size == 0)
-        at = wire_nats_line_add(at, message->size_text);
+        at = slice_put(at, message->size_text);
     else
-        at = wire_nats_line_number(at, message->payload.size - message->header_size);
+        at = digits_put(at, message->payload.size - message->header_size);
     *at++ = '\r';
     *at++ = '\n';
     return at;
@@ -105,7 +105,7 @@ static bool make_text(struct delivery *delivery, const struct nats_sub *sub)
     if (!is_small)
         return true;
     body.size -= 2; /* a letter may lie where no line end follows */
-    at = wire_nats_line_add(at, buf_range_slice(body));
+    at = slice_put(at, buf_range_slice(body));
     *at++ = '\r';
     *at++ = '\n';
     delivery->head_size = 0;

@@ -239,6 +239,27 @@ bool nats_exchange_receive(const struct nats_sub *sub, struct nats_message *mess
     return is_taken;
 }
 
+bool nats_exchange_take(struct exchange_service *service, struct nats_conn *conn,
+                        const struct wire_nats_request *request, struct buf_range payload)
+{
+    struct exchange_message received; /* every field is set, which is quicker than to clear it */
+    received.account = conn->account;
+    received.subject = request->subject;
+    received.reply = request->reply;
+    received.header_size = request->header_size;
+    received.client = SLICE_NULL;
+    received.mandate = SLICE_NULL;
+    received.payload = payload;
+    received.is_full = false;
+    received.trace = NULL;
+    bool is_taken = service->receive(service, &received);
+    if (received.is_full)
+        nats_stall_begin(conn, NULL);
+    metric_add(&conn->home->counters.out_messages, is_taken);
+    metric_add(&conn->home->counters.out_bytes, is_taken ? payload.size : 0);
+    return is_taken;
+}
+
 enum err nats_exchange_open(struct nats *nats)
 {
     struct nats_exchange *exchange = calloc(1, sizeof(*exchange));

@@ -18,6 +18,9 @@ NODISCARD enum err nats_exchange_open(struct nats *nats);
 void nats_exchange_close(struct nats *nats);
 /* Gives a message to the service whose subscription it is. */
 bool nats_exchange_receive(const struct nats_sub *sub, struct nats_message *message);
+/* The same for a client's message that has no trace, no mandate and no other subscriber. */
+bool nats_exchange_take(struct exchange_service *service, struct nats_conn *conn,
+                        const struct wire_nats_request *request, struct buf_range payload);
 /* Core 0: the filter has got or lost subscribers, here or on another core. */
 void nats_exchange_notice(struct nats_core *home, uint32_t account, struct slice filter);
 /* Core 0: there may be other accounts. */

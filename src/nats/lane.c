@@ -3,6 +3,8 @@
 #include "nats/lane.h"
 
 #include "nats/conn.h"
+#include "nats/space.h"
+#include "nats/view.h"
 
 /* Nothing about a message decides whether the subscription gets it. */
 static bool takes_all(const struct nats_sub *sub)
@@ -17,8 +19,11 @@ bool nats_lane_find(struct nats_core *home, struct slice to, struct exchange_lan
     if (!taker)
         return false;
     struct nats_sub *sub = CONTAINER_OF(taker->plain[0], struct nats_sub, interest);
-    *out = (struct exchange_lane){
-        .sub = sub, .sid = nats_conn_sid(sub), .takes_headers = sub->conn->headers};
+    const struct interest *interest = nats_view_interest(nats_space_get(home, 0), to);
+    *out = (struct exchange_lane){.sub = sub,
+                                  .sid = nats_conn_sid(sub),
+                                  .takes_headers = sub->conn->headers,
+                                  .start_size = interest_series_start_size(interest, taker)};
     return takes_all(sub);
 }
 

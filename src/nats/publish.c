@@ -6,6 +6,7 @@
 #include "nats/audit.h"
 #include "nats/bound.h"
 #include "nats/crossing.h"
+#include "nats/exchange.h"
 #include "nats/guard.h"
 #include "nats/maker.h"
 #include "nats/mapping.h"
@@ -26,12 +27,12 @@ static bool begins_with(struct slice subject, const char *prefix)
 
 /* Subjects that servers alone may use; refused as nats-server does, though nothing here uses them.
  */
-static bool is_reserved(struct slice subject)
+static inline bool is_reserved(struct slice subject)
 {
     return begins_with(subject, "$NRG.") || begins_with(subject, "_GR_.");
 }
 
-static bool is_reserved_reply(struct slice reply)
+static inline bool is_reserved_reply(struct slice reply)
 {
     return begins_with(reply, "$JS.ACK.") || begins_with(reply, "_R_.") ||
            begins_with(reply, "_GR_.");
@@ -110,15 +111,21 @@ bool nats_publish_spread(struct nats_core *home, struct nats_message *message)
     return true; /* whether anybody wanted it is not known */
 }
 
+/* The subscription of a match that has no other; NULL: none, or several. */
+static const struct nats_sub *only_sub(const struct interest_match *match)
+{
+    bool is_one = match->plain_count == 1 && (match->core_count | match->group_count) == 0;
+    return is_one ? CONTAINER_OF(match->plain[0], struct nats_sub, interest) : NULL;
+}
+
 const struct interest_match *nats_publish_taker(struct nats_core *home, struct slice to)
 {
     const struct interest_match *match;
     const struct nats_space *space = nats_space_get(home, 0);
-    if (!space || interest_match_series(nats_view_interest(space, to), to, &match) != ERR_OK ||
-        match->plain_count != 1 || match->core_count > 0 || match->group_count > 0)
+    if (!space || interest_match_series(nats_view_interest(space, to), to, &match) != ERR_OK)
         return NULL;
-    const struct nats_sub *sub = CONTAINER_OF(match->plain[0], struct nats_sub, interest);
-    return sub->conn && !sub->conn->move ? match : NULL;
+    const struct nats_sub *sub = only_sub(match);
+    return sub && sub->conn && !sub->conn->move ? match : NULL;
 }
 
 void nats_publish_unanswered(struct nats_conn *conn, struct slice subject, struct slice reply)
@@ -152,6 +159,13 @@ void nats_publish_unanswered(struct nats_conn *conn, struct slice subject, struc
 static bool publish(struct nats_conn *conn, const struct wire_nats_request *request,
                     struct buf *buf, const struct interest_match *match)
 {
+    struct buf_range payload = {buf, (uint32_t)(request->payload.data - buf->data),
+                                (uint32_t)request->payload.size};
+    bool must_vouch = conn->home->is_guarded && !begins_with(request->subject, "$JS.") &&
+                      nats_crossing_must_vouch(conn);
+    const struct nats_sub *only = only_sub(match);
+    if (only && !only->conn && !must_vouch && !conn->home->trace)
+        return nats_exchange_take(only->service, conn, request, payload);
     struct nats_message message; /* every field is set: clearing it first is what would cost most */
     message.publisher = conn;
     message.source = NULL;
@@ -164,14 +178,12 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
     message.also_size = 0;
     message.account = conn->account;
     message.trace = conn->home->trace;
-    message.payload = (struct buf_range){buf, (uint32_t)(request->payload.data - buf->data),
-                                         (uint32_t)request->payload.size};
+    message.payload = payload;
     message.met_full = false;
     message.names_client = false;
     message.hops = 0;
     message.mandate_size = 0;
-    if (!conn->home->is_guarded || begins_with(message.subject, "$JS.") ||
-        !nats_crossing_must_vouch(conn))
+    if (!must_vouch)
         return spread(conn->home, &message, match);
     struct nats_message vouched;
     if (!nats_crossing_vouch(conn, &message, &vouched))
@@ -257,8 +269,9 @@ void nats_publish_as(struct nats_conn *conn, const struct wire_nats_request *req
                      struct buf *buf)
 {
     struct nats_core *home = conn->home;
-    if ((conn->is_checked || is_special(request->subject) || is_special(request->reply)) &&
-        !may_go_on(conn, request)) {
+    bool has_reserved = (is_special(request->subject) && is_reserved(request->subject)) ||
+                        (is_special(request->reply) && is_reserved_reply(request->reply));
+    if ((conn->is_checked || has_reserved) && !may_go_on(conn, request)) {
         if (home->trace)
             nats_trace_refuse(home->trace);
         return;

@@ -51,7 +51,7 @@ void build_restart(struct build *build, size_t size_max)
 
 /* Adds the encoded size of bytes that may be null. False: more than a record can hold. size is
  * below 2^31 before, so that nothing overflows. */
-static bool nullable_count(struct slice bytes, size_t *size)
+static INLINE bool nullable_count(struct slice bytes, size_t *size)
 {
     if (bytes.data == NULL) {
         *size += varint_i32_size(-1);
@@ -78,14 +78,12 @@ static enum err headers_count(const struct build_record *record, size_t *size)
     return ERR_OK;
 }
 
-static uint8_t *put_nullable(uint8_t *at, struct slice bytes)
+static INLINE uint8_t *put_nullable(uint8_t *at, struct slice bytes)
 {
     if (bytes.data == NULL)
         return at + varint_i32_put(at, -1);
     at += varint_i32_put(at, (int32_t)bytes.size);
-    if (bytes.size > 0)
-        memcpy(at, bytes.data, bytes.size);
-    return at + bytes.size;
+    return slice_put(at, bytes);
 }
 
 struct deltas {
@@ -133,7 +131,7 @@ static enum err body_add(struct codec_output *records, const struct build_record
     size_t size = varint_i32_size((int32_t)body_size) + body_size;
     if (size > records->size_max - records->size)
         return ERR_TOO_LARGE;
-    err = codec_output_reserve(records, size);
+    err = size <= records->capacity - records->size ? ERR_OK : codec_output_reserve(records, size);
     if (err != ERR_OK)
         return err;
     uint8_t *start = records->data + records->size;
@@ -144,7 +142,41 @@ static enum err body_add(struct codec_output *records, const struct build_record
     return ERR_OK;
 }
 
-enum err build_add(struct build *build, const struct build_record *record)
+/* Below it, each of three numbers and their sum take two bytes at most. */
+#define PLAIN_NUMBER_END 2048
+
+static INLINE uint8_t *plain_put(uint8_t *at, size_t number)
+{
+    return at + varint_i64_put(at, (int64_t)(number & (4 * PLAIN_NUMBER_END - 1)));
+}
+
+/* Most records that the server makes have a key, a value, no headers, and the time of the first
+ * one. False: not added, and the long way decides. */
+static INLINE bool plain_add(struct build *build, const struct build_record *record)
+{
+    struct batch_header *header = &build->header;
+    struct codec_output *records = &build->records;
+    size_t key = record->key.size, value = record->value.size;
+    size_t offset = (size_t)header->last_offset_delta + 1;
+    if (header->record_count == 0 || build->skipped > 0 || record->header_count > 0 ||
+        !record->key.data || !record->value.data || (key | value | offset) >= PLAIN_NUMBER_END ||
+        record->timestamp_ms != header->base_timestamp_ms)
+        return false;
+    size_t body_size = 6 + (offset >= 64) + (key >= 64) + (value >= 64) + key + value;
+    if (records->size + 2 + body_size > MIN(records->capacity, records->size_max))
+        return false;
+    uint8_t *at = plain_put(records->data + records->size, body_size);
+    at[0] = at[1] = 0; /* attributes, and the time's delta */
+    at = slice_put(plain_put(plain_put(at + 2, offset), key), record->key);
+    at = slice_put(plain_put(at, value), record->value);
+    *at++ = 0;
+    records->size = (size_t)(at - records->data);
+    header->last_offset_delta++;
+    header->record_count++;
+    return true;
+}
+
+static NOINLINE enum err any_add(struct build *build, const struct build_record *record)
 {
     struct batch_header *header = &build->header;
     bool first = header->record_count == 0;
@@ -165,6 +197,11 @@ enum err build_add(struct build *build, const struct build_record *record)
     header->record_count++;
     build->skipped = 0;
     return ERR_OK;
+}
+
+enum err build_add(struct build *build, const struct build_record *record)
+{
+    return plain_add(build, record) ? ERR_OK : any_add(build, record);
 }
 
 /* Appends a batch of these plain records, compressed as the header's attributes say. */

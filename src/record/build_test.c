@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/endian.h"
+#include "base/varint.h"
 #include "record/sample.h"
 
 #define MIB              ((size_t)1024 * 1024)
@@ -465,11 +466,64 @@ static void records_that_break_the_header_are_corrupt(void **state)
     codec_output_deinit(&out);
 }
 
+static void add_number(struct codec_output *out, int64_t number)
+{
+    uint8_t bytes[VARINT_U64_SIZE_MAX];
+    size_t size = varint_u64_put(bytes, number < 0 ? 1 : (uint64_t)number * 2);
+    assert_int_equal(codec_output_add(out, slice_make(bytes, size)), ERR_OK);
+}
+
+/* Records without headers are written and read a shorter way while their numbers are short. */
+static void plain_records_of_every_length_of_numbers(void **state)
+{
+    static const int sizes[] = {-1, 0, 1, 56, 57, 58, 63, 64, 2047, 2048, 8180, 8191, 8192};
+    static const uint8_t bytes[8192 + 16] = {1, 2, 3, 4, 5, 6, 7, 8, 9};
+    struct codec_output body, expected;
+    struct build build;
+    codec_output_init(&body, MIB);
+    codec_output_init(&expected, MIB);
+    build_init(&build, 64 * MIB);
+    for (size_t offset = 0; offset < 8300; offset++) {
+        int key = sizes[offset % COUNT_OF(sizes)];
+        int value = sizes[offset / COUNT_OF(sizes) % COUNT_OF(sizes)];
+        struct build_record made = {.key = key < 0 ? SLICE_NULL : slice_make(bytes, (size_t)key),
+                                    .value = value < 0 ? SLICE_NULL
+                                                       : slice_make(bytes + 1, (size_t)value)};
+        body.size = expected.size = 0;
+        add_number(&body, 0);
+        add_number(&body, 0);
+        add_number(&body, (int64_t)offset);
+        add_number(&body, key);
+        assert_int_equal(codec_output_add(&body, made.key), ERR_OK);
+        add_number(&body, value);
+        assert_int_equal(codec_output_add(&body, made.value), ERR_OK);
+        add_number(&body, 0);
+        add_number(&expected, (int64_t)body.size);
+        assert_int_equal(codec_output_add(&expected, slice_make(body.data, body.size)), ERR_OK);
+        size_t start = build.records.size;
+        assert_int_equal(build_add(&build, &made), ERR_OK);
+        struct slice written = slice_make(build.records.data + start, build.records.size - start);
+        assert_true(slice_equal(written, slice_make(expected.data, expected.size)));
+        struct slice cut = slice_make(written.data, written.size - 1);
+        struct record record;
+        assert_int_equal(record_next(&cut, &record), ERR_CORRUPT);
+        assert_int_equal(record_next(&written, &record), ERR_OK);
+        assert_int_equal(written.size + (size_t)record.header_count, 0);
+        assert_int_equal(record.offset_delta, offset);
+        assert_true(slice_equal(record.key, made.key) && !record.key.data == (key < 0));
+        assert_true(slice_equal(record.value, made.value) && !record.value.data == (value < 0));
+    }
+    build_deinit(&build);
+    codec_output_deinit(&body);
+    codec_output_deinit(&expected);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_built_is_read_back),
         cmocka_unit_test(writes_the_bytes_another_implementation_writes),
+        cmocka_unit_test(plain_records_of_every_length_of_numbers),
         cmocka_unit_test(offsets_may_be_left_out),
         cmocka_unit_test(recompresses_anothers_batch),
         cmocka_unit_test(a_full_build_refuses_more),

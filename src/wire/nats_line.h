@@ -4,31 +4,34 @@
 
 #include "base/digits.h"
 
-/* All return the place behind what they wrote. */
-static inline uint8_t *wire_nats_line_add(uint8_t *at, struct slice bytes)
-{
-    memcpy(at, bytes.data, bytes.size);
-    return at + bytes.size;
-}
+/* Limit on the bytes of a message beside subject, sid, reply subject, headers and payload: "HMSG ",
+ * blanks, two numbers, line ends. */
+#define WIRE_NATS_LINE_SIZE ((size_t)5 + 4 + 2 * DIGITS_MAX + 2 + 2)
 
-static inline uint8_t *wire_nats_line_number(uint8_t *at, size_t number)
-{
-    char digits[DIGITS_MAX];
-    char *end = digits + sizeof(digits);
-    const char *start = digits_before(end, number);
-    return wire_nats_line_add(at, slice_make(start, (size_t)(end - start)));
-}
-
-/* "MSG subject sid ", or HMSG for a message with headers. */
+/* "MSG subject sid ", or HMSG for a message with headers. Returns the place behind it. */
 static inline uint8_t *wire_nats_line_begin(uint8_t *at, struct slice subject, struct slice sid,
                                             bool has_headers)
 {
     if (has_headers)
         *at++ = 'H';
     memcpy(at, "MSG ", 4);
-    at = wire_nats_line_add(at + 4, subject);
+    at = slice_put(at + 4, subject);
     *at++ = ' ';
-    at = wire_nats_line_add(at, sid);
+    at = slice_put(at, sid);
     *at++ = ' ';
     return at;
+}
+
+/* The sizes that end the line, then headers and payload. Returns the place behind the message. */
+static inline uint8_t *wire_nats_line_end(uint8_t *at, struct slice header, struct slice payload)
+{
+    if (header.size > 0) {
+        at = digits_put(at, header.size);
+        *at++ = ' ';
+    }
+    at = digits_put(at, header.size + payload.size);
+    memcpy(at, "\r\n", 2);
+    at = slice_put(slice_put(at + 2, header), payload);
+    memcpy(at, "\r\n", 2);
+    return at + 2;
 }

@@ -33,6 +33,7 @@ leat_talk(NAME talk_nats_jetstream_backup SCRIPT jetstream_backup.py LABEL talk 
 leat_talk(NAME talk_nats_jetstream_batches SCRIPT jetstream_batches.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_many SCRIPT jetstream_many.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_large SCRIPT jetstream_large.py LABEL talk TIMEOUT 240)
+leat_talk(NAME talk_nats_jetstream_runs SCRIPT jetstream_runs.py LABEL talk TIMEOUT 240)
 if(TARGET leat)
   leat_talk(NAME talk_nats_jetstream_kafka SCRIPT jetstream_kafka.py LABEL talk TIMEOUT 240
             ENV LEAT=$<TARGET_FILE:leat>)

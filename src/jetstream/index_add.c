@@ -1,0 +1,30 @@
+// Adds a message that has the subject of the one before it, without a search.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/index_state.h"
+#include "jetstream/index_steps.h"
+
+bool jetstream_index_add_again(struct jetstream_index *index, uint64_t seq, uint32_t size)
+{
+    const struct jetstream_index_block *at = &index->blocks[index->block_end - 1];
+    struct jetstream_block *open = at->block;
+    uint32_t subject = index->subjects.recent;
+    if (!subject || seq != index->next_seq || index->messages == UINT32_MAX ||
+        at->edition != index->subjects.cells.edition.number || open->rows == open->row_capacity ||
+        open->live == 0 || seq - open->first_seq > UINT32_MAX)
+        return false;
+    struct jetstream_chain *chain = jetstream_subjects_own(&index->subjects, subject);
+    if (chain->count < 2 || chain->last_seq != seq - 1) /* the second one has more to note */
+        return false;
+    if (index->has_steps)
+        jetstream_index_steps_again(index, size);
+    uint64_t count = jetstream_block_get(open, JETSTREAM_BLOCK_COUNT, chain->open_entry);
+    jetstream_block_set(open, JETSTREAM_BLOCK_COUNT, chain->open_entry, count + 1);
+    jetstream_block_append(open, index->last_ms, seq, size, chain->open_entry);
+    chain->count++;
+    chain->last_seq = seq;
+    index->messages++;
+    index->bytes += size;
+    index->added += size;
+    index->next_seq = seq + 1;
+    return true;
+}
