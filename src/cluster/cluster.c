@@ -237,6 +237,8 @@ static void connections_follow(struct cluster *cluster)
     const struct cluster_mail_ops *ops;
     struct cluster_mails **mails;
     cluster_followers_renew(cluster->followers);
+    if (cluster->inquiries)
+        cluster_inquiries_renew(cluster->inquiries);
     for (size_t i = 0; (mails = mails_at(cluster, i, &ops)); i++)
         if (*mails)
             cluster_mails_renew(*mails);

@@ -92,6 +92,12 @@ void cluster_inquiries_add(struct cluster_inquiries *inquiries, struct cluster_i
     core_task_post(inquiries->core, &desk->task);
 }
 
+void cluster_inquiries_renew(struct cluster_inquiries *inquiries)
+{
+    for (struct desk *desk = inquiries->first; desk; desk = desk->next)
+        (void)cluster_brokers_renew(&inquiries->between, desk->broker, desk->channel);
+}
+
 struct cluster_inquiries *cluster_inquiries_new(struct core *core, const char *client_id,
                                                 const struct cluster_between *between)
 {

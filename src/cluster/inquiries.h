@@ -25,3 +25,5 @@ struct cluster_inquiries *cluster_inquiries_new(struct core *core, const char *c
 /* Fails all that waits. NULL is allowed. */
 void cluster_inquiries_free(struct cluster_inquiries *inquiries);
 void cluster_inquiries_add(struct cluster_inquiries *inquiries, struct cluster_inquiry *inquiry);
+/* The metadata has changed: an inquiry fails at once if its broker has restarted since. */
+void cluster_inquiries_renew(struct cluster_inquiries *inquiries);

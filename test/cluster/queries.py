@@ -394,6 +394,25 @@ class PlayedLeaderTest(Case):
         self.assertEqual(self.member.stop(), 0, self.member.tail())
         self.assertLess(time.monotonic() - began, 3 * leatd.SLOWER)
 
+    def test_a_coordinator_that_has_restarted_is_not_waited_for(self):
+        """A broker that loses its power never answers, and does not close the connection."""
+        self.controller.add(*topic("__consumer_offsets", OFFSETS, 1))
+        self.leader.VERSIONS = {**self.leader.VERSIONS, "ListGroups": (0, 5)}
+        goes_on = threading.Event()
+        self.addCleanup(goes_on.set)
+
+        def silent(_):
+            self.leader.changed.release()
+            self.controller.add_broker(self.leader.port, epoch=2)
+            goes_on.wait(30)
+            self.leader.changed.acquire()
+            raise OSError
+        self.leader.on_listgroups = silent
+        self.start()
+        _, lines = self.member.post("/api/v1/sql", json.dumps(
+            {"sql": "SELECT name FROM sys.groups", "stats": True}))
+        self.assertIn("it has started anew", lines[-1]["@end"]["note"])
+
     def test_the_clusters_acls_hold(self):
         self.member.write(f"127.0.0.1:{self.controller.port}", "broker", 7, "authorizer.class.name="
                           "org.apache.kafka.metadata.authorizer.StandardAuthorizer")

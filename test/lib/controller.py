@@ -142,10 +142,10 @@ class Controller(Node):
                 self.append(value)
             self.changed.notify_all()
 
-    def add_broker(self, port):
-        """Broker 1, which is alive."""
+    def add_broker(self, port, epoch=1):
+        """Broker 1, which is alive; with a greater epoch it has restarted."""
         self.add(record(0, "register_broker", 4, broker_id=1, incarnation_id=b"\3" * 16,
-                        broker_epoch=1, features=[], rack=None, fenced=False,
+                        broker_epoch=epoch, features=[], rack=None, fenced=False,
                         log_dirs=[b"\4" * 16],
                         end_points=[{"name": "INTERNAL", "host": "127.0.0.1", "port": port,
                                      "security_protocol": 0}]))
