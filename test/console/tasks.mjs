@@ -42,7 +42,10 @@ async function look(name) {
 }
 
 async function overview() {
+  const first = page.waitForResponse('**/api/v1/sql')
   await go('')
+  const parts = (await (await first).text()).match(/(?<="part":)\d/g)
+  assert.ok(new Set(parts).size >= 3, 'topics, groups and metrics come in one answer')
   await see('One thing needs you.')
   await see('Nobody reads for billing')
   await page.getByRole('link', { name: 'orders', exact: true }).waitFor()

@@ -130,5 +130,41 @@ export async function query({ sql, params, signal, onRows }: Query): Promise<Res
 export const rows = async <T>(sql: string, params?: Query['params'], signal?: AbortSignal) =>
   (await query({ sql, params, signal })).rows as T[]
 
+type Part = { columns: string[]; from: string; answer: (result: Promise<Result>) => void }
+let gathered: Part[] | null = null
+
+/** Columns of a table or a subquery; `from` may end with a condition. */
+export function select(columns: string[], from: string): Promise<Result> {
+  const parts = gathered
+  if (!parts) return query({ sql: `select ${columns.join()} from ${from}` })
+  return new Promise((answer) => parts.push({ columns, from, answer }))
+}
+
+/** The rows of one part in the answer to all. */
+function partOf(whole: Result, index: number, columns: string[]): Result {
+  const named = ({ row }: Row): Row => {
+    const values: Value[] = JSON.parse(row as string)
+    return Object.fromEntries(columns.map((name, at) => [name, values[at]]))
+  }
+  return { ...whole, rows: whole.rows.filter(({ part }) => part === index).map(named) }
+}
+
+/** All that `ask` selects at once goes in one request: a browser takes longer for a request than
+    the server for a query. If the request fails, each part is asked for alone. */
+export function together<T>(ask: () => T): T {
+  const parts: Part[] = (gathered = [])
+  const asked = ask()
+  gathered = null
+  const selects = parts.map(
+    ({ columns, from }, index) =>
+      `select ${index} as part, json_array(${columns.join()}) as row from ${from}`,
+  )
+  const whole = query({ sql: selects.join(' union all ') })
+  parts.forEach(({ columns, from, answer }, index) =>
+    answer(whole.then((all) => partOf(all, index, columns)).catch(() => select(columns, from))),
+  )
+  return asked
+}
+
 /** A name in a query. */
 export const quoted = (name: string) => `"${name.replaceAll('"', '""')}"`

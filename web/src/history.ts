@@ -1,6 +1,6 @@
 // What the server remembers of itself, its topics and its groups: charts begin with that.
 // SPDX-License-Identifier: Apache-2.0
-import { rows } from './api'
+import { rows, select } from './api'
 import type { Curve } from './chart'
 
 type Line = {
@@ -32,9 +32,12 @@ let halfHour = new Map<string, Curve>()
 let learned: Promise<void> | undefined
 /** Asked once; from then on the pages go on by themselves. Who may not see it begins with nothing. */
 export const learn = () =>
-  (learned ??= read(`seconds = ${FINE_S} and type <> 'partition'`).then(
-    (list) => {
-      halfHour = new Map(list.map((line) => [keyOf(line), curveOf(line)]))
+  (learned ??= select(
+    ['measure', 'type', 'name', 'seconds', 'until', 'numbers'],
+    `sys.history where seconds = ${FINE_S} and type <> 'partition'`,
+  ).then(
+    (answer) => {
+      halfHour = new Map((answer.rows as Line[]).map((line) => [keyOf(line), curveOf(line)]))
     },
     () => {},
   ))

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
-import { Fault, query, rows } from './api'
+import { Fault, rows, select } from './api'
 import { learn, recall } from './history'
 
 const PAUSE_MS = 2000
@@ -156,12 +156,14 @@ export type Topic = {
 export const topicTrails = new Trails('topic ')
 export const written = new Trail('server written')
 export const topics = new Live(async () => {
-  const [list] = await Promise.all([
-    rows<Topic>(
-      'select name, partitions, records, size, internal, subjects, written, cluster from sys.topics',
+  const [answer] = await Promise.all([
+    select(
+      ['name', 'partitions', 'records', 'size', 'internal', 'subjects', 'written', 'cluster'],
+      'sys.topics',
     ),
     learn(),
   ])
+  const list = answer.rows as Topic[]
   const now = Date.now()
   let total = 0
   for (const topic of list) {
@@ -188,7 +190,7 @@ export const groupsNote = signal('')
 export const lagTrails = new Trails()
 export const groups = new Live(async () => {
   const [answer] = await Promise.all([
-    query({ sql: 'select name, type, state, members, lag from sys.groups' }),
+    select(['name', 'type', 'state', 'members', 'lag'], 'sys.groups'),
     learn(),
   ])
   const list = answer.rows as Group[]

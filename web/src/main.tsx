@@ -4,6 +4,7 @@ import { signal } from '@preact/signals'
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
 import { about, learnAbout } from './about'
+import { together } from './api'
 import { GoTo, isGoing } from './goto'
 import { Icon, type IconName, Mark } from './icons'
 import { listenToKeys, Keys } from './keys'
@@ -193,12 +194,9 @@ function Console() {
   )
 }
 
-// The first numbers are on their way while the page is made that they belong to. It is shown with
-// them, in one go, or soon without.
+// The page is made once, with its first numbers, or soon without.
 const PATIENCE_MS = 100
-const first = [topics.now(), learnAbout().catch(() => {})]
-if (place.value.path.length === 0) first.push(pulse.now(), groups.now())
-document.body.hidden = true
-render(<Console />, document.body)
+const lists = place.value.path.length === 0 ? [topics, pulse, groups] : [topics]
+const first = [...together(() => lists.map((list) => list.now())), learnAbout().catch(() => {})]
 const patience = new Promise((resolve) => setTimeout(resolve, PATIENCE_MS))
-Promise.race([Promise.all(first), patience]).then(() => (document.body.hidden = false))
+Promise.race([Promise.all(first), patience]).then(() => render(<Console />, document.body))

@@ -1,6 +1,6 @@
 // The server's own numbers over time, from its metrics.
 // SPDX-License-Identifier: Apache-2.0
-import { rows } from './api'
+import { select } from './api'
 import { learn } from './history'
 import { Live, Trail } from './live'
 
@@ -26,11 +26,10 @@ export const trails = {
 
 const COMMIT = 'leat_journal_commit_seconds'
 type Metric = { name: string; labels: string; value: number }
-/** One question, since the first page waits for it. */
-const METRICS = `select name, labels, value from sys.metrics
+const METRICS = `(select name, labels, value from sys.metrics
   where name like '${COMMIT}%' or name in ('leat_bytes_sent_total', 'leat_disk_free_bytes',
     'leat_disk_bytes', 'leat_disk_full')
-  union all select 'connections', protocol, count(*) from sys.connections group by protocol`
+  union all select 'connections', protocol, count(*) from sys.connections group by protocol)`
 let before: { sum: number; count: number; buckets: [number, number][] } | null = null
 
 /** Mean and 99th percentile of the commits since the last call. */
@@ -59,7 +58,9 @@ function commits(metrics: Metric[]): [number | null, number | null] {
 const healthOf = async (): Promise<Health> => (await fetch('healthz')).json()
 
 export const pulse = new Live(async (): Promise<Pulse> => {
-  const [metrics, health] = await Promise.all([rows<Metric>(METRICS), healthOf(), learn()])
+  const asked = select(['name', 'labels', 'value'], METRICS)
+  const [answer, health] = await Promise.all([asked, healthOf(), learn()])
+  const metrics = answer.rows as Metric[]
   const clients = metrics.filter(({ name }) => name === 'connections')
   const kafka = clients.find(({ labels }) => labels === 'kafka')?.value ?? 0
   const nats = clients.reduce((sum, { value }) => sum + value, 0) - kafka
