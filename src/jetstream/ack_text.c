@@ -46,7 +46,7 @@ static char *before(char *at, uint64_t number)
 }
 
 /* digit: the last one of a number behind a dot. False: the number needs one more, and is spoilt. */
-static bool increment(char *digit)
+static INLINE bool increment(char *digit)
 {
     for (; *digit == '9'; digit--)
         *digit = '0';
@@ -54,7 +54,7 @@ static bool increment(char *digit)
 }
 
 /* The same for a number above 0. False: its first digit has become 0. */
-static bool decrement(char *digit)
+static INLINE bool decrement(char *digit)
 {
     for (; *digit == '0'; digit--)
         *digit = '9';
@@ -62,8 +62,8 @@ static bool decrement(char *digit)
 }
 
 /* Makes the numbers those of the next message, if each keeps its length. */
-static bool count_on(struct jetstream_ack_text *ack, const struct jetstream_delivery *delivery,
-                     int64_t time_ms)
+static INLINE bool count_on(struct jetstream_ack_text *ack,
+                            const struct jetstream_delivery *delivery, int64_t time_ms)
 {
     const struct jetstream_delivery *last = &ack->last;
     return last->count > 0 && delivery->count == last->count && time_ms == ack->time_ms &&
@@ -74,25 +74,33 @@ static bool count_on(struct jetstream_ack_text *ack, const struct jetstream_deli
            decrement(ack->numbers + sizeof(ack->numbers) - 1);
 }
 
-/* All behind the consumer's name. */
-static struct slice write_numbers(struct jetstream_ack_text *ack,
-                                  const struct jetstream_delivery *delivery, int64_t time_ms)
+static NOINLINE void set_numbers(struct jetstream_ack_text *ack,
+                                 const struct jetstream_delivery *delivery, int64_t time_ms)
 {
-    const char *end = ack->numbers + sizeof(ack->numbers);
-    if (!count_on(ack, delivery, time_ms)) {
-        if (ack->time_size == 0 || ack->time_ms != time_ms)
-            set_time(ack, time_ms);
-        char *at = before(ack->numbers + sizeof(ack->numbers), delivery->pending) - ack->time_size;
-        memcpy(at, ack->time + sizeof(ack->time) - ack->time_size, ack->time_size);
-        *--at = '.';
-        ack->consumer_digit = at - 1;
-        at = before(at, delivery->consumer_seq);
-        ack->stream_digit = at - 1;
-        at = before(at, delivery->stream_seq);
-        ack->numbers_size = (size_t)(end - before(at, delivery->count));
-    }
-    ack->last = *delivery;
-    return slice_make(end - ack->numbers_size, ack->numbers_size);
+    char *end = ack->numbers + sizeof(ack->numbers);
+    if (ack->time_size == 0 || ack->time_ms != time_ms)
+        set_time(ack, time_ms);
+    char *at = before(end, delivery->pending) - ack->time_size;
+    memcpy(at, ack->time + sizeof(ack->time) - ack->time_size, ack->time_size);
+    *--at = '.';
+    ack->consumer_digit = at - 1;
+    at = before(at, delivery->consumer_seq);
+    ack->stream_digit = at - 1;
+    at = before(at, delivery->stream_seq);
+    ack->numbers_size = (size_t)(end - before(at, delivery->count));
+}
+
+/* All behind the consumer's name. */
+static INLINE struct slice write_numbers(struct jetstream_ack_text *ack,
+                                         const struct jetstream_delivery *delivery, int64_t time_ms)
+{
+    if (!count_on(ack, delivery, time_ms))
+        set_numbers(ack, delivery, time_ms);
+    ack->last.count = delivery->count; /* one by one, as the caller has just written them */
+    ack->last.stream_seq = delivery->stream_seq;
+    ack->last.consumer_seq = delivery->consumer_seq;
+    ack->last.pending = delivery->pending;
+    return slice_make(ack->numbers + sizeof(ack->numbers) - ack->numbers_size, ack->numbers_size);
 }
 
 struct slice jetstream_ack_text_make(struct jetstream_ack_text *ack, struct slice stream,

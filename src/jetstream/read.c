@@ -4,8 +4,9 @@
 
 #include <stdlib.h>
 
-#define NEAR       8    /* records that are passed one by one */
-#define AHEAD_SIZE 1024 /* bytes: the processor is asked for records before they are read */
+#define NEAR       8            /* records that are passed one by one */
+#define AHEAD_SIZE 1024         /* bytes: the processor is asked for records before they are read */
+#define LINE_SIZE  ((size_t)64) /* bytes that it fetches at once */
 
 struct jetstream_window {
     struct list node; /* of windows; the one used last comes first */
@@ -189,14 +190,19 @@ enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool 
 bool jetstream_read_next(struct jetstream *js, struct jetstream_found *out)
 {
     struct jetstream_window *window = LIST_ENTRY(js->windows.next, struct jetstream_window, node);
-    struct slice records = window->walk.records;
+    struct slice *records = &window->walk.records;
     struct record record;
-    for (size_t at = AHEAD_SIZE; at < AHEAD_SIZE + 192 && at < records.size; at += 64)
-        __builtin_prefetch(records.data + at);
-    if (record_next(&records, &record) != ERR_OK ||
-        jetstream_walk_offset(&window->walk, &record) != window->at)
+    if (records->size > AHEAD_SIZE + 2 * LINE_SIZE) {
+        __builtin_prefetch(records->data + AHEAD_SIZE);
+        __builtin_prefetch(records->data + AHEAD_SIZE + LINE_SIZE);
+        __builtin_prefetch(records->data + AHEAD_SIZE + 2 * LINE_SIZE);
+    }
+    if (record_next(records, &record) != ERR_OK)
         return false;
-    window->walk.records = records;
+    if (jetstream_walk_offset(&window->walk, &record) != window->at) {
+        *records = slice_make(record.whole.data, record.whole.size + records->size);
+        return false;
+    }
     window->at++;
     return window_take(window, &record, out) == ERR_OK;
 }

@@ -229,16 +229,10 @@ static size_t place_in(const struct text *scratch, struct slice part)
     return is_inside ? (size_t)(at - scratch->data) : SIZE_MAX;
 }
 
-enum err jetstream_record_read(const struct jetstream_place *place, bool is_ours,
-                               const struct record *record, struct text *scratch,
-                               struct jetstream_parts *out)
+static NOINLINE enum err read_any(const struct jetstream_place *place, bool is_ours,
+                                  const struct record *record, struct text *scratch,
+                                  struct jetstream_parts *out)
 {
-    struct slice payload = slice_or_empty(record->value);
-    if (is_ours && record->header_count == 0 && record->key.data && !place->key_prefix.data) {
-        *out = (struct jetstream_parts){
-            .subject = record->key, .header = SLICE_LITERAL(""), .payload = payload};
-        return ERR_OK;
-    }
     text_clear(scratch);
     struct slice subject = jetstream_record_subject(place, is_ours, record, scratch);
     if (!subject.data)
@@ -253,6 +247,19 @@ enum err jetstream_record_read(const struct jetstream_place *place, bool is_ours
         return ERR_NO_MEMORY;
     if (at != SIZE_MAX)
         subject.data = (const uint8_t *)scratch->data + at;
-    *out = (struct jetstream_parts){.subject = subject, .header = header, .payload = payload};
+    *out = (struct jetstream_parts){
+        .subject = subject, .header = header, .payload = slice_or_empty(record->value)};
+    return ERR_OK;
+}
+
+enum err jetstream_record_read(const struct jetstream_place *place, bool is_ours,
+                               const struct record *record, struct text *scratch,
+                               struct jetstream_parts *out)
+{
+    if (!is_ours || record->header_count > 0 || !record->key.data || place->key_prefix.data)
+        return read_any(place, is_ours, record, scratch, out);
+    *out = (struct jetstream_parts){.subject = record->key,
+                                    .header = SLICE_LITERAL(""),
+                                    .payload = slice_or_empty(record->value)};
     return ERR_OK;
 }
