@@ -291,10 +291,13 @@ static void test_series_is_matched_once(void **state)
         if (i % 100 == 0 && i > 0)
             assert_int_equal(interest_series_start_size(interest, match),
                              i == 500 ? 0 : strlen("_INBOX.abc."));
-        if (i == 500)
+        if (i == 500) { /* a subject that a filter names whole is a series of one */
+            assert_int_equal(interest_match_series(interest, text, &match), ERR_OK);
+            assert_int_equal(match->plain_count, 2);
             interest_remove(interest, &one);
+        }
     }
-    assert_int_equal(hits_of(interest), 1000 - 3);
+    assert_int_equal(hits_of(interest), 1001 - 3);
     assert_int_equal(interest_match_series(interest, slice_text("_INBOX.abc."), &match), ERR_OK);
     assert_int_equal(match->plain_count, 0);
     assert_int_equal(interest_match_series(interest, slice_text("_INBOX.abc.1.2"), &match), ERR_OK);

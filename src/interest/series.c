@@ -45,10 +45,11 @@ static bool fits(const struct interest *interest, const struct interest_series *
                  struct slice subject)
 {
     size_t size = series->start_size;
-    return series->token_count > 0 && series->changes == interest->cache.changes &&
-           subject.size > size &&
+    bool is_whole = series->token_count == 0;
+    return series->is_used && series->changes == interest->cache.changes &&
+           (is_whole ? subject.size == size : subject.size > size) &&
            slice_equal_short(slice_make(subject.data, size), slice_make(series->start, size)) &&
-           has_tokens(subject, size, series->token_count);
+           (is_whole || has_tokens(subject, size, series->token_count));
 }
 
 struct interest_box *interest_series_get(struct interest *interest, struct slice subject)
@@ -67,7 +68,9 @@ size_t interest_series_start_size(const struct interest *interest,
                                   const struct interest_match *match)
 {
     const struct interest_series *series = &interest->series[interest->series_last];
-    return series->token_count == 1 && &series->box->match == match ? series->start_size : 0;
+    return series->is_used && series->token_count == 1 && &series->box->match == match
+               ? series->start_size
+               : 0;
 }
 
 struct interest_box *interest_series_put(struct interest *interest, struct slice subject,
@@ -75,15 +78,15 @@ struct interest_box *interest_series_put(struct interest *interest, struct slice
 {
     const struct interest_token *tokens =
         (const struct interest_token *)(const void *)interest->tokens.data;
-    size_t depth = interest->depth;
-    if (depth >= interest->tokens.count)
-        return NULL;
-    size_t start_size = (size_t)(tokens[depth].text.data - subject.data);
+    size_t depth = MIN((size_t)interest->depth, interest->tokens.count);
+    size_t start_size = depth == interest->tokens.count
+                            ? subject.size
+                            : (size_t)(tokens[depth].text.data - subject.data);
     if (start_size > INTEREST_SERIES_SIZE_MAX)
         return NULL;
     struct interest_series *series =
         &interest->series[interest->series_hand++ % INTEREST_SERIES_COUNT];
-    series->token_count = 0;
+    series->is_used = false;
     series->box = interest_cache_box(series->box, size);
     if (!series->box)
         return NULL;
@@ -91,6 +94,7 @@ struct interest_box *interest_series_put(struct interest *interest, struct slice
     series->start_size = (uint32_t)start_size;
     series->token_count = (uint32_t)(interest->tokens.count - depth);
     series->changes = interest->cache.changes;
+    series->is_used = true;
     return series->box;
 }
 

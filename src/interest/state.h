@@ -146,7 +146,8 @@ struct interest_series {
     struct interest_box *box;
     uint64_t changes;     /* of the interest, until then */
     uint32_t start_size;  /* of the beginning, with its last dot */
-    uint32_t token_count; /* behind it; 0: the entry is empty */
+    uint32_t token_count; /* behind it; 0: none, the beginning is the whole subject */
+    bool is_used;
     uint8_t start[INTEREST_SERIES_SIZE_MAX];
 };
 
