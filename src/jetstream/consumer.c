@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/digits.h"
 #include "jetstream/consumer_state.h"
 #include "jetstream/json.h"
 #include "jetstream/time.h"
@@ -221,14 +222,6 @@ bool jetstream_consumer_reset(struct jetstream_consumer *consumer, uint64_t seq,
 
 /* --- the next message --- */
 
-static size_t digits(uint64_t number)
-{
-    size_t count = 1;
-    for (; number >= 10; number /= 10)
-        count++;
-    return count;
-}
-
 /* Whoever asks for more than the next sequence has the rest looked up. */
 static void complete(const struct jetstream_consumer *consumer, struct jetstream_next *next)
 {
@@ -243,15 +236,15 @@ int64_t jetstream_consumer_size(const struct jetstream_consumer *consumer,
     const struct jetstream_delivery *delivery = &next->delivery;
     complete(consumer, next);
     size_t ack = strlen("$JS.ACK.......") + consumer->stream->name.size +
-                 consumer->config->name.size + digits(delivery->count) +
-                 digits(delivery->stream_seq) + digits(delivery->consumer_seq) +
-                 digits((uint64_t)delivery->time_ns) + digits(delivery->pending);
+                 consumer->config->name.size + digits_count(delivery->count) +
+                 digits_count(delivery->stream_seq) + digits_count(delivery->consumer_seq) +
+                 digits_count((uint64_t)delivery->time_ns) + digits_count(delivery->pending);
     size_t content = next->message.size - (consumer->stream->storage == JETSTREAM_STORAGE_MEMORY
                                                ? jetstream_index_size_memory(0, 0, 0)
                                                : jetstream_index_size(0, 0, 0));
     if (consumer->config->headers_only)
         content = next->message.subject.size + strlen("NATS/1.0\r\nNats-Msg-Size: \r\n\r\n") +
-                  digits(content - next->message.subject.size);
+                  digits_count(content - next->message.subject.size);
     return (int64_t)(content + ack);
 }
 

@@ -339,6 +339,7 @@ static void outlet_run(struct core *core, struct core_task *task)
         if (left == 0 || ((has_stretch || i % LOOK_EVERY == 0) && core_time_is_up(core))) {
             core_task_post(core, task);
             exchange->ops->flush(exchange);
+            jetstream_memo_soon(outlet); /* a client that always asks ahead leaves it no rest */
             return;
         }
         if (!outlet->has_step &&

@@ -4,9 +4,7 @@
 
 #include <stdlib.h>
 
-#define NEAR       8            /* records that are passed one by one */
-#define AHEAD_SIZE 1024         /* bytes: the processor is asked for records before they are read */
-#define LINE_SIZE  ((size_t)64) /* bytes that it fetches at once */
+#define NEAR 8 /* records that are passed one by one */
 
 struct jetstream_window {
     struct list node; /* of windows; the one used last comes first */
@@ -192,11 +190,7 @@ bool jetstream_read_next(struct jetstream *js, struct jetstream_found *out)
     struct jetstream_window *window = LIST_ENTRY(js->windows.next, struct jetstream_window, node);
     struct slice *records = &window->walk.records;
     struct record record;
-    if (records->size > AHEAD_SIZE + 2 * LINE_SIZE) {
-        __builtin_prefetch(records->data + AHEAD_SIZE);
-        __builtin_prefetch(records->data + AHEAD_SIZE + LINE_SIZE);
-        __builtin_prefetch(records->data + AHEAD_SIZE + 2 * LINE_SIZE);
-    }
+    jetstream_walk_prefetch(&window->walk);
     if (record_next(records, &record) != ERR_OK)
         return false;
     if (jetstream_walk_offset(&window->walk, &record) != window->at) {

@@ -30,6 +30,18 @@ NODISCARD enum err jetstream_walk_next(struct jetstream_walk *walk, struct recor
  * before it. False: the read has no such batch. */
 bool jetstream_walk_seek(struct jetstream_walk *walk, int64_t offset);
 
+/* Asks the processor for records some way ahead: each length is known only from the one before.
+ * gcc drops calls of a function that only prefetches, unless it is inlined first. */
+static INLINE void jetstream_walk_prefetch(const struct jetstream_walk *walk)
+{
+    const size_t ahead = 1024, line = 64; /* bytes */
+    if (walk->records.size <= ahead + 2 * line)
+        return;
+    __builtin_prefetch(walk->records.data + ahead);
+    __builtin_prefetch(walk->records.data + ahead + line);
+    __builtin_prefetch(walk->records.data + ahead + 2 * line);
+}
+
 static inline int64_t jetstream_walk_offset(const struct jetstream_walk *walk,
                                             const struct record *record)
 {

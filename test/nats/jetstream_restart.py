@@ -118,17 +118,19 @@ class Restart(jetstream.StreamCase):
         maps = pathlib.Path(f"/proc/{self.server.process.pid}/maps")
         name = self.server.data / "indexes"
         before = maps.read_text().count(f"{name}/")
-        last = 0
-        while last < 150_000:  # 2 MB of index
+
+        def grows_into_its_file():
             client.send(block)
             last = client.request("wide.last", "x").json()["seq"]
-        self.assertTrue(case.eventually(lambda: maps.read_text().count(f"{name}/") > before,
-                                        60 * case.SLOWER, 0.1))
-        self.assertEqual(client.must("STREAM.PURGE.wide", {"filter": "wide.7"})["purged"], 150)
+            return maps.read_text().count(f"{name}/") > before and last
+        last = case.eventually(grows_into_its_file, 120 * case.SLOWER)  # some 300,000 messages
+        self.assertTrue(last)
+        each = last // 10_001 * 10
+        self.assertEqual(client.must("STREAM.PURGE.wide", {"filter": "wide.7"})["purged"], each)
         client.request("wide.8", "x")
         seen = self.see(client)
-        self.assertEqual(seen["wide"][1]["subjects"]["wide.8"], 151)
-        self.assertEqual(seen["wide"][1]["messages"], last - 149)
+        self.assertEqual(seen["wide"][1]["subjects"]["wide.8"], each + 1)
+        self.assertEqual(seen["wide"][1]["messages"], last - each + 1)
         self.server.restart(kill=True)
         client = self.client()
         self.assertEqual(self.see(client)["wide"], seen["wide"])
