@@ -82,13 +82,10 @@ size_t jetstream_stretch_send(struct jetstream_outlet *outlet, int64_t now_ns, s
 {
     struct jetstream_stream *stream = outlet->stream;
     struct jetstream_stretch stretch;
-    struct sender sender; /* lanes are not cleared: most stretches use one or two */
     if (!jetstream_consumer_stretch(outlet->consumer, stream->durable_seq, now_ns, &stretch) ||
         stretch.count < 2)
         return 0;
-    sender.outlet = outlet;
-    sender.exchange = stream->js->exchange;
-    sender.lane.at = NULL;
+    struct sender sender = {.outlet = outlet, .exchange = stream->js->exchange};
     sender.ack_size =
         jetstream_ack_text_start(&stream->js->ack_text, stream->config->name, outlet->name);
     size_t count = sender.ack_size > 0 ? find_lanes(&sender, &stretch) : 0;
