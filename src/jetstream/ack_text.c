@@ -50,7 +50,10 @@ static INLINE bool increment(char *digit)
 {
     for (; *digit == '9'; digit--)
         *digit = '0';
-    return *digit != '.' && ++*digit;
+    if (*digit == '.')
+        return false;
+    ++*digit;
+    return true;
 }
 
 /* The same for a number above 0. False: its first digit has become 0. */

@@ -166,7 +166,7 @@ static bool is_there_room(const struct jetstream_stream *stream, const struct je
         jetstream_fault_set(fault, JETSTREAM_ERROR_MESSAGE_TTL_INVALID);
         return false;
     }
-    if (!jetstream_limits_may_refuse(stream->config))
+    if (!jetstream_limits_may_refuse(stream->config)) /* saves the message's size and the call */
         return true;
     const char *why = jetstream_limits_refuse(
         stream, item->subject,

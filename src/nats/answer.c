@@ -35,10 +35,9 @@ static struct slice put(uint8_t **at, struct slice bytes)
 
 static struct slice put_number(uint8_t **at, size_t number)
 {
-    char digits[DIGITS_MAX];
-    char *end = digits + sizeof(digits);
-    const char *start = digits_before(end, number);
-    return put(at, slice_make(start, (size_t)(end - start)));
+    const uint8_t *start = *at;
+    *at = digits_put(*at, number);
+    return slice_make(start, (size_t)(*at - start));
 }
 
 /* One connection of this core gets the letter, and copies it from where it lies. */

@@ -142,9 +142,10 @@ static enum err body_add(struct codec_output *records, const struct build_record
     return ERR_OK;
 }
 
-/* Below it, each of three numbers and their sum take two bytes at most. */
+/* Limit on a plain record's offset and sizes: each, and the record's length, fits two bytes. */
 #define PLAIN_NUMBER_END 2048
 
+/* The mask changes no number: it tells the compiler that two bytes are enough. */
 static INLINE uint8_t *plain_put(uint8_t *at, size_t number)
 {
     return at + varint_i64_put(at, (int64_t)(number & (4 * PLAIN_NUMBER_END - 1)));
