@@ -66,8 +66,8 @@ static INLINE uint8_t *slice_put(uint8_t *to, struct slice from)
 {
     const uint8_t *at = from.data;
     size_t size = from.size;
-    if (size > 64) {
-        memcpy(to, at, size);
+    if (size > 64) { /* gcc makes a slow `rep movs` of a memcpy whose size has a known limit */
+        memmove(to, at, size);
     } else if (size > 32) { /* the second half overlaps the first */
         memcpy(to, at, 32);
         memcpy(to + size - 32, at + size - 32, 32);

@@ -46,7 +46,7 @@ static char *before(char *at, uint64_t number)
 }
 
 /* digit: the last one of a number behind a dot. False: the number needs one more, and is spoilt. */
-static INLINE bool increment(char *digit)
+static bool increment(char *digit)
 {
     for (; *digit == '9'; digit--)
         *digit = '0';
@@ -57,7 +57,7 @@ static INLINE bool increment(char *digit)
 }
 
 /* The same for a number above 0. False: its first digit has become 0. */
-static INLINE bool decrement(char *digit)
+static bool decrement(char *digit)
 {
     for (; *digit == '0'; digit--)
         *digit = '9';
@@ -65,8 +65,8 @@ static INLINE bool decrement(char *digit)
 }
 
 /* Makes the numbers those of the next message, if each keeps its length. */
-static INLINE bool count_on(struct jetstream_ack_text *ack,
-                            const struct jetstream_delivery *delivery, int64_t time_ms)
+static bool count_on(struct jetstream_ack_text *ack, const struct jetstream_delivery *delivery,
+                     int64_t time_ms)
 {
     const struct jetstream_delivery *last = &ack->last;
     return last->count > 0 && delivery->count == last->count && time_ms == ack->time_ms &&
@@ -77,8 +77,8 @@ static INLINE bool count_on(struct jetstream_ack_text *ack,
            decrement(ack->numbers + sizeof(ack->numbers) - 1);
 }
 
-static NOINLINE void set_numbers(struct jetstream_ack_text *ack,
-                                 const struct jetstream_delivery *delivery, int64_t time_ms)
+static void set_numbers(struct jetstream_ack_text *ack, const struct jetstream_delivery *delivery,
+                        int64_t time_ms)
 {
     char *end = ack->numbers + sizeof(ack->numbers);
     if (ack->time_size == 0 || ack->time_ms != time_ms)
@@ -94,8 +94,8 @@ static NOINLINE void set_numbers(struct jetstream_ack_text *ack,
 }
 
 /* All behind the consumer's name. */
-static INLINE struct slice write_numbers(struct jetstream_ack_text *ack,
-                                         const struct jetstream_delivery *delivery, int64_t time_ms)
+static struct slice write_numbers(struct jetstream_ack_text *ack,
+                                  const struct jetstream_delivery *delivery, int64_t time_ms)
 {
     if (!count_on(ack, delivery, time_ms))
         set_numbers(ack, delivery, time_ms);
@@ -120,20 +120,17 @@ struct slice jetstream_ack_text_make(struct jetstream_ack_text *ack, struct slic
     return SLICE_NULL;
 }
 
-size_t jetstream_ack_text_start(struct jetstream_ack_text *ack, struct slice stream,
-                                struct slice consumer)
+struct jetstream_ack_series jetstream_ack_text_series(const struct jetstream_ack_text *ack)
 {
-    begin(ack, stream, consumer);
-    if (!ack->text.failed)
-        return ack->start + sizeof(ack->numbers);
-    ack->start = 0;
-    return 0;
-}
-
-uint8_t *jetstream_ack_text_write(struct jetstream_ack_text *ack,
-                                  const struct jetstream_delivery *delivery, int64_t time_ms,
-                                  uint8_t *at)
-{
-    struct slice numbers = write_numbers(ack, delivery, time_ms);
-    return slice_put(slice_put(at, slice_make(ack->text.data, ack->start)), numbers);
+    const struct jetstream_delivery *last = &ack->last;
+    const char *end = ack->numbers + sizeof(ack->numbers);
+    struct jetstream_ack_series series = {.stream_back = (size_t)(end - ack->stream_digit) + 1,
+                                          .consumer_back = (size_t)(end - ack->consumer_digit) + 1,
+                                          .stream_low = last->stream_seq % 100,
+                                          .consumer_low = last->consumer_seq % 100,
+                                          .pending_low = last->pending % 100};
+    if (last->stream_seq >= 10 && last->consumer_seq >= 10 && last->pending >= 10)
+        series.count = MIN(99 - MAX(series.stream_low, series.consumer_low),
+                           series.pending_low - (last->pending < 100 ? 10 : 0));
+    return series;
 }

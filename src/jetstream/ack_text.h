@@ -28,10 +28,26 @@ void jetstream_ack_text_reset(struct jetstream_ack_text *ack);
 struct slice jetstream_ack_text_make(struct jetstream_ack_text *ack, struct slice stream,
                                      struct slice consumer,
                                      const struct jetstream_delivery *delivery, int64_t time_ms);
-/* The same for a series of messages of one consumer, without a text in between: _start gives the
- * most bytes that each _write may take (0: out of memory), _write the place behind them. */
-size_t jetstream_ack_text_start(struct jetstream_ack_text *ack, struct slice stream,
-                                struct slice consumer);
-uint8_t *jetstream_ack_text_write(struct jetstream_ack_text *ack,
-                                  const struct jetstream_delivery *delivery, int64_t time_ms,
-                                  uint8_t *at);
+
+/* The subjects of the first deliveries that follow one and have its time, as far as they differ
+ * from its subject in the last two digits of their numbers alone. */
+struct jetstream_ack_series {
+    size_t count;
+    size_t stream_back; /* bytes from the two digits to the subject's end */
+    size_t consumer_back;
+    size_t stream_low; /* the two digits in the subject that they follow */
+    size_t consumer_low;
+    size_t pending_low;
+};
+
+/* Behind the subject that _make has returned last. */
+struct jetstream_ack_series jetstream_ack_text_series(const struct jetstream_ack_text *ack);
+
+/* Turns a copy of that subject, which ends at end, into subject 1 to count of the series. */
+static inline void jetstream_ack_text_patch(const struct jetstream_ack_series *series,
+                                            size_t number, uint8_t *end)
+{
+    digits_put_two(end - series->stream_back, series->stream_low + number);
+    digits_put_two(end - series->consumer_back, series->consumer_low + number);
+    digits_put_two(end - 2, series->pending_low - number);
+}

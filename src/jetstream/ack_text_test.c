@@ -9,22 +9,42 @@
 
 #include <cmocka.h>
 
-static void check(struct jetstream_ack_text *ack, const struct jetstream_delivery *delivery,
-                  int64_t time_ms)
+#define SUBJECT_SIZE 256
+
+static struct slice print(const struct jetstream_delivery *delivery, int64_t time_ms,
+                          char memory[SUBJECT_SIZE])
 {
-    char expected[256];
-    uint8_t written[256];
-    struct slice stream = slice_text("ORDERS"), consumer = slice_text("worker");
     int size = snprintf(
-        expected, sizeof(expected),
+        memory, SUBJECT_SIZE,
         "$JS.ACK.ORDERS.worker.%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%" PRId64 "000000.%" PRIu64,
         delivery->count, delivery->stream_seq, delivery->consumer_seq, time_ms, delivery->pending);
-    struct slice made = jetstream_ack_text_make(ack, stream, consumer, delivery, time_ms);
-    assert_true(slice_equal(made, slice_make(expected, (size_t)size)));
-    assert_true(jetstream_ack_text_start(ack, stream, consumer) >= (size_t)size);
-    const uint8_t *end = jetstream_ack_text_write(ack, delivery, time_ms, written);
-    assert_true(slice_equal(slice_make(written, (size_t)(end - written)),
-                            slice_make(expected, (size_t)size)));
+    return slice_make(memory, (size_t)size);
+}
+
+static void go_on(struct jetstream_delivery *delivery)
+{
+    delivery->stream_seq++;
+    delivery->consumer_seq++;
+    delivery->pending--;
+}
+
+/* The subject, and the series behind it; returns the length of the series. */
+static size_t check(struct jetstream_ack_text *ack, const struct jetstream_delivery *delivery,
+                    int64_t time_ms)
+{
+    char memory[SUBJECT_SIZE];
+    struct slice made =
+        jetstream_ack_text_make(ack, slice_text("ORDERS"), slice_text("worker"), delivery, time_ms);
+    assert_true(slice_equal(made, print(delivery, time_ms, memory)));
+    struct jetstream_ack_series series = jetstream_ack_text_series(ack);
+    struct jetstream_delivery later = *delivery;
+    for (size_t number = 1; number <= series.count; number++) {
+        uint8_t copy[SUBJECT_SIZE];
+        jetstream_ack_text_patch(&series, number, slice_put(copy, made));
+        go_on(&later);
+        assert_true(slice_equal(slice_make(copy, made.size), print(&later, time_ms, memory)));
+    }
+    return series.count;
 }
 
 static void numbers_count_on(void **state)
@@ -35,10 +55,11 @@ static void numbers_count_on(void **state)
     jetstream_ack_text_init(&ack);
     for (int i = 0; i < 1012; i++) {
         check(&ack, &delivery, 1700000000000 + i / 50);
-        delivery.stream_seq++;
-        delivery.consumer_seq++;
-        delivery.pending--;
+        go_on(&delivery);
     }
+    delivery = (struct jetstream_delivery){
+        .count = 1, .stream_seq = 1200, .consumer_seq = 100, .pending = 599};
+    assert_int_equal(check(&ack, &delivery, 1700000000000), 99);
     jetstream_ack_text_deinit(&ack);
 }
 
@@ -51,7 +72,8 @@ static void numbers_jump(void **state)
         {.count = 2, .stream_seq = 8, .consumer_seq = 9, .pending = 3},
         {.count = 2, .stream_seq = 9, .consumer_seq = 10, .pending = 2},
         {.count = 2, .stream_seq = 9, .consumer_seq = 11, .pending = 1},
-        {.count = 1, .stream_seq = UINT64_MAX, .consumer_seq = UINT64_MAX, .pending = UINT64_MAX},
+        {.count = 1, .stream_seq = UINT64_MAX, .consumer_seq = UINT64_MAX, .pending = 500},
+        {.count = 1, .stream_seq = 99, .consumer_seq = 99, .pending = UINT64_MAX},
         {.count = 1, .stream_seq = 0, .consumer_seq = 0, .pending = 0},
         {.count = 1, .stream_seq = 1, .consumer_seq = 1, .pending = UINT64_MAX},
     };

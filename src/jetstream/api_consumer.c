@@ -128,7 +128,7 @@ static void change(struct jetstream_request *request, struct jetstream_outlet *o
     } else if (!jetstream_consumer_config_may_change(now, take_config, &fault)) {
         is_fine = false;
     } else if (stream->config->retention == JETSTREAM_RETENTION_WORKQUEUE &&
-               !is_unique(stream, take_config)) { /* nats-server lets them share messages */
+               !is_unique(stream, take_config)) {
         jetstream_fault_set(&fault, JETSTREAM_ERROR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
         is_fine = false;
     }
@@ -137,14 +137,15 @@ static void change(struct jetstream_request *request, struct jetstream_outlet *o
         jetstream_api_refuse(request, &fault);
         return;
     }
+    bool may_want_less = !jetstream_consumer_config_filters_equal(now, take_config);
     if (jetstream_consumer_configure(outlet->consumer, take_config,
                                      jetstream_state_now_ns(request->js)) != ERR_OK) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return;
     }
     jetstream_outlet_configured(outlet);
-    if (stream->config->retention == JETSTREAM_RETENTION_INTEREST)
-        jetstream_release_start(stream); /* other filters may want less */
+    if (may_want_less && stream->config->retention == JETSTREAM_RETENTION_INTEREST)
+        jetstream_release_start(stream);
     answer_made(request, outlet);
 }
 
@@ -376,7 +377,7 @@ void jetstream_api_consumer_next(struct jetstream_request *request, struct slice
     if (request->reply.data)
         jetstream_consumer_pull(outlet->consumer, request->reply, request->body,
                                 jetstream_state_now_ns(request->js));
-    jetstream_outlet_wake(outlet);
+    jetstream_outlet_wake_soon(outlet);
     jetstream_api_drop(request);
 }
 

@@ -132,17 +132,6 @@ jetstream_consumer_config_of(const struct jetstream_consumer *consumer)
     return consumer->config;
 }
 
-static bool has_filters(const struct jetstream_consumer_config *a,
-                        const struct jetstream_consumer_config *b)
-{
-    if (a->filter_count != b->filter_count)
-        return false;
-    for (size_t i = 0; i < a->filter_count; i++)
-        if (!slice_equal(a->filters[i], b->filters[i]))
-            return false;
-    return true;
-}
-
 enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
                                       struct jetstream_consumer_config *take_config, int64_t now_ns)
 {
@@ -151,7 +140,7 @@ enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
         jetstream_consumer_config_free(take_config);
         return ERR_NO_MEMORY;
     }
-    if (!has_filters(before, take_config)) {
+    if (!jetstream_consumer_config_filters_equal(before, take_config)) {
         struct jetstream_filter *filter =
             jetstream_filter_new(consumer->index, take_config->filters, take_config->filter_count);
         if (!filter) {

@@ -305,6 +305,17 @@ static struct jetstream_consumer_form form_of(const struct jetstream_consumer_co
     return form;
 }
 
+bool jetstream_consumer_config_filters_equal(const struct jetstream_consumer_config *a,
+                                             const struct jetstream_consumer_config *b)
+{
+    if (a->filter_count != b->filter_count)
+        return false;
+    for (size_t i = 0; i < a->filter_count; i++)
+        if (!slice_equal(a->filters[i], b->filters[i]))
+            return false;
+    return true;
+}
+
 bool jetstream_consumer_config_equal(const struct jetstream_consumer_config *a,
                                      const struct jetstream_consumer_config *b)
 {

@@ -99,6 +99,8 @@ jetstream_consumer_config_read(struct slice json, const struct jetstream_consume
 /* As jetstream_stream_config_restore(). */
 struct jetstream_consumer_config *jetstream_consumer_config_restore(struct slice json);
 void jetstream_consumer_config_free(struct jetstream_consumer_config *config);
+bool jetstream_consumer_config_filters_equal(const struct jetstream_consumer_config *a,
+                                             const struct jetstream_consumer_config *b);
 /* Whether a second request with "action":"create" changes nothing; pause_until does not count. */
 bool jetstream_consumer_config_equal(const struct jetstream_consumer_config *a,
                                      const struct jetstream_consumer_config *b);

@@ -364,6 +364,12 @@ void jetstream_outlet_wake(struct jetstream_outlet *outlet)
         core_task_post(outlet->stream->js->core, &outlet->task);
 }
 
+void jetstream_outlet_wake_soon(struct jetstream_outlet *outlet)
+{
+    if (list_empty(&outlet->wait.node))
+        core_task_post_end(outlet->stream->js->core, &outlet->task, 1);
+}
+
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     jetstream_outlet_wake(CONTAINER_OF(timer, struct jetstream_outlet, timer));

@@ -55,6 +55,8 @@ void jetstream_outlet_configured(struct jetstream_outlet *outlet);
 void jetstream_outlet_judge(struct jetstream_outlet *outlet);
 /* Something happened: steps may be due. */
 void jetstream_outlet_wake(struct jetstream_outlet *outlet);
+/* The same from a task: the steps come before this turn's output, not after one more poll. */
+void jetstream_outlet_wake_soon(struct jetstream_outlet *outlet);
 /* Ends the requests that wait with a status (NULL: in silence), and frees it. */
 void jetstream_outlet_close(struct jetstream_outlet *outlet, const char *status);
 /* The same for good: also in the log of consumers. Messages that only this one needed may go. */

@@ -185,12 +185,17 @@ enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool 
     return ERR_AGAIN;
 }
 
+static struct jetstream_window *window_used_last(struct jetstream *js)
+{
+    return LIST_ENTRY(js->windows.next, struct jetstream_window, node);
+}
+
 bool jetstream_read_next(struct jetstream *js, struct jetstream_found *out)
 {
-    struct jetstream_window *window = LIST_ENTRY(js->windows.next, struct jetstream_window, node);
+    struct jetstream_window *window = window_used_last(js);
     struct slice *records = &window->walk.records;
     struct record record;
-    jetstream_walk_prefetch(&window->walk);
+    jetstream_walk_prefetch(*records);
     if (record_next(records, &record) != ERR_OK)
         return false;
     if (jetstream_walk_offset(&window->walk, &record) != window->at) {
@@ -199,6 +204,28 @@ bool jetstream_read_next(struct jetstream *js, struct jetstream_found *out)
     }
     window->at++;
     return window_take(window, &record, out) == ERR_OK;
+}
+
+bool jetstream_read_row(struct jetstream *js, int64_t time_ms, struct jetstream_row *out)
+{
+    const struct jetstream_window *window = window_used_last(js);
+    const struct batch_header *header = &window->walk.header;
+    if (window->walk.records.size == 0 || !(header->attributes & BATCH_DELIVERED) ||
+        window->stream->place.key_prefix.data)
+        return false;
+    bool has_one_time = header->attributes & BATCH_LOG_APPEND_TIME;
+    *out = (struct jetstream_row){.records = window->walk.records,
+                                  .offset_delta = window->at - header->base_offset,
+                                  .timestamp_delta_ms =
+                                      has_one_time ? 0 : time_ms - header->base_timestamp_ms};
+    return true;
+}
+
+void jetstream_read_row_pass(struct jetstream *js, struct slice rest, size_t count)
+{
+    struct jetstream_window *window = window_used_last(js);
+    window->walk.records = rest;
+    window->at += (int64_t)count;
 }
 
 void jetstream_read_durable(struct jetstream_stream *stream)

@@ -21,6 +21,18 @@ NODISCARD enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t 
 /* Right after a call of _get or _next that has returned a message: the message with the next
  * sequence, which must be durable. False: it needs jetstream_read_get(). */
 NODISCARD bool jetstream_read_next(struct jetstream *js, struct jetstream_found *out);
+/* Right after such a call, too: the records behind the message that have its batch and its time,
+ * for a loop that reads them itself. A plain one (record/plain.h) with a key is a message without
+ * headers: key and value are subject and payload. */
+struct jetstream_row {
+    struct slice records;
+    int64_t offset_delta;       /* of the message with the next sequence */
+    int64_t timestamp_delta_ms; /* of a record with the message's time */
+};
+/* False: there are none, or their messages are made in another way. */
+NODISCARD bool jetstream_read_row(struct jetstream *js, int64_t time_ms, struct jetstream_row *out);
+/* The loop has taken count messages; rest: the records behind them. */
+void jetstream_read_row_pass(struct jetstream *js, struct slice rest, size_t count);
 /* More of the stream is durable. */
 void jetstream_read_durable(struct jetstream_stream *stream);
 /* Forgets what was read of the stream, which is being closed or has lost messages. */

@@ -3,6 +3,7 @@
 #include "jetstream/stretch.h"
 
 #include "jetstream/lane.h"
+#include "record/plain.h"
 
 /* Messages that are worth a write of their own to a client. */
 #define SHARE_MIN 64
@@ -12,17 +13,23 @@ struct sender {
     struct exchange *exchange;
     struct exchange_lane found[JETSTREAM_STRETCH_REQUESTS_MAX]; /* of each request */
     struct exchange_lane lane;                                  /* that is open */
-    size_t ack_size; /* most bytes of a subject for acknowledgements */
+    struct slice middle; /* in the lane: the last line from its subject's end to its sizes */
+    bool has_one_taker;  /* all requests are of one subscription */
 };
 
 /* Returns the number of messages before the first one whose subject needs the exchange's look. */
 static size_t find_lanes(struct sender *sender, const struct jetstream_stretch *stretch)
 {
     uint32_t account = sender->outlet->stream->account->number;
-    for (size_t i = 0; i < MIN(stretch->to_count, stretch->count); i++)
-        if (!sender->exchange->ops->lane_find(sender->exchange, account, stretch->to[i],
-                                              &sender->found[i]))
+    sender->has_one_taker = true;
+    for (size_t i = 0; i < MIN(stretch->to_count, stretch->count); i++) {
+        if (i > 0 && slice_equal(stretch->to[i], stretch->to[i - 1]))
+            sender->found[i] = sender->found[i - 1];
+        else if (!sender->exchange->ops->lane_find(sender->exchange, account, stretch->to[i],
+                                                   &sender->found[i]))
             return i;
+        sender->has_one_taker &= sender->found[i].sub == sender->found[0].sub;
+    }
     return stretch->count;
 }
 
@@ -40,18 +47,57 @@ static bool write_message(struct sender *sender, const struct exchange_lane *to,
                           const struct jetstream_delivery *delivery)
 {
     const struct jetstream_parts *parts = &found->parts;
+    struct jetstream_stream *stream = sender->outlet->stream;
     struct exchange_lane *lane = &sender->lane;
     bool has_header = parts->header.size > 0;
-    size_t size = parts->subject.size + sender->ack_size + parts->header.size + parts->payload.size;
-    if ((has_header && !to->takes_headers) ||
+    struct slice ack = jetstream_ack_text_make(&stream->js->ack_text, stream->config->name,
+                                               sender->outlet->name, delivery, found->time_ms);
+    size_t size = parts->subject.size + ack.size + parts->header.size + parts->payload.size;
+    if (!ack.data || (has_header && !to->takes_headers) ||
         !jetstream_lane_reserve(sender->exchange, lane, to, size))
         return false;
-    uint8_t *at = wire_nats_line_begin(lane->at, parts->subject, lane->sid, has_header);
-    at = jetstream_ack_text_write(&sender->outlet->stream->js->ack_text, delivery, found->time_ms,
-                                  at);
+    uint8_t *at =
+        slice_put(wire_nats_line_begin(lane->at, parts->subject, lane->sid, has_header), ack);
     *at++ = ' ';
+    size_t middle_size = lane->sid.size + ack.size + 3;
+    sender->middle = slice_make(at - middle_size, middle_size);
     jetstream_lane_end(lane, at, parts->header, parts->payload);
     return true;
+}
+
+/* Writes the plain messages that follow the one just written, from their records and its line: a
+ * third of the steps that they take one by one. Returns their number, count at most. */
+static NOINLINE size_t write_row(struct sender *sender, int64_t time_ms, size_t count)
+{
+    struct jetstream *js = sender->outlet->stream->js;
+    struct jetstream_row row;
+    if (!jetstream_read_row(js, time_ms, &row))
+        return 0;
+    /* Copies, of which the compiler knows that no byte written changes them. */
+    const struct jetstream_ack_series acks = jetstream_ack_text_series(&js->ack_text);
+    const struct slice middle = sender->middle;
+    struct slice records = row.records;
+    uint8_t *at = sender->lane.at;
+    size_t sent = 0;
+    for (count = MIN(count, acks.count); sent < count;) {
+        struct slice rest = records;
+        struct record record;
+        jetstream_walk_prefetch(rest);
+        if (!record_plain_next(&rest, &record) || !record.key.data ||
+            record.offset_delta != row.offset_delta + (int64_t)sent ||
+            record.timestamp_delta_ms != row.timestamp_delta_ms ||
+            WIRE_NATS_LINE_SIZE + middle.size + record.whole.size > (size_t)(sender->lane.end - at))
+            break;
+        records = rest;
+        sender->lane.bytes += record.value.size;
+        at = slice_put(wire_nats_line_subject(at, record.key, false), middle);
+        jetstream_ack_text_patch(&acks, ++sent, at - 1);
+        at = wire_nats_line_end(at, SLICE_NULL, record.value);
+    }
+    sender->lane.at = at;
+    sender->lane.messages += sent;
+    jetstream_read_row_pass(js, records, sent);
+    return sent;
 }
 
 /* Returns the number of messages that were written, count at most. */
@@ -62,16 +108,21 @@ static size_t write_all(struct sender *sender, const struct jetstream_stretch *s
     struct jetstream_delivery delivery = stretch->first;
     struct jetstream_found found;
     size_t sent = 0;
-    for (size_t turn = 0; sent < count; sent++) {
+    for (size_t turn = 0; sent < count;) {
         if (!(sent > 0 && jetstream_read_next(outlet->stream->js, &found)) &&
             jetstream_read_get(outlet->stream, delivery.stream_seq, true, &outlet->wait, &found))
             break;
         if (!write_message(sender, &sender->found[turn], &found, &delivery))
             break;
-        turn = turn + 1 == stretch->to_count ? 0 : turn + 1;
-        delivery.stream_seq++;
-        delivery.consumer_seq++;
-        delivery.pending--;
+        size_t written = 1;
+        if (!sender->has_one_taker)
+            turn = turn + 1 == stretch->to_count ? 0 : turn + 1;
+        else if (found.parts.header.size == 0)
+            written += write_row(sender, found.time_ms, count - sent - 1);
+        sent += written;
+        delivery.stream_seq += written;
+        delivery.consumer_seq += written;
+        delivery.pending -= written;
     }
     list_remove(&outlet->wait.node); /* the step that comes now waits for itself */
     jetstream_lane_close(sender->exchange, &sender->lane);
@@ -86,9 +137,7 @@ size_t jetstream_stretch_send(struct jetstream_outlet *outlet, int64_t now_ns, s
         stretch.count < 2)
         return 0;
     struct sender sender = {.outlet = outlet, .exchange = stream->js->exchange};
-    sender.ack_size =
-        jetstream_ack_text_start(&stream->js->ack_text, stream->config->name, outlet->name);
-    size_t count = sender.ack_size > 0 ? find_lanes(&sender, &stretch) : 0;
+    size_t count = find_lanes(&sender, &stretch);
     if (*left == JETSTREAM_STRETCH_ANY && count > 1 && asks_ahead(&sender, &stretch))
         *left = (size_t)stretch.batch;
     size_t sent = write_all(&sender, &stretch, MIN(count, *left));

@@ -121,7 +121,7 @@ static void pass(struct jetstream_walk *walk, int64_t offset)
         return;
     for (int64_t count = offset - header->base_offset; count > 0 && rest->size > 0; count--) {
         int32_t size = 0;
-        jetstream_walk_prefetch(walk);
+        jetstream_walk_prefetch(*rest);
         size_t whole = varint_i32_get(rest->data, rest->size, &size);
         if (whole == 0 || size < 0 || (size_t)size > rest->size - whole) {
             *rest = SLICE_NULL;

@@ -32,14 +32,14 @@ bool jetstream_walk_seek(struct jetstream_walk *walk, int64_t offset);
 
 /* Asks the processor for records some way ahead: each length is known only from the one before.
  * gcc drops calls of a function that only prefetches, unless it is inlined first. */
-static INLINE void jetstream_walk_prefetch(const struct jetstream_walk *walk)
+static INLINE void jetstream_walk_prefetch(struct slice records)
 {
     const size_t ahead = 1024, line = 64; /* bytes */
-    if (walk->records.size <= ahead + 2 * line)
+    if (records.size <= ahead + 2 * line)
         return;
-    __builtin_prefetch(walk->records.data + ahead);
-    __builtin_prefetch(walk->records.data + ahead + line);
-    __builtin_prefetch(walk->records.data + ahead + 2 * line);
+    __builtin_prefetch(records.data + ahead);
+    __builtin_prefetch(records.data + ahead + line);
+    __builtin_prefetch(records.data + ahead + 2 * line);
 }
 
 static inline int64_t jetstream_walk_offset(const struct jetstream_walk *walk,

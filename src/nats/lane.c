@@ -36,6 +36,8 @@ bool nats_lane_open(struct nats_core *home, struct exchange_lane *lane, size_t s
     if (queued > size_max || size > size_max - queued ||
         (conn->config->no_stall && conn_output_full(conn->conn)))
         return false;
+    if (home->fill && buf_is_exclusive(home->fill))
+        home->fill_used = 0; /* bytes that were just sent are still in the processor's cache */
     lane->at = nats_deliver_room(home, size);
     if (!lane->at)
         return false;

@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "base/endian.h"
 #include "base/varint.h"
+#include "record/plain.h"
 
 enum field {
     AT_BASE_OFFSET = 0,
@@ -269,51 +270,6 @@ static INLINE bool body_parse(struct slice body, struct record *out)
     return headers_check(body, out->header_count);
 }
 
-/* Bytes before the key of a plain record: attributes and four numbers. */
-#define PLAIN_HEAD_SIZE_MAX 9
-
-/* A number of one or two bytes, zigzag not undone; 1 << 14 and more: it is longer. */
-static INLINE size_t take_short(const uint8_t **at)
-{
-    size_t first = *(*at)++;
-    return first < 0x80 ? first : (first & 0x7f) | (size_t) * (*at)++ << 7;
-}
-
-/* Nearly every record has short numbers that are not negative, a value, and no headers: read with
- * few checks. False: the long way decides. */
-static INLINE bool plain_parse(struct slice *cursor, struct record *out)
-{
-    const size_t odd_or_long = 1 | ~(size_t)0 << 14;
-    const uint8_t *at = cursor->data;
-    if (cursor->size < PLAIN_HEAD_SIZE_MAX)
-        return false;
-    size_t length = take_short(&at);
-    size_t size = (size_t)(at - cursor->data) + length / 2;
-    at++;
-    size_t timestamp = take_short(&at);
-    size_t offset = take_short(&at);
-    size_t key = take_short(&at);
-    bool has_key = key != 1;
-    size_t value_at = (size_t)(at - cursor->data) + key / 2;
-    if ((length | timestamp | offset | (has_key ? key : 0)) & odd_or_long || size > cursor->size ||
-        value_at + 2 > size)
-        return false;
-    const uint8_t *behind_key = cursor->data + value_at;
-    size_t value = take_short(&behind_key);
-    if (value & odd_or_long || (size_t)(behind_key - cursor->data) + value / 2 + 1 != size ||
-        cursor->data[size - 1] != 0)
-        return false;
-    out->offset_delta = (int64_t)(offset / 2);
-    out->timestamp_delta_ms = (int64_t)(timestamp / 2);
-    out->key = slice_make(has_key ? at : NULL, key / 2);
-    out->value = slice_make(behind_key, value / 2);
-    out->headers = slice_make(cursor->data + size, 0);
-    out->header_count = 0;
-    out->whole = slice_make(cursor->data, size);
-    skip(cursor, size);
-    return true;
-}
-
 static NOINLINE enum err any_parse(struct slice *cursor, struct record *out)
 {
     if (cursor->size == 0)
@@ -334,7 +290,7 @@ static NOINLINE enum err any_parse(struct slice *cursor, struct record *out)
 
 enum err record_next(struct slice *cursor, struct record *out)
 {
-    return plain_parse(cursor, out) ? ERR_OK : any_parse(cursor, out);
+    return record_plain_next(cursor, out) ? ERR_OK : any_parse(cursor, out);
 }
 
 enum err record_headers_next(struct slice *cursor, struct record_header *out)

@@ -8,14 +8,20 @@
  * blanks, two numbers, line ends. */
 #define WIRE_NATS_LINE_SIZE ((size_t)5 + 4 + 2 * DIGITS_MAX + 2 + 2)
 
-/* "MSG subject sid ", or HMSG for a message with headers. Returns the place behind it. */
-static inline uint8_t *wire_nats_line_begin(uint8_t *at, struct slice subject, struct slice sid,
-                                            bool has_headers)
+/* "MSG subject", or HMSG for a message with headers. Returns the place behind it. */
+static INLINE uint8_t *wire_nats_line_subject(uint8_t *at, struct slice subject, bool has_headers)
 {
     if (has_headers)
         *at++ = 'H';
     memcpy(at, "MSG ", 4);
-    at = slice_put(at + 4, subject);
+    return slice_put(at + 4, subject);
+}
+
+/* The same with " sid " behind it. */
+static INLINE uint8_t *wire_nats_line_begin(uint8_t *at, struct slice subject, struct slice sid,
+                                            bool has_headers)
+{
+    at = wire_nats_line_subject(at, subject, has_headers);
     *at++ = ' ';
     at = slice_put(at, sid);
     *at++ = ' ';
@@ -23,7 +29,7 @@ static inline uint8_t *wire_nats_line_begin(uint8_t *at, struct slice subject, s
 }
 
 /* The sizes that end the line, then headers and payload. Returns the place behind the message. */
-static inline uint8_t *wire_nats_line_end(uint8_t *at, struct slice header, struct slice payload)
+static INLINE uint8_t *wire_nats_line_end(uint8_t *at, struct slice header, struct slice payload)
 {
     if (header.size > 0) {
         at = digits_put(at, header.size);
