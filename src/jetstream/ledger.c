@@ -364,8 +364,8 @@ static void map_again(struct jetstream_ledger *ledger)
     if (ledger->unmapped_size < MAP_SIZE || ledger->unchecked_count > 0 || ledger->is_last)
         return;
     ledger->mapped = jetstream_shelf_map(&ledger->shelf, &ledger->mapped_size);
-    if (ledger->mapped)
-        ledger->unmapped_size = 0;
+    ledger->is_map_refused = !ledger->mapped;
+    ledger->unmapped_size = 0; /* after a failure, too: the next try has new pieces */
 }
 
 /* What is fresh, which is little; or else some pieces. */

@@ -62,6 +62,7 @@ struct jetstream_ledger {
     const void *mapped; /* the file, until the index takes it; NULL: none */
     size_t mapped_size;
     size_t unmapped_size;                      /* bytes of pieces written since the last mapping */
+    bool is_map_refused;                       /* the last mapping failed; nobody was told yet */
     bool is_doubtful;                          /* it must be checked before it is used */
     bool is_last;                              /* of this run */
     struct text names[JETSTREAM_LEDGER_NAMES]; /* of the file: ledger.c */
