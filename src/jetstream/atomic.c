@@ -205,11 +205,6 @@ static bool is_order_fine(const struct jetstream_batch *batch, const struct jets
 {
     const struct jetstream_asked *asked = &item->asked;
     struct slice expected = asked->expected_of.size > 0 ? asked->expected_of : item->subject;
-    if (asked->expected_id.size > 0) {
-        jetstream_fault_format(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_UNSUPPORTED_HEADER_BATCH,
-                               "Nats-Expected-Last-Msg-Id");
-        return false;
-    }
     uint64_t last_seq = batch->stream->next_seq - 1 + batch->count;
     if (asked->has_expected_seq && asked->expected_seq != last_seq) {
         jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_WRONG_LAST_SEQUENCE, "%" PRIu64,
@@ -243,16 +238,17 @@ static bool add(struct jetstream_batch *batch, struct jetstream_item *item,
 {
     struct jetstream_stream *stream = batch->stream;
     jetstream_asked_read(slice_make(item->content, item->header_size), &item->asked);
+    if (item->asked.expected_id.size > 0) {
+        jetstream_fault_format(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_UNSUPPORTED_HEADER_BATCH,
+                               "Nats-Expected-Last-Msg-Id");
+        return false;
+    }
     if (stream->config->discard == JETSTREAM_DISCARD_NEW)
         staged->of_subject = count_of(batch, item->subject);
     if ((item->header_size > 0 && !jetstream_check_batched(stream, item, fault)) ||
         !is_order_fine(batch, item, fault) || !jetstream_check(stream, item, staged, fault) ||
         !is_rollup_first(batch, item, fault))
         return false;
-    if (item->is_repeat) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE);
-        return false;
-    }
     if (jetstream_batch_add(batch, item) ||
         (stream->config->allow_counter &&
          jetstream_counters_note(stream, item, stream->next_seq + batch->stored - 1))) {

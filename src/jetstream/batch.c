@@ -168,7 +168,8 @@ static void batch_answer(struct jetstream_batch *batch)
     answers.start_size = answers.text.size;
     for (size_t i = 0; i < batch->count; i++) {
         const struct jetstream_batched *item = &batch->items[i];
-        bool is_refused = (item->is_lost || batch->append.call.err) && !item->is_repeat;
+        bool is_stored_before = item->is_repeat && item->seq <= stream->durable_seq;
+        bool is_refused = (item->is_lost || batch->append.call.err) && !is_stored_before;
         if (!item->reply.data)
             continue;
         if (!is_refused && !item->is_fast) {
@@ -440,11 +441,11 @@ enum err jetstream_batch_add(struct jetstream_batch *batch, const struct jetstre
     if (!err && !item->is_repeat) {
         record.timestamp_ms = core_wall_ms(stream->js->core);
         err = build_add(&batch->build, &record);
-        if (err)
-            jetstream_repeats_undo(&stream->repeats, stream->next_seq + batch->stored);
     }
     arena_deinit(&arena);
-    if (!err)
+    if (err)
+        jetstream_repeats_undo(&stream->repeats, stream->next_seq + batch->stored);
+    else
         batch_keep(batch, item);
     return err;
 }

@@ -71,6 +71,11 @@ static enum jetstream_error refuse_batched(const struct jetstream_stream *stream
     enum jetstream_error error = refuse_alone(stream, item);
     if (error != JETSTREAM_ERROR_NONE)
         return error;
+    if (item->asked.is_ttl_invalid)
+        return stream->config->allow_ttl ? JETSTREAM_ERROR_MESSAGE_TTL_INVALID
+                                         : JETSTREAM_ERROR_MESSAGE_TTL_DISABLED;
+    if (item->asked.id.size > 0 && jetstream_repeats_find(&stream->repeats, item->asked.id) > 0)
+        return JETSTREAM_ERROR_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE;
     if (item->asked.has_source)
         return JETSTREAM_ERROR_MESSAGE_SOURCE_HDR_NOT_ALLOWED;
     return stream->config->allow_counter && item->asked.increment.size == 0
@@ -94,6 +99,8 @@ static bool are_headers_fine(struct jetstream_stream *stream, const struct jetst
     const struct jetstream_asked *asked = &item->asked;
     enum jetstream_error error =
         item->is_fast ? refuse_batched(stream, item) : refuse_alone(stream, item);
+    if (error == JETSTREAM_ERROR_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE)
+        return true; /* a fast batch passes over a repeat, whatever else the repeat asks */
     if (error != JETSTREAM_ERROR_NONE) {
         jetstream_fault_set(fault, error);
         return false;

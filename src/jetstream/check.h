@@ -8,8 +8,8 @@
 /* What is looked at before a message is held against the batch that it belongs to. */
 enum jetstream_error jetstream_check_early(const struct jetstream_stream *stream,
                                            const struct jetstream_item *item);
-/* What the headers of a message in a batch ask, before they are held against other messages. False:
- * see fault. */
+/* What the headers of a message in a batch ask, before they are held against the last sequences.
+ * False: see fault; a repeat is refused. */
 NODISCARD bool jetstream_check_batched(const struct jetstream_stream *stream,
                                        const struct jetstream_item *item,
                                        struct jetstream_fault *fault);

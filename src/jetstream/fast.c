@@ -322,10 +322,17 @@ void jetstream_fast_confirm(struct jetstream_stream *stream, const struct jetstr
     if (!fast)
         return; /* it was silent for too long */
     fast->pending--;
-    fast->stream_seq = item->seq;
-    fast->durable = fast->pending == 0 ? fast->last : asked.seq;
-    if (!fast->is_ending || fast->durable != fast->last)
+    if (fast->pending == 0)
+        fast->durable = fast->last;
+    else if (!item->is_repeat) /* a repeat may overtake messages that wait for the disk */
+        fast->durable = asked.seq;
+    bool is_over = fast->is_ending && fast->durable == fast->last;
+    /* A batch of one repeat is answered as a publish is; else a repeat has no sequence to tell. */
+    bool tells_repeat = item->is_repeat && is_over && fast->last == 1 && !fast->may_have_gaps;
+    if (!item->is_repeat || tells_repeat)
+        fast->stream_seq = item->seq;
+    if (!is_over || item->is_repeat)
         (void)advance(fast, item->reply);
-    else
-        (void)end(fast, item->reply, item->is_repeat && fast->last == 1);
+    if (is_over)
+        (void)end(fast, item->reply, tells_repeat);
 }

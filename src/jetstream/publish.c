@@ -71,6 +71,17 @@ static bool is_known(struct jetstream_stream *stream, const struct jetstream_ite
                : jetstream_counters_fetch(stream, item->subject);
 }
 
+/* The answer to a repeat says that its original is durable. An original in the same batch will be
+ * by then; for one on its way to the disk, the repeat waits. */
+static bool awaits_original(const struct jetstream_stream *stream,
+                            const struct jetstream_item *item)
+{
+    if (item->asked.id.size == 0 || stream->durable_seq + 1 >= stream->next_seq)
+        return false;
+    uint64_t seq = jetstream_repeats_find(&stream->repeats, item->asked.id);
+    return seq > stream->durable_seq && seq < stream->next_seq;
+}
+
 /* Tells who traces the message what becomes of it. fault NULL: it is stored. */
 static inline void tell(const struct jetstream_stream *stream, struct jetstream_publish *publish,
                         const struct jetstream_fault *fault)
@@ -116,11 +127,11 @@ static void add(struct jetstream_stream *stream, struct jetstream_publish *publi
     }
 }
 
-static void deny(struct jetstream_stream *stream, struct jetstream_publish *publish)
+static void deny(struct jetstream_stream *stream, struct jetstream_publish *publish,
+                 const char *why)
 {
     struct jetstream_fault fault;
-    jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
-                           "the publisher may not write to the stream");
+    jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s", why);
     jetstream_batch_refuse(stream, publish->reply, &fault);
     tell(stream, publish, &fault);
 }
@@ -144,7 +155,13 @@ static bool take(struct jetstream_stream *stream, struct jetstream_publish *publ
     if (!is_ready(stream))
         return false;
     if (publish->is_denied) {
-        deny(stream, publish);
+        deny(stream, publish, "the publisher may not write to the stream");
+        return true;
+    }
+    if (awaits_original(stream, item)) {
+        if (!broker_partition_is_offline(broker_partition_at(stream->topic, 0)))
+            return false;
+        deny(stream, publish, err_text(ERR_OFFLINE));
         return true;
     }
     if (!is_known(stream, item))

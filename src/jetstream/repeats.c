@@ -30,11 +30,11 @@ static void repeat_free(struct jetstream_repeats *repeats, struct repeat *repeat
     free(repeat);
 }
 
-static void forget_last(struct jetstream_repeats *repeats)
+static void forget(struct slice *id)
 {
-    if (repeats->last.size > 0)
-        free((void *)(uintptr_t)repeats->last.data);
-    repeats->last = SLICE_LITERAL("");
+    if (id->size > 0)
+        free((void *)(uintptr_t)id->data);
+    *id = SLICE_LITERAL("");
 }
 
 void jetstream_repeats_deinit(struct jetstream_repeats *repeats)
@@ -44,7 +44,8 @@ void jetstream_repeats_deinit(struct jetstream_repeats *repeats)
     list_for_each_safe (node, following, &repeats->order)
         repeat_free(repeats, LIST_ENTRY(node, struct repeat, node));
     map_deinit(&repeats->by_id);
-    forget_last(repeats);
+    forget(&repeats->last);
+    forget(&repeats->before);
 }
 
 uint64_t jetstream_repeats_find(const struct jetstream_repeats *repeats, struct slice id)
@@ -58,7 +59,7 @@ enum err jetstream_repeats_set_last(struct jetstream_repeats *repeats, struct sl
     uint8_t *copy = id.size > 0 ? malloc(id.size) : NULL;
     if (id.size > 0 && !copy)
         return ERR_NO_MEMORY;
-    forget_last(repeats);
+    forget(&repeats->last);
     if (copy)
         repeats->last = slice_make(memcpy(copy, id.data, id.size), id.size);
     return ERR_OK;
@@ -67,8 +68,15 @@ enum err jetstream_repeats_set_last(struct jetstream_repeats *repeats, struct sl
 enum err jetstream_repeats_add(struct jetstream_repeats *repeats, struct slice id, uint64_t seq,
                                int64_t time_ms)
 {
+    if (repeats->last.size > 0 && list_empty(&repeats->order)) {
+        forget(&repeats->before);
+        repeats->before = repeats->last;
+        repeats->before_seq = seq;
+        repeats->last = SLICE_LITERAL("");
+    }
+    repeats->last_seq = seq;
     if (id.size == 0) {
-        forget_last(repeats);
+        forget(&repeats->last);
         return ERR_OK;
     }
     size_t size = sizeof(struct repeat) + id.size;
@@ -128,6 +136,8 @@ void jetstream_repeats_expire(struct jetstream_repeats *repeats, int64_t time_ms
 void jetstream_repeats_undo(struct jetstream_repeats *repeats, uint64_t seq)
 {
     struct repeat *newest = NULL;
+    if (repeats->last_seq < seq)
+        return;
     while (!list_empty(&repeats->order)) {
         newest = LIST_ENTRY(repeats->order.prev, struct repeat, node);
         if (newest->seq < seq)
@@ -135,7 +145,10 @@ void jetstream_repeats_undo(struct jetstream_repeats *repeats, uint64_t seq)
         repeat_free(repeats, newest);
         newest = NULL;
     }
-    struct slice id = newest ? slice_make(newest->id, newest->size) : SLICE_LITERAL("");
+    struct slice id = repeats->before_seq == seq ? repeats->before : SLICE_LITERAL("");
+    if (newest && newest->seq == seq - 1)
+        id = slice_make(newest->id, newest->size);
+    repeats->last_seq = seq - 1;
     if (jetstream_repeats_set_last(repeats, id) != ERR_OK)
-        forget_last(repeats);
+        forget(&repeats->last);
 }

@@ -12,6 +12,10 @@ struct jetstream_repeats {
     struct list order; /* oldest first */
     struct budget *budget;
     struct slice last; /* id of the last message; empty: it had none. Its own memory */
+    uint64_t last_seq; /* of the message that changed last; 0: none that could be undone */
+    /* What last was before the message before_seq, if order did not have it any more. */
+    struct slice before;
+    uint64_t before_seq;
 };
 
 void jetstream_repeats_init(struct jetstream_repeats *repeats, uint64_t seed,
@@ -34,7 +38,7 @@ bool jetstream_repeats_next(const struct jetstream_repeats *repeats, const void 
 const void *jetstream_repeats_from(const struct jetstream_repeats *repeats, uint64_t seq);
 /* Empty: the last message has no id. ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_repeats_set_last(struct jetstream_repeats *repeats, struct slice id);
-/* Forgets ids of messages from seq on, which were not stored. */
+/* Forgets ids of messages from seq on, which were not stored; last is what it was before them. */
 void jetstream_repeats_undo(struct jetstream_repeats *repeats, uint64_t seq);
 /* Forgets ids of messages from before time_ms. */
 void jetstream_repeats_expire(struct jetstream_repeats *repeats, int64_t time_ms);

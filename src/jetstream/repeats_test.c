@@ -47,6 +47,31 @@ static void ids_of_messages_that_were_not_stored_are_forgotten(void **state)
     jetstream_repeats_deinit(&repeats);
 }
 
+static void the_last_id_is_again_what_it_was(void **state)
+{
+    struct jetstream_repeats repeats;
+    struct slice a = SLICE_LITERAL("a"), b = SLICE_LITERAL("b"), none = SLICE_LITERAL("");
+    jetstream_repeats_init(&repeats, 1, NULL);
+    assert_int_equal(jetstream_repeats_add(&repeats, a, 1, 100), ERR_OK);
+    assert_int_equal(jetstream_repeats_add(&repeats, none, 2, 100), ERR_OK);
+    jetstream_repeats_undo(&repeats, 3); /* a batch that was refused at its first message */
+    assert_int_equal(repeats.last.size, 0);
+    assert_int_equal(jetstream_repeats_add(&repeats, b, 3, 100), ERR_OK);
+    jetstream_repeats_undo(&repeats, 3);
+    assert_int_equal(repeats.last.size, 0);
+
+    assert_int_equal(jetstream_repeats_add(&repeats, b, 3, 100), ERR_OK);
+    jetstream_repeats_expire(&repeats, 101);
+    jetstream_repeats_undo(&repeats, 4);
+    assert_true(slice_equal(repeats.last, b));
+    assert_int_equal(jetstream_repeats_add(&repeats, none, 4, 200), ERR_OK);
+    assert_int_equal(jetstream_repeats_add(&repeats, a, 5, 200), ERR_OK);
+    jetstream_repeats_undo(&repeats, 4);
+    assert_true(slice_equal(repeats.last, b));
+    assert_int_equal(jetstream_repeats_find(&repeats, b), 0);
+    jetstream_repeats_deinit(&repeats);
+}
+
 static void messages_end_in_order_of_their_time(void **state)
 {
     struct jetstream_ttl ttl = {0};
@@ -72,6 +97,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ids_count_until_they_are_old),
         cmocka_unit_test(ids_of_messages_that_were_not_stored_are_forgotten),
+        cmocka_unit_test(the_last_id_is_again_what_it_was),
         cmocka_unit_test(messages_end_in_order_of_their_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -181,8 +181,9 @@ enum err jetstream_stream_take(struct jetstream_stream *stream, const struct jet
         .asked = &asked,
     };
     int64_t window_ms = stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
-    if (asked.id.size > 0 && news.time_ms >= core_wall_ms(js->core) - window_ms)
-        err = jetstream_repeats_add(&stream->repeats, asked.id, news.seq, news.time_ms);
+    bool is_recent = news.time_ms >= core_wall_ms(js->core) - window_ms;
+    err = jetstream_repeats_add(&stream->repeats, is_recent ? asked.id : SLICE_LITERAL(""),
+                                news.seq, news.time_ms);
     stream->next_seq = news.seq + 1;
     if (asked.has_source && is_ours)
         jetstream_bookmark_seen(stream, news.seq, parts.header);

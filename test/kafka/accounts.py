@@ -6,6 +6,7 @@ import hashlib
 import http.client
 import json
 import os
+import signal
 import unittest
 
 import confluent_kafka
@@ -475,6 +476,29 @@ class AccountAclsTest(case.ServerCase):
         message = clients["ann"].must("STREAM.MSG.GET.kept", {"last_by_subj": "kept.a"})["message"]
         self.assertEqual(base64.b64decode(message["hdrs"]), b"NATS/1.0\r\nA: b\r\n\r\n")
         ann.ask("DeleteAcls", filters=[rights.any_acl("User:carl")])
+
+    def test_who_may_not_write_gets_nothing_in_behind_who_may(self):
+        """The server is stopped while both send, so that their messages come in one turn."""
+        ann, carl = (jetstream.Client(self.nats_port, user=user, **{"pass": user[0]})
+                     for user in ("ann", "carl"))
+        self.addCleanup(ann.close)
+        self.addCleanup(carl.close)
+        ann.must("STREAM.CREATE.row", {"name": "row", "subjects": ["row.>"]})
+        admin = self.login("ann")
+        admin.ask("CreateAcls", creations=[{
+            "resource_type": rights.TOPIC, "resource_name": "row", "principal": "User:carl",
+            "host": "*", "operation": rights.READ, "permission_type": 3}])
+        self.addCleanup(admin.ask, "DeleteAcls", filters=[rights.any_acl("User:carl")])
+        for _ in range(20):
+            self.server.process.send_signal(signal.SIGSTOP)
+            try:
+                sids = ann.ask("row.ann", b"x"), carl.ask("row.carl", b"x")
+            finally:
+                self.server.process.send_signal(signal.SIGCONT)
+            self.assertNotIn("error", ann.next(sids[0]).json())
+            self.assertEqual(carl.next(sids[1]).json().get("error", {}).get("err_code"), 10077)
+        state = ann.must("STREAM.INFO.row", {"subjects_filter": ">"})["state"]
+        self.assertEqual(state["subjects"], {"row.ann": 20})
 
     def test_copies_stop_when_their_maker_loses_the_right(self):
         ann = self.login("ann")

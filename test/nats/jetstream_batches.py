@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Fast batches: what a nats-server 2.15 answers, message by message."""
+"""Fast batches, and faults of atomic ones: what a nats-server 2.15 answers, message by message."""
 # SPDX-License-Identifier: Apache-2.0
 #
 # Also for a nats-server that LEATD names. Each message waits for the answers to the one before:
@@ -92,6 +92,25 @@ class FastBatches(jetstream.StreamCase):
         same = (("Nats-Msg-Id", "same"),)
         self.put("a", 1, COMMIT, self.end("a", 1, 1), headers=same)
         self.put("b", 1, COMMIT, self.end("b", 1, 1, duplicate=True), headers=same)
+        # A repeat is passed over whatever else it asks, and the end names no sequence of it.
+        for seq in range(2, 22):
+            self.put("c", 1, START, ack(0))
+            self.put("c", 2, COMMIT, headers=same + EXPECTS)
+            answer = self.talk.next(self.sid).json()
+            if answer == ack(2):  # unless the first message was still on its way to the disk
+                answer = self.talk.next(self.sid).json()
+            self.assertEqual(answer, self.end("c", seq, 2))
+
+    def test_the_first_fault_of_an_atomic_batch(self):
+        config = self.talk.must("STREAM.INFO.F")["config"]
+        self.talk.must("STREAM.UPDATE.F", {**config, "allow_atomic": True})
+        self.talk.request("f", "x", [("Nats-Msg-Id", "same")])
+        faults = [("Nats-Expected-Last-Msg-Id", "same"), ("Nats-TTL", "bad"),
+                  ("Nats-Msg-Id", "same"), *EXPECTS]
+        batch = [("Nats-Batch-Id", "b"), ("Nats-Batch-Sequence", 1), ("Nats-Batch-Commit", "1")]
+        codes = [self.talk.request("f", "x", batch + faults[start:]).json()["error"]["err_code"]
+                 for start in range(len(faults))]
+        self.assertEqual(codes, [10177, 10166, 10201, 10071])
 
     def test_only_where_allowed(self):
         config = self.talk.must("STREAM.INFO.F")["config"]

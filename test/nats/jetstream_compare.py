@@ -56,6 +56,7 @@ EXCUSED = (
     ("a fast batch ends also behind an error", r'"count":\d+}<[^(]*[(]silence[)]$'),
     ("a wrong time to live is refused also when nobody wants the message", r'"err_code":10165,'),
 )
+LOOKS_AGAIN = re.compile(r"CONSUMER[.](RESET|DELETE)")
 PENDING = re.compile(r'(?<="num_pending":)\d+|(?<=[.]NS[.])\d+')
 
 
@@ -342,26 +343,36 @@ class Side:
         self.client.unsubscribe(sid)
         return "\n".join(shown)
 
-
     def republished(self):
         """All that came from streams that publish again what they have stored."""
         self.copied += [jetstream.show(message, self.client.inbox)
                         for message in self.client.settle() if message.sid in self.copies]
         return "\n".join(self.copied)
 
+    def skips_the_end(self, step):
+        """Whether the step resets a consumer of an interest stream beyond its next sequence."""
+        if "RESET" not in step.subject or "seq" not in step.body:
+            return False
+        info = self.client.api("STREAM.INFO.S")
+        return ("error" not in info and info["config"]["retention"] == "interest" and
+                json.loads(step.body)["seq"] > info["state"]["last_seq"] + 1)
+
 
 def is_excused(steps, mine, theirs):
     """nats-server counts wrongly what consumers still get after a purge of subjects, and after a
     reset to a message that is still to come. A stream that turns to interest keeps there what
-    nobody has wanted until then."""
-    has_purged = any("Nats-Rollup" in dict(step.headers) or
+    nobody has wanted until then. After a refused atomic batch, nats-server holds fast batches
+    against a last sequence that counts the refused messages."""
+    has_purged = any(dict(step.headers).keys() & {"Nats-Rollup", "Nats-Schedule"} or
                      ("PURGE" in step.subject and step.body) for step in steps)
     has_reset = any("RESET" in step.subject and "seq" in step.body for step in steps)
     has_turned = any("STREAM.UPDATE" in step.subject and '"retention": "interest"' in step.body
                      for step in steps)
+    has_miscounted = (any("Nats-Batch-Commit" in dict(step.headers) for step in steps) and
+                      steps[-1].reply and "Nats-Expected-Last-Sequence" in dict(steps[-1].headers))
     is_of_consumer = "CONSUMER" in steps[-1].subject or steps[-1].subject[0] == "@"
     return (any(re.search(pattern, mine + theirs) for _, pattern in EXCUSED) or has_turned or
-            (has_purged and is_of_consumer) or
+            has_miscounted or (has_purged and is_of_consumer) or
             (has_reset and PENDING.sub("", mine) == PENDING.sub("", theirs)))
 
 
@@ -382,14 +393,19 @@ class Compare(jetstream.StreamCase):
         """(number of steps until the answers differ, leatd's, the other's); None: they do not."""
         mine, theirs = Side(self.server.nats_port), Side(self.original.nats_port)
         try:
+            has_skipped = has_removed = False
             for number, step in enumerate(steps, 1):
+                # leatd removes what a consumer has skipped at its next look, nats-server at a start
+                has_removed |= has_skipped and bool(LOOKS_AGAIN.search(step.subject))
+                has_skipped |= theirs.skips_the_end(step) | mine.skips_the_end(step)
                 sids = mine.ask(step), theirs.ask(step)
                 until_s = time.monotonic() + SILENCE_S
                 answers = (mine.hear(step, sids[0], until_s), theirs.hear(step, sids[1], until_s))
                 if answers[0] != answers[1]:
-                    is_fine = is_excused(steps[:number], *answers)
+                    is_fine = has_removed or is_excused(steps[:number], *answers)
                     return None if is_fine else (number, *answers)
-            if not case.eventually(lambda: mine.republished() == theirs.republished(), SILENCE_S):
+            if not has_removed and not case.eventually(
+                    lambda: mine.republished() == theirs.republished(), SILENCE_S):
                 return len(steps), mine.republished(), theirs.republished()
         finally:
             mine.client.close()

@@ -174,6 +174,23 @@ class Restart(jetstream.StreamCase):
         self.assertEqual(messages[0].data, b"x")
         client.must("STREAM.DELETE.hurt")
 
+    def test_the_last_id_is_that_of_the_last_message(self):
+        """Not that of an older one: after a batch that was refused, and after a start."""
+        client = self.client()
+        client.must("STREAM.CREATE.I", {"name": "I", "subjects": ["I.>"], "allow_atomic": True})
+        expects = [("Nats-Expected-Last-Msg-Id", "old")]
+        client.request("I.a", "x", [("Nats-Msg-Id", "old")])
+        client.request("I.a", "x")
+        batch = [("Nats-Batch-Id", "b"), ("Nats-Batch-Sequence", 1), ("Nats-Batch-Commit", "1")]
+        self.assertIn("error", client.request("I.a", "x", batch + expects).json())
+        for restarts in (False, True):
+            if restarts:
+                self.server.restart()
+                client = self.client()
+            answer = client.request("I.a", "x", expects).json()
+            self.assertEqual(answer.get("error", {}).get("description"), "wrong last msg ID: ")
+        client.must("STREAM.DELETE.I")
+
     def test_counters(self):
         """More than the server keeps in memory."""
         client = self.client()

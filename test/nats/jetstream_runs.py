@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Also for a nats-server that LEATD names.
+import datetime
 import json
 import unittest
 
@@ -17,6 +18,13 @@ def publishes(messages):
         line = f"HPUB {subject} {reply} {len(block)}" if ids else f"PUB {subject} {reply}"
         parts.append(f"{line} {len(block) + len(payload)}\r\n{block}{payload}\r\n")
     return "".join(parts).encode()
+
+
+def nanoseconds(time):
+    """Of a time such as 2026-01-02T03:04:05.678Z."""
+    whole, _, fraction = time.removesuffix("Z").partition(".")
+    seconds = int(datetime.datetime.fromisoformat(whole + "+00:00").timestamp())
+    return seconds * 10**9 + int(fraction.ljust(9, "0"))
 
 
 class Runs(jetstream.StreamCase):
@@ -69,6 +77,16 @@ class Runs(jetstream.StreamCase):
                                              for name in ("r.0", "r.1")})
         self.assertEqual(self.stored(len(kept)), kept)
 
+    def test_a_repeat_is_not_answered_before_its_original(self):
+        """With this limit each message is a batch of its own, and the repeat's needs no disk."""
+        self.stream(max_msgs=1000, discard="new")
+        sid = self.talk.subscribe("to")
+        for seq in range(1, 21):
+            self.talk.send(publishes([("r.a", "to", "x", str(seq))] * 2))
+            self.assertEqual([self.talk.next(sid).json() for _ in range(2)],
+                             [{"stream": "R", "seq": seq},
+                              {"stream": "R", "seq": seq, "duplicate": True}])
+
     def test_limits(self):
         messages = [("r.a", f"{number:04}") for number in range(600)]
         size = 30 + len("r.a") + 4
@@ -100,6 +118,29 @@ class Runs(jetstream.StreamCase):
                 "*" in name and end[0] == name[0] and end.count(".") == name.count("."))]
             self.assertEqual([(one.subject, one.json()["seq"]) for one in got[client]
                               if one.sid == sid], mine, name)
+
+    def test_each_line_is_that_of_its_message(self):
+        """Subjects, sizes, headers and times change within a pull, and numbers gain and lose
+        digits."""
+        self.stream(allow_direct=True)
+        messages = [(f"r.{'s' * (1 + number % 70)}", "x" * (number * 37 % 1100),
+                     *([str(number)] if number % 211 == 0 else [])) for number in range(1500)]
+        messages[700] = ("r.large", "y" * 70_000)
+        for start in range(0, len(messages), 130):
+            self.publish(messages[start:start + 130])
+        self.talk.must("STREAM.MSG.DELETE.R", {"seq": 1200})
+        seqs = [seq for seq in range(38, 1501) if seq != 1200]
+        self.consumer(deliver_policy="by_start_sequence", opt_start_seq=38)
+        got = self.talk.pull("R", "c", len(seqs), 20)[0]
+        self.assertEqual(len(got), len(seqs))
+        for number, (seq, one) in enumerate(zip(seqs, got), 1):
+            stored = self.talk.request("$JS.API.DIRECT.GET.R", json.dumps({"seq": seq}))
+            time = stored.header("Nats-Time-Stamp")
+            subject, payload, *ids = messages[seq - 1]
+            self.assertEqual(
+                (one.subject, one.data.decode(), one.header("Nats-Msg-Id"), one.reply),
+                (subject, payload, ids[0] if ids else None,
+                 f"$JS.ACK.R.c.1.{seq}.{number}.{nanoseconds(time)}.{len(seqs) - number}"))
 
     def test_requests_ahead(self):
         """Two requests of one client get all that they ask for, in order."""
