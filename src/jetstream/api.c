@@ -18,12 +18,13 @@
 
 struct api {
     const char *name;
+    size_t name_size;
     const char *type;
     jetstream_api_fn serve;
 };
 
 static const struct api apis[] = {
-#define JETSTREAM_API(name, type, serve) {name, type, serve},
+#define JETSTREAM_API(name, type, serve) {name, sizeof(name) - 1, type, serve},
 #include "jetstream/api.def" // IWYU pragma: keep
 #undef JETSTREAM_API
 };
@@ -170,7 +171,7 @@ struct jetstream_stream *jetstream_api_stream(struct jetstream_request *request,
 static const struct api *api_of(struct slice name)
 {
     for (size_t i = 0; i < COUNT_OF(apis); i++) {
-        size_t size = strlen(apis[i].name);
+        size_t size = apis[i].name_size;
         bool has_more = apis[i].name[size - 1] == '.';
         bool fits = has_more ? name.size > size : name.size == size;
         if (fits && memcmp(name.data, apis[i].name, size) == 0)
@@ -206,7 +207,7 @@ static void serve(struct jetstream_request *request)
         jetstream_api_drop(request);
         return;
     }
-    size = strlen(api->name);
+    size = api->name_size;
     request->type = api->type;
     request->account->request_count += !request->is_counted && is_counted(api);
     request->is_counted = true;

@@ -75,6 +75,7 @@ static bool next_batch(struct jetstream_walk *walk)
         slice_make(walk->rest.data + walk->header.size, walk->rest.size - walk->header.size);
     walk->whole = SLICE_NULL;
     walk->records = SLICE_NULL;
+    walk->mark_count = 0;
     return true;
 }
 
@@ -112,14 +113,20 @@ enum err jetstream_walk_next(struct jetstream_walk *walk, struct record *out)
     return record_next(&walk->records, out);
 }
 
-/* Passes records by their lengths alone, if the batch has one for each offset. */
+/* Passes records by their lengths alone, from the last mark on, if the batch has one for each
+ * offset. */
 static void pass(struct jetstream_walk *walk, int64_t offset)
 {
     const struct batch_header *header = &walk->header;
     struct slice *rest = &walk->records;
-    if (header->record_count != header->last_offset_delta + 1)
+    if (header->record_count != header->last_offset_delta + 1 || rest->size == 0)
         return;
-    for (int64_t count = offset - header->base_offset; count > 0 && rest->size > 0; count--) {
+    int64_t wanted = offset - header->base_offset;
+    int64_t distance = header->record_count / JETSTREAM_WALK_MARKS + 1;
+    int64_t mark = MIN(wanted / distance, (int64_t)walk->mark_count);
+    if (mark > 0)
+        *rest = slice_make(rest->data + walk->marks[mark - 1], rest->size - walk->marks[mark - 1]);
+    for (int64_t passed = mark * distance; passed < wanted && rest->size > 0;) {
         int32_t size = 0;
         jetstream_walk_prefetch(*rest);
         size_t whole = varint_i32_get(rest->data, rest->size, &size);
@@ -129,6 +136,8 @@ static void pass(struct jetstream_walk *walk, int64_t offset)
         }
         whole += (size_t)size;
         *rest = slice_make(rest->data + whole, rest->size - whole);
+        if (++passed == (walk->mark_count + 1) * distance)
+            walk->marks[walk->mark_count++] = (uint32_t)(walk->whole.size - rest->size);
     }
 }
 

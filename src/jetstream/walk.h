@@ -5,6 +5,8 @@
 #include "broker/broker.h"
 #include "record/codec.h"
 
+#define JETSTREAM_WALK_MARKS 64
+
 struct jetstream_walk {
     const struct broker_read *read;
     uint8_t
@@ -16,6 +18,9 @@ struct jetstream_walk {
     struct slice whole;         /* its records, checked; null: it is not open */
     struct slice records;       /* behind the present one */
     struct codec_output unpacked;
+    /* Places in whole of records at even distances, as far as a seek has passed them. */
+    uint32_t marks[JETSTREAM_WALK_MARKS];
+    unsigned mark_count;
 };
 
 /* read must last as long as the walk. ERR_NO_MEMORY. */

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """A stream is a topic: Kafka and NATS clients see the same records, settings and limits."""
 # SPDX-License-Identifier: Apache-2.0
+import base64
 import json
+import random
 import unittest
 
 import confluent_kafka
@@ -65,6 +67,18 @@ class TwoViews(case.ServerCase):
     def set(self, topic, setting):
         """Changes a setting; returns what leat says."""
         return command.run(self.server.address, "topic", "config", topic, setting).err
+
+    def test_gets_find_their_messages_in_a_large_batch(self):
+        """In any order: a get begins at places that earlier ones have passed."""
+        self.make("L", ["l.>"])
+        values = [str(number).encode() * (1 + number % 9) for number in range(1000)]
+        for codec in ("none", "lz4"):
+            self.assertFalse(any(self.produce("L", *((b"l.a", value, None) for value in values),
+                                              **{"compression.type": codec})))
+        seqs = list(range(1, 2001))
+        random.Random(1).shuffle(seqs)
+        self.assertEqual([base64.b64decode(self.stored("L", seq)[1]) for seq in seqs],
+                         [values[(seq - 1) % 1000] for seq in seqs])
 
     def test_records_go_both_ways(self):
         self.make("ORDERS", ["orders.>"])
