@@ -287,7 +287,7 @@ enum err jetstream_limits_add_ttl(struct jetstream_stream *stream, uint64_t seq,
 
 /* --- the log ---------------------------------------------------------------------------------- */
 
-struct flush {
+struct jetstream_flush {
     struct jetstream_stream *stream; /* a reference */
     struct broker_trim trim;
     struct broker_punch punch;
@@ -297,39 +297,49 @@ struct flush {
     enum err err;
     jetstream_limits_done_fn done;
     void *arg;
+    struct jetstream_flush *behind; /* the next one, which waits for this one */
 };
 
-static void flush_end(struct flush *flush, enum err err)
+/* One part of the flush is over. An error also ends the flushes that wait by now, no later ones. */
+static void flush_end(struct jetstream_flush *flush, enum err err)
 {
-    struct jetstream_stream *stream = flush->stream;
-    if (err && !flush->err)
-        flush->err = err;
-    if (--flush->left > 0)
-        return;
-    if (flush->done)
-        flush->done(flush->arg, flush->err);
-    free(flush->offsets);
-    free(flush);
-    stream->sweep.flushes--;
-    struct jetstream *js = stream->js;
-    jetstream_stream_unref(stream);
-    jetstream_memo_release(js);
+    while (flush) {
+        struct jetstream_stream *stream = flush->stream;
+        struct jetstream_flush *behind = flush->behind;
+        err = flush->err = flush->err ? flush->err : err;
+        if (--flush->left > 0)
+            return;
+        if (err || stream->sweep.newest == flush)
+            stream->sweep.newest = NULL;
+        if (flush->done)
+            flush->done(flush->arg, err);
+        free(flush->offsets);
+        free(flush);
+        stream->sweep.flushes--;
+        struct jetstream *js = stream->js;
+        jetstream_stream_unref(stream);
+        jetstream_memo_release(js);
+        flush = behind;
+    }
 }
 
 static void trim_done(struct broker_call *call)
 {
-    flush_end(CONTAINER_OF(call, struct flush, trim.call), call->err);
+    struct jetstream_flush *flush = CONTAINER_OF(call, struct jetstream_flush, trim.call);
+    if (call->err)
+        flush->stream->sweep.trimmed_seq = 0; /* the next flush asks again */
+    flush_end(flush, call->err);
 }
 
 static void punch_done(struct broker_call *call)
 {
-    flush_end(CONTAINER_OF(call, struct flush, punch.call), call->err);
+    flush_end(CONTAINER_OF(call, struct jetstream_flush, punch.call), call->err);
 }
 
 /* The next start knows of the holes: the log may hear of them. */
 static void holes_are_told(void *arg, enum err err)
 {
-    struct flush *flush = arg;
+    struct jetstream_flush *flush = arg;
     struct jetstream_stream *stream = flush->stream;
     if (!err) {
         broker_punch(stream->js->core, broker_partition_at(stream->topic, 0), &flush->punch);
@@ -343,7 +353,7 @@ static void holes_are_told(void *arg, enum err err)
 /* Bookmarks that only the messages had until now are durable: the messages may go. */
 static void bookmarks_are_kept(void *arg, enum err err)
 {
-    struct flush *flush = arg;
+    struct jetstream_flush *flush = arg;
     struct core *core = flush->stream->js->core;
     struct broker_partition *partition = broker_partition_at(flush->stream->topic, 0);
     if (err)
@@ -379,7 +389,7 @@ void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_do
 {
     struct jetstream_sweep *sweep = &stream->sweep;
     struct jetstream_index_state state;
-    struct flush *flush = calloc(1, sizeof(*flush));
+    struct jetstream_flush *flush = calloc(1, sizeof(*flush));
     int64_t *offsets = malloc(MAX(sweep->count, (size_t)1) * sizeof(*offsets));
     if (!flush || !offsets) {
         free(flush);
@@ -391,11 +401,11 @@ void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_do
     }
     jetstream_index_state(stream->index, &state);
     uint64_t first = MIN(state.first_seq, stream->durable_seq + 1);
-    *flush = (struct flush){.stream = jetstream_stream_ref(stream),
-                            .offsets = offsets,
-                            .done = done,
-                            .arg = arg,
-                            .left = 1};
+    *flush = (struct jetstream_flush){.stream = jetstream_stream_ref(stream),
+                                      .offsets = offsets,
+                                      .done = done,
+                                      .arg = arg,
+                                      .left = 1};
     jetstream_memo_hold(stream->js);
     sweep->flushes++;
     size_t count = take_holes(stream, (int64_t)first - 1, offsets);
@@ -412,7 +422,13 @@ void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_do
         flush->punch =
             (struct broker_punch){.call.done = punch_done, .offsets = offsets, .count = count};
     }
-    if (flush->left > 1)
+    bool has_work = flush->left > 1;
+    if (sweep->newest) { /* it may have what the caller wants to see gone */
+        sweep->newest->behind = flush;
+        flush->left++;
+    }
+    sweep->newest = flush;
+    if (has_work)
         jetstream_bookmark_store(stream, bookmarks_are_kept, flush);
     else
         flush_end(flush, ERR_OK);

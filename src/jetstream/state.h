@@ -161,8 +161,9 @@ struct jetstream_sweep {
     int64_t *holes;          /* offsets */
     size_t count;
     size_t capacity;
-    size_t flushes;       /* on their way to the log */
-    uint64_t trimmed_seq; /* the log has heard of all below */
+    size_t flushes;                 /* on their way to the log */
+    struct jetstream_flush *newest; /* of them; a new one ends behind it. NULL: none */
+    uint64_t trimmed_seq;           /* the log has heard of all below */
 };
 
 /* The search for messages that nobody needs: release.h. */

@@ -87,6 +87,16 @@ class Runs(jetstream.StreamCase):
                              [{"stream": "R", "seq": seq},
                               {"stream": "R", "seq": seq, "duplicate": True}])
 
+    def test_a_second_purge_is_not_answered_before_the_first(self):
+        """It has nothing to write, and yet says that the messages are gone."""
+        self.stream()
+        sid = self.talk.subscribe("purged")
+        for body in ("", '{"filter":"r.b"}') * 5:
+            self.publish([("r.a", "x"), ("r.b", "x")])
+            self.talk.send(publishes([("$JS.API.STREAM.PURGE.R", "purged", body)] * 2))
+            self.assertEqual([self.talk.next(sid).json()["purged"] > 0 for _ in range(2)],
+                             [True, False])
+
     def test_limits(self):
         messages = [("r.a", f"{number:04}") for number in range(600)]
         size = 30 + len("r.a") + 4
