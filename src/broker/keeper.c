@@ -80,3 +80,8 @@ bool broker_keeper_is_ready(const struct broker_partition *partition)
 {
     return list_empty(&partition->queue) && list_empty(&partition->newcomers);
 }
+
+int64_t broker_keeper_end(const struct broker_partition *partition)
+{
+    return store_log_end(partition->log);
+}

@@ -16,7 +16,8 @@ struct broker_keeper_ops {
     enum err (*admit)(struct broker_keeper *keeper, struct broker_append *append);
     /* The batch has its offsets (append->store.header) and is not durable yet. */
     void (*appended)(struct broker_keeper *keeper, const struct broker_append *append);
-    /* All below next is durable now, or the partition went offline. */
+    /* All below next is durable now. Also when the partition went offline, and when a write has
+     * failed: then the log has lost the batches from broker_keeper_end() on. */
     void (*visible)(struct broker_keeper *keeper, int64_t next);
     /* All below start is gone. */
     void (*trimmed)(struct broker_keeper *keeper, int64_t start);
@@ -43,3 +44,5 @@ void broker_keeper_set(struct core *core, struct broker_partition *partition,
 void broker_keeper_unset(struct core *core, struct broker_partition *partition);
 /* Core 0. Whether a batch would be appended at once: nothing waits before it. */
 bool broker_keeper_is_ready(const struct broker_partition *partition);
+/* Core 0. The offset of the next batch. */
+int64_t broker_keeper_end(const struct broker_partition *partition);

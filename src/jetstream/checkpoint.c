@@ -649,6 +649,12 @@ void jetstream_checkpoint_save(struct jetstream *js, void (*done)(struct jetstre
     saved_one(js);
 }
 
+bool jetstream_checkpoint_writes(const struct jetstream_stream *stream)
+{
+    const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
+    return checkpoint && checkpoint->is_busy && !checkpoint->is_waiting;
+}
+
 void jetstream_checkpoint_close(struct jetstream_stream *stream)
 {
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;

@@ -42,5 +42,7 @@ void jetstream_checkpoint_note(struct jetstream_stream *stream, uint64_t seq, in
                                unsigned special);
 /* Writes what has changed in all streams; the clients are gone. done may be called inside. */
 void jetstream_checkpoint_save(struct jetstream *js, void (*done)(struct jetstream *js));
+/* Whether a helper thread has the file: no other stream may open it then. */
+bool jetstream_checkpoint_writes(const struct jetstream_stream *stream);
 /* The stream is closed. */
 void jetstream_checkpoint_close(struct jetstream_stream *stream);

@@ -2,12 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/reopen.h"
 
+#include "jetstream/checkpoint.h"
 #include "jetstream/memo.h"
 #include "jetstream/outlet.h"
 #include "jetstream/stream.h"
 
 /* What clients of nats-server take as a reason to ask for messages again. */
 #define STATUS "409 Leadership Change"
+
+#define LOOK_NS UINT64_C(10000000) /* between two looks whether writes of a stream have ended */
 
 static void close_outlets(struct jetstream_stream *stream)
 {
@@ -46,4 +49,30 @@ void jetstream_reopen(struct jetstream_stream *stream)
         move_inbox(stream, again);
     jetstream_stream_unref(stream);
     broker_topic_unref(topic);
+}
+
+static void reopen_if_quiet(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, reopen_timer);
+    if (stream->js->drained)
+        return; /* the next start reads the log */
+    if (stream->appends_out > 0 || stream->sweep.flushes > 0 || jetstream_checkpoint_writes(stream))
+        core_timer_set(core, timer, core_now_ns(core) + LOOK_NS);
+    else
+        jetstream_reopen(stream);
+}
+
+void jetstream_reopen_soon(struct jetstream_stream *stream)
+{
+    struct core *core = stream->js->core;
+    log_warn(core_logger(core), "jetstream",
+             "a write has failed: the stream is read from its log again, requests wait stream=%.*s",
+             (int)stream->name.size, (const char *)stream->name.data);
+    stream->stage = JETSTREAM_STAGE_STALE;
+    core_timer_set(core, &stream->reopen_timer, core_now_ns(core));
+}
+
+void jetstream_reopen_init(struct jetstream_stream *stream)
+{
+    core_timer_init(&stream->reopen_timer, reopen_if_quiet);
 }

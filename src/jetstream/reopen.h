@@ -7,3 +7,7 @@
 /* The stream is closed and begins anew, with its consumers as they are. Publishes and requests wait
  * meanwhile; clients that wait for messages ask again. */
 void jetstream_reopen(struct jetstream_stream *stream);
+/* The log has lost messages that the index has. Publishes and requests wait from now on; the stream
+ * is reopened when nothing of it is on its way to the disk any more. */
+void jetstream_reopen_soon(struct jetstream_stream *stream);
+void jetstream_reopen_init(struct jetstream_stream *stream);

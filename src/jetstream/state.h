@@ -115,6 +115,7 @@ struct jetstream_request {
 enum jetstream_stage {
     JETSTREAM_STAGE_COLD,    /* the log has not been read yet */
     JETSTREAM_STAGE_LOADING, /* it is being read */
+    JETSTREAM_STAGE_STALE,   /* its log has lost messages: it waits to be read again */
     JETSTREAM_STAGE_OPEN,
     JETSTREAM_STAGE_BROKEN, /* it cannot be read; tried again later */
     JETSTREAM_STAGE_CLOSED,
@@ -204,6 +205,7 @@ struct jetstream_stream {
     struct broker_keeper keeper;
     struct broker_keeper_set keeping;
     struct core_timer keep_timer;
+    struct core_timer reopen_timer;
     bool is_kept;    /* the partition has the keeper */
     bool is_deleted; /* the topic is being deleted */
     enum jetstream_stage stage;

@@ -26,6 +26,7 @@
 #include "jetstream/publish.h"
 #include "jetstream/read.h"
 #include "jetstream/release.h"
+#include "jetstream/reopen.h"
 #include "jetstream/republish.h"
 #include "jetstream/restore.h"
 #include "jetstream/schedules.h"
@@ -237,6 +238,12 @@ static void visible(struct broker_keeper *keeper, int64_t next)
     stream->durable_seq = (uint64_t)next;
     if (stream->stage != JETSTREAM_STAGE_OPEN)
         return;
+    const struct broker_partition *partition = broker_partition_at(stream->topic, 0);
+    if ((uint64_t)broker_keeper_end(partition) + 1 < stream->next_seq &&
+        !broker_partition_is_offline(partition)) {
+        jetstream_reopen_soon(stream);
+        return;
+    }
     jetstream_read_durable(stream);
     jetstream_republish_send(stream);
     jetstream_outlet_news(stream);
@@ -548,6 +555,7 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     jetstream_publish_init(stream);
     jetstream_limits_init(stream);
     jetstream_release_init(stream);
+    jetstream_reopen_init(stream);
     jetstream_prune_init(stream);
     jetstream_schedules_init(stream);
     place_set(stream);
@@ -608,6 +616,7 @@ void jetstream_stream_close(struct jetstream_stream *stream)
     }
     stream->stage = JETSTREAM_STAGE_CLOSED;
     core_timer_cancel(js->core, &stream->keep_timer);
+    core_timer_cancel(js->core, &stream->reopen_timer);
     jetstream_inlet_stop(stream);
     jetstream_bookmark_close(stream);
     jetstream_load_stop(stream);

@@ -29,7 +29,9 @@ bool log_append_is_control(const struct store_append *append)
 
 static enum err admit_new(const struct store_log *log, const struct store_append *append)
 {
-    if (store_is_full(log->store) && !log_append_is_control(append))
+    /* The journal would refuse the batch when it has its offsets, and the log would go back. */
+    if ((store_is_full(log->store) || journal_is_full(log->home->journal)) &&
+        !log_append_is_control(append))
         return ERR_DISK_FULL;
     if (log->home->queue_bytes + append->batch.size > LOG_QUEUE_BYTES_MAX &&
         log->home->queue_bytes > 0)

@@ -632,7 +632,7 @@ static void finish_log(struct store_log *log)
     duplicates_finish(log, failure);
     int64_t durable = log_durable(log);
     if (log->events && log->events->on_durable &&
-        (durable != log->commit.durable_reported || is_offline))
+        (durable != log->commit.durable_reported || is_offline || failure != ERR_OK))
         log->events->on_durable(log->events_arg, log);
     log->commit.durable_reported = is_offline ? -1 : durable;
     entries_finish(log);

@@ -118,7 +118,8 @@ struct store_log_config {
 };
 
 struct store_log_events {
-    /* store_log_durable() has grown, or the log went offline. At most once a commit. */
+    /* store_log_durable() has grown, the log went offline, or it went back behind a failed write.
+     * At most once a commit. */
     void (*on_durable)(void *arg, struct store_log *log);
     /* store_log_start() has grown, durably. */
     void (*on_start)(void *arg, struct store_log *log);

@@ -1,5 +1,6 @@
 """A disk that is full is a state: writes wait or are refused, all else goes on, and it ends."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import http.client
 import os
 import pathlib
@@ -13,6 +14,7 @@ import confluent_kafka
 from lib import batch
 from lib import case
 from lib import disk
+from lib import jetstream
 from lib import leatd
 from lib import raw
 
@@ -31,7 +33,8 @@ class FullTest(unittest.TestCase):
         disk.mount(self.folder, SIZE_MIB << 20)
         self.addCleanup(disk.unmount, self.folder)
         self.http_port = leatd.free_port()
-        self.server = leatd.Server(folder=self.folder, config=f"http: 127.0.0.1:{self.http_port}\n")
+        self.server = leatd.Server(folder=self.folder, nats=True,
+                                   config=f"http: 127.0.0.1:{self.http_port}\n")
         self.addCleanup(self.server.close)
         self.addCleanup(self.say_if_failed)
         self.server.start()
@@ -217,6 +220,32 @@ class FullTest(unittest.TestCase):
         self.assertEqual(client.delete_topic(topic), 0)
         self.assertEqual(producer.flush(DEADLINE_S), 0)
         self.assertEqual(outcomes, [None] * 3)
+
+    def test_a_stream_forgets_what_could_not_be_written(self):
+        """The disk fills faster than the server looks: a message fails behind its sequence."""
+        client = jetstream.Client(self.server.nats_port)
+        self.addCleanup(client.close)
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
+        client.must("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C"}})
+
+        def publish(number):
+            return client.request(f"s.{number}", bytes(500000), [("Nats-Msg-Id", number)]).json()
+
+        self.assertEqual(publish(1)["seq"], 1)
+        with open(self.folder / disk.BALLAST, "wb", 0) as file, contextlib.suppress(OSError):
+            while True:
+                file.write(bytes(1 << 20))
+        lost = next(number for number in range(2, SIZE_MIB * 4) if "error" in publish(number))
+        self.assertEqual(client.must("STREAM.INFO.S")["state"]["last_seq"], lost - 1)
+        for _ in range(100):
+            self.assertIn("error", publish(lost))
+        self.assertLess(sum("read from its log again" in line for line in self.server.lines), 50)
+        disk.free(self.folder)
+        answer = case.eventually(lambda: "error" not in (got := publish(lost)) and got, DEADLINE_S)
+        self.assertEqual(answer, {"stream": "S", "seq": lost})
+        self.assertEqual(publish(lost + 1), {"stream": "S", "seq": lost + 1})
+        self.assertEqual([one.subject for one in client.pull("S", "C", lost + 1, 20)[0]],
+                         [f"s.{number}" for number in range(1, lost + 2)])
 
 
 if __name__ == "__main__":
