@@ -162,7 +162,8 @@ static enum err begin(struct jetstream_inlet *inlet)
 
 static bool has_room(const struct jetstream_stream *stream)
 {
-    return stream->out_size <= JETSTREAM_PUBLISH_FULL_SIZE &&
+    return stream->stage != JETSTREAM_STAGE_STALE &&
+           stream->out_size <= JETSTREAM_PUBLISH_FULL_SIZE &&
            broker_keeper_is_ready(broker_partition_at(stream->topic, 0)) && !stream->js->drained;
 }
 

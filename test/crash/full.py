@@ -35,6 +35,8 @@ class FullTest(unittest.TestCase):
         self.http_port = leatd.free_port()
         self.server = leatd.Server(folder=self.folder, nats=True,
                                    config=f"http: 127.0.0.1:{self.http_port}\n")
+        elsewhere = self.enterContext(tempfile.TemporaryDirectory(prefix="leat-full-log-"))
+        self.server.log = pathlib.Path(elsewhere) / "leatd.log"  # the disk has no byte for it
         self.addCleanup(self.server.close)
         self.addCleanup(self.say_if_failed)
         self.server.start()
