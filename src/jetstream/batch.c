@@ -253,7 +253,7 @@ static void batch_done(struct broker_call *call)
     struct jetstream_stream *stream = batch->stream;
     struct exchange *exchange = stream->js->exchange;
     if (!call->err && batch->stored > 0 && batch->first_seq == 0)
-        call->err = ERR_BUSY; /* it was checked against an index that was given up meanwhile */
+        call->err = ERR_BUSY; /* the batch was checked against an index that is given up */
     if (call->err && batch->first_seq > 0)
         log_error(core_logger(stream->js->core), "jetstream",
                   "messages of stream %.*s from sequence %" PRIu64 " on may be lost: %s",

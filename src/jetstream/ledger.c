@@ -365,7 +365,8 @@ static void map_again(struct jetstream_ledger *ledger)
         return;
     ledger->mapped = jetstream_shelf_map(&ledger->shelf, &ledger->mapped_size);
     ledger->is_map_refused = !ledger->mapped;
-    ledger->unmapped_size = 0; /* after a failure, too: the next try has new pieces */
+    if (ledger->mapped)
+        ledger->unmapped_size = 0;
 }
 
 /* What is fresh, which is little; or else some pieces. */

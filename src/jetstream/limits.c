@@ -423,7 +423,7 @@ void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_do
             (struct broker_punch){.call.done = punch_done, .offsets = offsets, .count = count};
     }
     bool has_work = flush->left > 1;
-    if (sweep->newest) { /* it may have what the caller wants to see gone */
+    if (sweep->newest) { /* an earlier flush may carry the removals that the caller waits for */
         sweep->newest->behind = flush;
         flush->left++;
     }

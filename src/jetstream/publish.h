@@ -6,7 +6,7 @@
 
 enum jetstream_publish_limit {
     JETSTREAM_PUBLISH_BATCH_SIZE = 64 << 10, /* limit on gathering messages */
-    JETSTREAM_PUBLISH_BATCH_COUNT = 256,     /* who reads a message first passes those before it */
+    JETSTREAM_PUBLISH_BATCH_COUNT = 256,     /* the first get passes the messages before its own */
     JETSTREAM_PUBLISH_FULL_SIZE = 8 << 20,   /* that are not durable: publishers wait */
     JETSTREAM_PUBLISH_SIZE_MAX = 128 << 20,  /* likewise: messages are refused */
 };

@@ -12,8 +12,8 @@ struct jetstream_repeats {
     struct list order; /* oldest first */
     struct budget *budget;
     struct slice last; /* id of the last message; empty: it had none. Its own memory */
-    uint64_t last_seq; /* of the message that changed last; 0: none that could be undone */
-    /* What last was before the message before_seq, if order did not have it any more. */
+    uint64_t last_seq; /* of the message that has set `last`; 0: none that could be undone */
+    /* For an undo: the id that the message before_seq replaced, if that id had expired. */
     struct slice before;
     uint64_t before_seq;
 };

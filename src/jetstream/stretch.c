@@ -65,8 +65,8 @@ static bool write_message(struct sender *sender, const struct exchange_lane *to,
     return true;
 }
 
-/* Writes the plain messages that follow the one just written, from their records and its line: a
- * third of the steps that they take one by one. Returns their number, count at most. */
+/* Writes the plain messages that follow the one just written, from their records and its line: in
+ * fewer steps than write_message() takes. Returns their number, count at most. */
 static NOINLINE size_t write_row(struct sender *sender, int64_t time_ms, size_t count)
 {
     struct jetstream *js = sender->outlet->stream->js;
