@@ -1,6 +1,5 @@
 """Random faults for a cluster with three leatd under load; no acknowledged record may be lost."""
 # SPDX-License-Identifier: Apache-2.0
-import os
 import pathlib
 import random
 import signal
@@ -13,6 +12,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 import nodes
 
 from lib import disk
+from lib.seed import SEED
 
 FAULTS_IN_A_RUN = 24
 FAULTS_IN_A_ROW = 4  # then producers must get on
@@ -196,7 +196,7 @@ def run_once(count, seed, leat_count):
 
 def main():
     left = int(sys.argv[1]) if len(sys.argv) > 1 else FAULTS_IN_A_RUN
-    seed = int(os.environ.get("LEAT_SEED") or random.SystemRandom().randrange(1 << 31))
+    seed = SEED
     while left > 0:
         count = min(left, FAULTS_IN_A_RUN)
         # Every third run has a broker of Kafka among them.

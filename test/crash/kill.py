@@ -11,9 +11,10 @@ import confluent_kafka
 from lib import case
 from lib import history
 from lib import raw
+from lib import seed
 
 KILLS = int(os.environ.get("LEAT_KILLS", "50"))
-SEED = int(os.environ.get("LEAT_SEED", "0")) or random.SystemRandom().randrange(1, 2**31)
+SEED = seed.SEED
 PARTITIONS = 4
 UNDER_WAY_MAX = 300
 DEADLINE_S = 60 * case.SLOWER

@@ -8,9 +8,10 @@ import unittest
 
 from lib import jetstream
 from lib import leatd
+from lib import seed
 
 KILLS = int(os.environ.get("LEAT_KILLS", "3"))
-SEED = int(os.environ.get("LEAT_SEED", "0")) or random.SystemRandom().randrange(1, 2**31)
+SEED = seed.SEED
 SUBJECTS = 3000
 BURST = 25_000  # messages; a checkpoint is due after 50,000
 STREAMS = {

@@ -11,6 +11,7 @@ from confluent_kafka import admin
 
 from lib import case
 from lib import raw
+from lib import seed
 
 DEADLINE_S = 60 * case.SLOWER
 KEYS = 200
@@ -229,4 +230,5 @@ class CompactTest(case.ServerCase):
 
 
 if __name__ == "__main__":
+    random.seed(seed.SEED)
     unittest.main()

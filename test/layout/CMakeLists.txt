@@ -4,4 +4,6 @@ add_test(NAME layout COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/lay
                              --root ${CMAKE_SOURCE_DIR} --build ${CMAKE_BINARY_DIR})
 add_test(NAME layout_settings COMMAND ${Python3_EXECUTABLE}
                                       ${CMAKE_CURRENT_SOURCE_DIR}/settings.py ${CMAKE_SOURCE_DIR})
-set_tests_properties(layout layout_self layout_settings PROPERTIES LABELS layout TIMEOUT 300)
+add_test(NAME layout_ci COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/ci_test.py)
+set_tests_properties(layout layout_self layout_settings layout_ci
+                     PROPERTIES LABELS layout TIMEOUT 300)

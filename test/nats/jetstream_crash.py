@@ -11,9 +11,10 @@ import unittest
 
 from lib import case
 from lib import jetstream
+from lib import seed
 
 KILLS = int(os.environ.get("LEAT_KILLS", "15"))
-SEED = int(os.environ.get("LEAT_SEED", "0")) or random.SystemRandom().randrange(1, 2**31)
+SEED = seed.SEED
 LIFE_S = (0.02, 0.8)
 WINDOW = 40  # publishes under way
 ACK_WAIT_NS = 10**9 * case.SLOWER

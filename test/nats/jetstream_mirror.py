@@ -5,17 +5,17 @@
 # Also for a nats-server that LEATD names, which looks for a missing origin twice a minute.
 import base64
 import datetime
-import os
 import random
 import re
 import unittest
 
 from lib import case
 from lib import jetstream
+from lib import seed
 
 PATIENCE_S = 60 * case.SLOWER
 NOT_FOUND = 10059
-SEED = int(os.environ.get("LEAT_SEED", "0")) or random.SystemRandom().randrange(1, 2**31)
+SEED = seed.SEED
 KILLS = 8
 BURST = 3000  # messages between two kills
 

@@ -17,9 +17,9 @@ import jetstream_reference as reference
 
 from lib import case
 from lib import jetstream
+from lib.seed import SEED
 
 GAMES = int(os.environ.get("LEAT_GAMES", "12")) // case.SLOWER or 1
-SEED = int(os.environ.get("LEAT_SEED", "0")) or random.SystemRandom().randrange(1, 2**31)
 STEPS = 60
 FAULTS_SHOWN = 4
 SILENCE_S = 3 * case.SLOWER

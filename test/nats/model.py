@@ -2,7 +2,6 @@
 """Subscriptions that come and go, on several cores, against a naive matcher: who gets what."""
 # SPDX-License-Identifier: Apache-2.0
 import collections
-import os
 import random
 import threading
 import unittest
@@ -10,13 +9,14 @@ import unittest
 import cores
 
 from lib import case
+from lib import seed
 
 SLOWER = case.SLOWER
 WORKERS = 4
 ROUNDS = 240 // SLOWER
 TOKENS = ("a", "b", "cc")
 # A failing seed is printed; LEAT_SEED=<n> runs it again.
-SEED = int(os.environ.get("LEAT_SEED", "0")) or random.randrange(1, 1 << 32)
+SEED = seed.SEED
 
 
 def matches(filter_, subject):

@@ -12,6 +12,7 @@ import confluent_kafka
 from lib import case
 from lib import jetstream
 from lib import sql
+from lib.seed import SEED
 
 QUERIES = 150 // case.SLOWER
 RECORDS = 400
@@ -206,7 +207,7 @@ class SameTest(sql.SqlCase):
                          [{"at": times[-1]}])
 
     def test_random_queries(self):
-        seed = int(os.environ.get("SEED") or random.randrange(1 << 32))
+        seed = int(os.environ.get("SEED") or SEED)
         random_ = random.Random(seed)
         database = sqlite3.connect(":memory:")
         self.addCleanup(database.close)

@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""Answers the questions of .ci/run: which tests to repeat, which are slow, which files to check."""
+# SPDX-License-Identifier: Apache-2.0
+import argparse
+import dataclasses
+import pathlib
+import re
+import subprocess
+import sys
+
+SLOWEST_COUNT = 20
+RESULT = re.compile(r"^ *\d+/\d+ Test +#\d+: (\S+) \.* *(?:\*\*\*)?(.+?) +(\d+\.\d+) sec$")
+SUMMARY = re.compile(r"^\d+% tests passed, (\d+) tests? failed")
+# Only scripts can be listed: test/lib/talk.cmake makes a listed one stop at its first failed
+# assertion, so that a timeout cannot conceal one.
+LISTED = re.compile(r"((?:talk|browser)_\w+): +(\S.*)")
+FAULT = re.compile(r"check failed|Sanitizer|runtime error:|leatd crashed|AssertionError|^FAIL",
+                   re.MULTILINE)
+
+
+@dataclasses.dataclass
+class Result:
+    name: str
+    outcome: str
+    seconds: float
+    output: str = ""
+
+
+def results_of(log: str) -> list[Result]:
+    """The tests in the output of ctest, each with what it printed if it failed."""
+    results: list[Result] = []
+    for line in log.splitlines():
+        if found := RESULT.match(line):
+            results.append(Result(found[1], found[2], float(found[3])))
+        elif SUMMARY.match(line):
+            break
+        elif results:
+            results[-1].output += line + "\n"
+    return results
+
+
+def reasons_of(text: str) -> dict[str, str]:
+    """The list of repeatable tests, as {test: reason}."""
+    reasons = {}
+    for line in text.splitlines():
+        if line.strip() and not line.startswith("#"):
+            found = LISTED.fullmatch(line)
+            if not found:
+                raise ValueError(f"expected 'talk_NAME: reason' or 'browser_NAME: reason': {line}")
+            reasons[found[1]] = found[2]
+    return reasons
+
+
+def repeatable(log: str, reasons: dict[str, str]) -> list[str]:
+    """The failed tests if all of them may be repeated, and otherwise no test."""
+    failed = [result for result in results_of(log) if result.outcome != "Passed"]
+    counts = [int(found[1]) for line in log.splitlines() if (found := SUMMARY.match(line))]
+    if counts != [len(failed)]:
+        return []  # The build failed, or ctest did not finish.
+    for result in failed:
+        if result.outcome != "Timeout" or result.name not in reasons or FAULT.search(result.output):
+            return []
+    return [result.name for result in failed]
+
+
+def slowest(logs: dict[str, str]) -> list[str]:
+    """One line for each of the slowest tests in the logs, which are given by stage."""
+    rows = [(result.seconds, stage, result.name)
+            for stage, log in logs.items() for result in results_of(log)]
+    return [f"{seconds:6.0f} s  {stage:5} {name}"
+            for seconds, stage, name in sorted(rows, reverse=True)[:SLOWEST_COUNT]]
+
+
+def affected(dependencies: str, build: pathlib.Path, changed: set[pathlib.Path]) -> list[str]:
+    """The C files that are or include a changed file; dependencies is from `ninja -t deps`."""
+    sources = set()
+    for block in dependencies.split("\n\n"):
+        files = [(build / line.strip()) for line in block.strip().splitlines()[1:]]
+        if files and not changed.isdisjoint(resolved(file) for file in files):
+            sources.add(str(resolved(files[0])))
+    return sorted(sources)
+
+
+def resolved(path: pathlib.Path) -> pathlib.Path:
+    return path.resolve() if ".." in path.parts else path
+
+
+def output_of(*command: str) -> str:
+    return subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout
+
+
+def read(path: pathlib.Path) -> str:
+    return path.read_text(encoding="utf-8", errors="replace")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    commands = parser.add_subparsers(dest="command", required=True)
+    command = commands.add_parser("repeatable", help="print the failed tests, if all may repeat")
+    command.add_argument("list", type=pathlib.Path)
+    command.add_argument("log", type=pathlib.Path)
+    command = commands.add_parser("slowest", help="print the slowest tests of ctest's logs")
+    command.add_argument("logs", type=pathlib.Path, nargs="*")
+    command = commands.add_parser("affected", help="print the C files that depend on given files")
+    command.add_argument("build", type=pathlib.Path)
+    command.add_argument("files", type=pathlib.Path, nargs="*")
+    options = parser.parse_args()
+    if options.command == "repeatable":
+        reasons = reasons_of(read(options.list))
+        lines = [f"{name}: {reasons[name]}" for name in repeatable(read(options.log), reasons)]
+    elif options.command == "slowest":
+        lines = slowest({log.stem: read(log) for log in options.logs if log.exists()})
+    else:
+        lines = affected(output_of("ninja", "-C", str(options.build), "-t", "deps"),
+                         options.build.resolve(), {file.resolve() for file in options.files})
+    for line in lines:
+        print(line)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

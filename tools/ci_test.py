@@ -1,0 +1,96 @@
+"""Runs .ci/run beside a stand-in for ./dev whose tests fail once, and checks the verdict."""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+sys.dont_write_bytecode = True
+import ci
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+# A stage fails the first time if there is a file STAGE.out, which is then its output.
+DEV = """#!/bin/sh
+cd "$(dirname "$0")"
+echo "$1 $LEAT_DEFAULT_SEED" >>calls
+[ -e "$1.out" ] || exit 0
+cat "$1.out"
+rm "$1.out"
+exit 8
+"""
+
+
+def ctest_log(name, outcome, output=""):
+    return ("1/2 Test   #7: talk_quick .......................   Passed    1.50 sec\n"
+            f"2/2 Test  #12: {name} ......................***{outcome} 240.02 sec\n{output}\n"
+            "\n50% tests passed, 1 tests failed out of 2\n")
+
+
+class RunTest(unittest.TestCase):
+    def run_ci(self, **outputs):
+        root = pathlib.Path(tempfile.mkdtemp(prefix="leat-ci-"))
+        self.addCleanup(shutil.rmtree, root)
+        shutil.copytree(ROOT / ".ci", root / ".ci")
+        (root / "tools").mkdir()
+        shutil.copy(ROOT / "tools/ci.py", root / "tools")
+        (root / ".ci/repeat-on-timeout").write_text("talk_slow: it starts a browser\n")
+        (root / "dev").write_text(DEV)
+        (root / "dev").chmod(0o755)
+        for stage, output in outputs.items():
+            (root / f"{stage.replace('_', '-')}.out").write_text(output)
+        done = subprocess.run([root / ".ci/run"], text=True, capture_output=True, check=False,
+                              env={"PATH": os.environ["PATH"], "CI": "true"})
+        calls = [line.split() for line in (root / "calls").read_text().splitlines()]
+        return done.returncode, done.stdout, calls
+
+    def test_a_listed_timeout_is_repeated_with_its_seed_and_reported(self):
+        code, printed, calls = self.run_ci(test=ctest_log("talk_slow", "Timeout"))
+        self.assertEqual(code, 0, printed)
+        first, second = [seed for stage, seed in calls if stage == "test"]
+        self.assertEqual(first, second)
+        self.assertIn("repeated after a timeout in ./dev test: talk_slow: it starts a browser",
+                      printed)
+        self.assertRegex(printed, r"\d+ s  asan\n")
+        self.assertRegex(printed, r"240 s  test  talk_slow\n +2 s  test  talk_quick\n")
+
+    def test_no_other_failure_is_repeated(self):
+        for stage, output in (
+                ("test", ctest_log("crash_kill", "Failed", "lost: 1, such as 17")),
+                ("test", ctest_log("talk_slow", "Failed")),
+                ("test", ctest_log("talk_other", "Timeout")),
+                ("test", ctest_log("talk_slow", "Timeout", "leatd crashed: signal 11")),
+                ("test", ctest_log("talk_slow", "Timeout", "src/a.c:1: check failed: x")),
+                ("test", "ninja: build stopped\n"),
+                ("asan", ctest_log("store_log_test", "Exception: SegFault")),
+                ("tsan", ctest_log("talk_slow", "Timeout", "WARNING: ThreadSanitizer: data race")),
+                ("compare", "FAIL\n"), ("cluster_sample", "soak: no progress\n"), ("check", "")):
+            with self.subTest(stage=stage, output=output):
+                code, printed, calls = self.run_ci(**{stage: output})
+                self.assertEqual(code, 1, printed)
+                self.assertEqual([name for name, _ in calls].count(stage.replace("_", "-")), 1)
+
+
+class ListTest(unittest.TestCase):
+    def test_the_checked_in_list_is_valid(self):
+        names = "".join(path.read_text() for path in ROOT.glob("test/*/CMakeLists.txt"))
+        listed = ci.reasons_of((ROOT / ".ci/repeat-on-timeout").read_text())
+        self.assertEqual([name for name in listed if f"NAME {name} " not in names], [])
+
+    def test_only_scripts_with_a_reason_can_be_listed(self):
+        for line in ("talk_sql", "talk_sql: ", "crash_kill: slow", "store_log_test: slow"):
+            with self.assertRaises(ValueError):
+                ci.reasons_of(line)
+
+    def test_a_changed_header_affects_its_includers(self):
+        dependencies = ("a.o: #deps 2\n    /r/src/a.c\n    /r/src/x.h\n\n"
+                        "b.o: #deps 1\n    /r/src/b.c\n\n"
+                        "c.o: #deps 2\n    ../../src/c.c\n    ../../src/x.h\n\n")
+        self.assertEqual(ci.affected(dependencies, pathlib.Path("/r/build/dev"),
+                                     {pathlib.Path("/r/src/x.h")}), ["/r/src/a.c", "/r/src/c.c"])
+
+
+if __name__ == "__main__":
+    unittest.main()
