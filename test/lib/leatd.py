@@ -9,6 +9,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -23,6 +24,13 @@ CLOCK_TICKS = os.sysconf("SC_CLK_TCK")
 LINES_SHOWN = 60
 # What a server is told that is not to take a fixed port.
 QUIET = ("--nats-listen", "none")
+# The launcher that applies the system call filter of the service, and the filter.
+CONFINE = ([f"{os.environ['LEAT_CONFINE']}/{name}" for name in ("confine", "leat.bpf")]
+           if os.environ.get("LEAT_CONFINE") else [])
+# These fail a test even if it goes on to kill the server; talk.cmake looks for "leatd crashed".
+FAULT = re.compile(r"\.[ch]:\d+: check failed|(ERROR|WARNING): \w+Sanitizer|: runtime error: ")
+FAULT_SIGNALS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV,
+                 signal.SIGSYS)
 
 
 class ServerError(Exception):
@@ -72,6 +80,11 @@ ports = Ports()
 def free_port():
     """A port of loopback that nobody listens on, nor will any other test."""
     return ports.take()
+
+
+def confined(command):
+    """The command, with leatd under the system call filter of the service if the build has it."""
+    return [part for word in command for part in ([*CONFINE, word] if word == BINARY else [word])]
 
 
 class Server:
@@ -130,10 +143,10 @@ class Server:
         self.ready = threading.Event()
         began = time.monotonic()
         self.process = subprocess.Popen(
-            self.command(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            confined(self.command()), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT, cwd=self.folder)
         self.reader = threading.Thread(
-            target=self._read, args=(self.process.stdout, self.ready), daemon=True)
+            target=self._read, args=(self.process, self.ready), daemon=True)
         self.reader.start()
         if not self.ready.wait(START_TIMEOUT_S) or not self.ready_line:
             code = self.process.poll()
@@ -143,18 +156,25 @@ class Server:
         self.start_s = time.monotonic() - began
         return self
 
-    def _read(self, stream, ready):
+    def _read(self, process, ready):
         self.ready_line = ""
+        has_fault = False
         with open(self.log, "a", encoding="utf-8") as log:
-            for raw in stream:
+            for raw in process.stdout:
                 line = raw.decode(errors="replace")
                 log.write(line)
                 log.flush()
                 self.lines.append(line)
+                has_fault = has_fault or FAULT.search(line)
+                if has_fault:
+                    print("leatd crashed:", line, end="", file=sys.stderr, flush=True)
                 if self.ready_words.search(line) and not ready.is_set():
                     self.ready_line = line.strip()
                     ready.set()
         ready.set()
+        if -process.wait() in FAULT_SIGNALS:
+            name = signal.Signals(-process.returncode).name
+            print(f"leatd crashed: {name}\n{self.tail()}", file=sys.stderr, flush=True)
 
     def is_alive(self):
         return self.process is not None and self.process.poll() is None
@@ -230,6 +250,6 @@ class Server:
 def run(arguments, timeout_s=START_TIMEOUT_S, cwd=None):
     """Runs leatd to its end: (exit code, everything it printed)."""
     done = subprocess.run(
-        [BINARY, *arguments], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        confined([BINARY, *arguments]), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT, timeout=timeout_s, check=False, cwd=cwd)
     return done.returncode, done.stdout.decode(errors="replace")

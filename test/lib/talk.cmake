@@ -2,10 +2,33 @@
 #   leat_talk(NAME name SCRIPT file LABEL label TIMEOUT seconds [SERIAL] [ENV name=value ...])
 set(LEAT_TALK_PYTHON /usr/bin/python3)
 
+# CI runs only these scripts under ThreadSanitizer: they spread work over cores or keep helper
+# threads busy. At low load a server does everything on core 0. `./dev tsan` runs all scripts.
+string(JOIN "|" LEAT_TALK_THREADED
+  cores fair fence memory million slow accounts quotas backup compact damage sql views rdkafka
+  kafka_tls kafka_sasl nats_core nats_model nats_members nats_resolver transactions$ talk_server$
+  cluster_leads cluster_copies jetstream_large jetstream_restart jetstream_clients)
+
+set(repeat_list ${CMAKE_SOURCE_DIR}/.ci/repeat-on-timeout)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${repeat_list})
+file(STRINGS ${repeat_list} LEAT_TALK_REPEATABLE REGEX "^[a-z]")
+
 function(leat_talk)
   cmake_parse_arguments(TALK "SERIAL" "NAME;SCRIPT;LABEL;TIMEOUT" "ENV" ${ARGN})
-  add_test(NAME ${TALK_NAME} COMMAND ${LEAT_TALK_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${TALK_SCRIPT})
-  set_tests_properties(${TALK_NAME} PROPERTIES LABELS ${TALK_LABEL} TIMEOUT ${TALK_TIMEOUT})
+  set(command ${LEAT_TALK_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${TALK_SCRIPT})
+  # A test that CI may repeat stops at its first failure, so that a timeout cannot conceal one.
+  if(";${LEAT_TALK_REPEATABLE}" MATCHES ";${TALK_NAME}:")
+    list(APPEND command --failfast)
+  endif()
+  if(NOT TALK_NAME MATCHES "${LEAT_TALK_THREADED}")
+    list(APPEND TALK_LABEL few-threads)
+  endif()
+  if(NOT LEAT_SANITIZE)
+    list(APPEND TALK_ENV "LEAT_CONFINE=${CMAKE_BINARY_DIR}/test/package")
+  endif()
+  add_test(NAME ${TALK_NAME} COMMAND ${command})
+  set_tests_properties(${TALK_NAME} PROPERTIES LABELS "${TALK_LABEL}" TIMEOUT ${TALK_TIMEOUT}
+                                               FAIL_REGULAR_EXPRESSION "leatd crashed")
   set_property(TEST ${TALK_NAME} PROPERTY ENVIRONMENT
     "LEATD=$<TARGET_FILE:leatd>" "LEAT_SANITIZE=${LEAT_SANITIZE}"
     "PYTHONPATH=${CMAKE_SOURCE_DIR}/test" "PYTHONDONTWRITEBYTECODE=1" ${TALK_ENV})

@@ -50,8 +50,9 @@ class Server:
         if not is_nats_server():
             command += ["nats-server", "--cores", "2", "--memory", "128m"]
         command += ["-a", "127.0.0.1", "-p", "-1", "-m", "-1", "-c", str(path), *arguments]
-        self.process = subprocess.Popen(command, cwd=self.folder, stdin=subprocess.DEVNULL,
-                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.process = subprocess.Popen(
+            leatd.confined(command), cwd=self.folder, stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.said = ""
         for raw in self.process.stdout:
             self.said += raw.decode(errors="replace")

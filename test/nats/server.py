@@ -31,8 +31,9 @@ class Program:
         if config is not None:
             self.configure(config)
             command += ["-c", str(self.folder / "nats.conf")]
-        self.process = subprocess.Popen(command, cwd=self.folder, stdin=subprocess.DEVNULL,
-                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.process = subprocess.Popen(
+            leatd.confined(command), cwd=self.folder, stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.port = 0
         self.monitoring = ""
         self.said = ""
