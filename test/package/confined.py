@@ -14,7 +14,7 @@ class ConfinedTest(sql.SqlCase):
         status = pathlib.Path(f"/proc/{self.server.process.pid}/status").read_text()
         self.assertIn("NoNewPrivs:\t1", status)
         self.assertIn("Seccomp:\t2", status)
-        self.assertEqual(self.rows("SELECT 1"), [[1]])
+        self.assertEqual(self.rows("SELECT 1"), [{"1": 1}])
 
     def test_a_forbidden_call_ends_the_process(self):
         for command, code in ((["/bin/true"], 0), (["/usr/sbin/chroot", "/", "true"],
