@@ -97,13 +97,16 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
     return err;
 }
 
-static bool part_fits(const struct query_cursor *cursor, const struct query_cursor_part *part)
+static bool part_fits(struct query_cursor *cursor, const struct query_cursor_part *part)
 {
-    return !cursor->has_key || (part->reader.record.key.data &&
-                                slice_equal(part->reader.record.key, text_slice(&cursor->key)));
+    if (!cursor->has_key)
+        return true;
+    struct slice key =
+        query_decode_key(&cursor->topic->decode, &part->reader.record, &cursor->scratch);
+    return key.data && slice_equal(key, text_slice(&cursor->key));
 }
 
-static enum err part_next(const struct query_cursor *cursor, struct query_cursor_part *part)
+static enum err part_next(struct query_cursor *cursor, struct query_cursor_part *part)
 {
     enum err err;
     do
@@ -140,11 +143,26 @@ static enum err next_in_turn(struct query_cursor *cursor)
     }
 }
 
+/* Keys are compared here, not in the reader, because a schema may have to decode them. */
+static enum err part_count(struct query_cursor *cursor, struct query_cursor_part *part,
+                           struct query_reader_tally *out)
+{
+    enum err err;
+    if (!cursor->has_key)
+        return query_reader_count(&part->reader, out);
+    *out = (struct query_reader_tally){.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
+    while (!(err = part_next(cursor, part))) {
+        out->count++;
+        out->oldest_ms = MIN(out->oldest_ms, part->reader.timestamp_ms);
+        out->newest_ms = MAX(out->newest_ms, part->reader.timestamp_ms);
+    }
+    return err == ERR_NOT_FOUND ? ERR_OK : err;
+}
+
 /* The next partition that has records, as one row, or as two if their times matter. */
 static enum err next_counted(struct query_cursor *cursor)
 {
     struct query_cursor_part *part = &cursor->parts[0];
-    struct slice key = cursor->has_key ? text_slice(&cursor->key) : SLICE_NULL;
     struct query_engine *engine = cursor->topic->engine;
     struct query_reader_tally tally = {.count = 0};
     engine->row_count = 0;
@@ -161,7 +179,7 @@ static enum err next_counted(struct query_cursor *cursor)
             return ERR_NOT_FOUND;
         enum err err = part_open(cursor, part, cursor->partition++);
         if (!err)
-            err = query_reader_count(&part->reader, key, &tally);
+            err = part_count(cursor, part, &tally);
         if (err)
             return err;
     }
@@ -215,7 +233,7 @@ static enum err next_merged(struct query_cursor *cursor)
 static struct slice value_of(struct query_cursor *cursor)
 {
     if (!cursor->is_decoded)
-        cursor->value = query_decode_value(&cursor->topic->decode, cursor->at->reader.record.value,
+        cursor->value = query_decode_value(&cursor->topic->decode, &cursor->at->reader.record,
                                            &cursor->decoded);
     cursor->is_decoded = true;
     return cursor->value;
@@ -451,10 +469,10 @@ static void give_headers(struct query_cursor *cursor, sqlite3_context *context)
             text_add_text(out, ",");
         text_add_json(out, header.key);
         text_add_text(out, ":");
-        if (header.value.data)
-            text_add_json(out, header.value);
-        else
+        if (!header.value.data)
             text_add_text(out, "null");
+        else if (!query_decode_header(&header, out))
+            text_add_json(out, header.value);
     }
     text_add_text(out, "}");
     give_scratch(context, out);
@@ -560,7 +578,8 @@ void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, 
                                                                          : reader->timestamp_ms);
         break;
     case QUERY_COLUMN_KEY:
-        give_bytes(context, reader->record.key);
+        give_bytes(context,
+                   query_decode_key(&cursor->topic->decode, &reader->record, &cursor->scratch));
         break;
     case QUERY_COLUMN_VALUE:
         give_bytes(context, value_of(cursor));

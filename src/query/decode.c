@@ -4,7 +4,10 @@
 
 #include <stdlib.h>
 
-#include "schemas/decode.h"
+#include "query/json.h"
+
+#define KEY_HEADER   "__key_schema_id"
+#define VALUE_HEADER "__value_schema_id"
 
 struct search {
     struct query_errand errand;
@@ -32,13 +35,19 @@ static void search_run(struct core *core, struct query_errand *errand)
         query_errand_end(errand);
 }
 
-static struct schemas_reader *find(struct query_decode *decode, int32_t id)
+static struct schemas_reader *find(struct query_decode *decode, const struct schemas_decode_id *id,
+                                   bool is_key)
 {
     struct search *search = calloc(1, sizeof(*search));
     if (!search)
         return NULL;
     search->decode = decode;
-    search->find = (struct schemas_reader_find){.id = id, .done = search_done};
+    search->find = (struct schemas_reader_find){
+        .id = *id,
+        .topic = query_source_name(decode->source),
+        .is_key = is_key,
+        .done = search_done,
+    };
     search->errand.run = search_run;
     query_errand_send(decode->desk, &search->errand);
     if (!query_errand_wait(&search->errand))
@@ -48,39 +57,121 @@ static struct schemas_reader *find(struct query_decode *decode, int32_t id)
     return reader;
 }
 
-static const struct schemas_reader *reader_of(struct query_decode *decode, int32_t id)
+static const struct schemas_reader *reader_of(struct query_decode *decode,
+                                              const struct schemas_decode_id *id, bool is_key)
 {
-    for (size_t i = 0; i < decode->count; i++)
-        if (decode->known[i].id == id)
-            return decode->known[i].reader;
-    size_t place = decode->count;
-    if (decode->count < QUERY_DECODE_SCHEMAS_MAX)
-        decode->count++;
+    struct query_decode_cache *cache = is_key ? &decode->keys : &decode->values;
+    for (size_t i = 0; i < cache->count; i++)
+        if (schemas_decode_id_equal(&cache->known[i].id, id))
+            return cache->known[i].reader;
+    if (cache->unknown >= QUERY_DECODE_UNKNOWN_MAX)
+        return NULL;
+    size_t place = cache->count;
+    if (cache->count < QUERY_DECODE_SCHEMAS_MAX)
+        cache->count++;
     else
-        place = decode->next++ % QUERY_DECODE_SCHEMAS_MAX;
-    schemas_reader_free(decode->known[place].reader);
-    decode->known[place].id = id;
-    decode->known[place].reader = find(decode, id);
-    decode->unknown += !decode->known[place].reader;
-    return decode->known[place].reader;
+        place = cache->next++ % QUERY_DECODE_SCHEMAS_MAX;
+    struct query_decode_known *known = &cache->known[place];
+    schemas_reader_free(known->reader);
+    known->id = *id;
+    known->reader = find(decode, id, is_key);
+    cache->unknown += !known->reader;
+    return known->reader;
 }
 
-struct slice query_decode_value(struct query_decode *decode, struct slice value,
+/* The value of the last header with this name; null: there is none. Most records have too few
+ * bytes after their value for such a header, and are not parsed again. */
+static struct slice header_find(const struct record *record, struct slice name)
+{
+    struct slice whole = record->whole;
+    struct slice found = SLICE_NULL;
+    struct record parsed;
+    struct record_header header;
+    if (record->value.data) {
+        const uint8_t *tail = record->value.data + record->value.size;
+        size_t size = (size_t)(whole.data + whole.size - tail);
+        if (size <= name.size || !memmem(tail, size, name.data, name.size))
+            return SLICE_NULL;
+    }
+    if (record_next(&whole, &parsed) != ERR_OK)
+        return SLICE_NULL;
+    while (record_headers_next(&parsed.headers, &header) == ERR_OK)
+        if (slice_equal(header.key, name))
+            found = header.value;
+    return found;
+}
+
+/* False: no schema reads the key or value. */
+static bool part_decode(struct query_decode *decode, const struct record *record, bool is_key,
+                        struct text *out)
+{
+    struct slice bytes = is_key ? record->key : record->value;
+    struct schemas_decode_id id;
+    struct schemas_decode_input input = {.payload = bytes};
+    if (!bytes.data || !decode->options->schemas_find)
+        return false;
+    input.indexes =
+        header_find(record, is_key ? SLICE_LITERAL(KEY_HEADER) : SLICE_LITERAL(VALUE_HEADER));
+    bool has_header = input.indexes.data != NULL;
+    if (!schemas_decode_id_take(has_header ? &input.indexes : &input.payload, &id))
+        return false;
+    const struct schemas_reader *reader = reader_of(decode, &id, is_key);
+    /* A 64-bit integer, a common key, often begins like the id of an unrelated schema. */
+    bool is_doubtful = is_key && !has_header && bytes.size == sizeof(int64_t);
+    if (!reader || (is_doubtful && !schemas_reader_is_of_topic(reader)))
+        return false;
+    text_clear(out);
+    return schemas_reader_read(reader, &input, out);
+}
+
+struct slice query_decode_value(struct query_decode *decode, const struct record *record,
                                 struct text *scratch)
 {
-    int32_t id;
-    if (!decode->options->schemas_find || decode->unknown >= QUERY_DECODE_UNKNOWN_MAX ||
-        !schemas_decode_head(value, &id))
-        return value;
-    const struct schemas_reader *reader = reader_of(decode, id);
-    struct slice payload =
-        slice_make(value.data + SCHEMAS_DECODE_HEAD_SIZE, value.size - SCHEMAS_DECODE_HEAD_SIZE);
-    text_clear(scratch);
-    return reader && schemas_reader_read(reader, payload, scratch) ? text_slice(scratch) : value;
+    return part_decode(decode, record, false, scratch) ? slice_or_empty(text_slice(scratch))
+                                                       : record->value;
+}
+
+struct slice query_decode_key(struct query_decode *decode, const struct record *record,
+                              struct text *scratch)
+{
+    if (!part_decode(decode, record, true, scratch))
+        return record->key;
+    struct slice json = text_slice(scratch);
+    if (json.size < 2 || json.data[0] != '"' || json.data[json.size - 1] != '"')
+        return slice_or_empty(json);
+    struct text plain;
+    text_init(&plain);
+    struct slice key = query_json_text(json, &plain);
+    if (key.data && key.data == (const uint8_t *)plain.data) {
+        text_deinit(scratch);
+        *scratch = plain;
+    } else {
+        text_deinit(&plain);
+    }
+    return key.data ? key : record->key;
+}
+
+bool query_decode_header(const struct record_header *header, struct text *out)
+{
+    struct slice value = header->value;
+    struct schemas_decode_id id;
+    if ((!slice_equal_text(header->key, KEY_HEADER) &&
+         !slice_equal_text(header->key, VALUE_HEADER)) ||
+        !schemas_decode_id_take(&value, &id))
+        return false;
+    text_add_text(out, "\"");
+    if (id.number < 0)
+        schemas_decode_uuid_write(out, id.guid);
+    else
+        text_add_format(out, "%d", id.number);
+    text_add_text(out, "\"");
+    return true;
 }
 
 void query_decode_deinit(struct query_decode *decode)
 {
-    for (size_t i = 0; i < decode->count; i++)
-        schemas_reader_free(decode->known[i].reader);
+    for (size_t i = 0; i < decode->keys.count; i++)
+        schemas_reader_free(decode->keys.known[i].reader);
+    for (size_t i = 0; i < decode->values.count; i++)
+        schemas_reader_free(decode->values.known[i].reader);
 }

@@ -1,5 +1,7 @@
 // A scanner for JSON that stops as soon as its caller has what it wants.
 // SPDX-License-Identifier: Apache-2.0
+#include <math.h>
+
 #include "query/json_scan.h"
 
 static bool begin(struct slice *text, uint8_t bracket)
@@ -231,5 +233,12 @@ static bool real_is_short(struct slice value, double *out)
 
 bool query_json_real(struct slice value, double *out)
 {
-    return real_is_short(value, out) || text_parse_double(value, out);
+    if (real_is_short(value, out) || text_parse_double(value, out))
+        return true;
+    /* Decoded records write infinities as SQLite's JSON functions do. */
+    bool is_negative = slice_equal_text(value, "-9e999");
+    if (!is_negative && !slice_equal_text(value, "9e999"))
+        return false;
+    *out = is_negative ? -HUGE_VAL : HUGE_VAL;
+    return true;
 }

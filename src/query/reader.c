@@ -470,8 +470,7 @@ static enum err tally_rest(struct query_reader *reader, struct query_reader_tall
     return ERR_OK;
 }
 
-enum err query_reader_count(struct query_reader *reader, struct slice key,
-                            struct query_reader_tally *out)
+enum err query_reader_count(struct query_reader *reader, struct query_reader_tally *out)
 {
     enum err err;
     struct query_reader_tally tally = {.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
@@ -483,10 +482,8 @@ enum err query_reader_count(struct query_reader *reader, struct slice key,
             reader->left = 0;
             continue;
         }
-        if (key.data && !(reader->record.key.data && slice_equal(reader->record.key, key)))
-            continue;
         tally_add(&tally, 1, reader->timestamp_ms, reader->timestamp_ms);
-        if (!key.data && !reader->options.is_backward && batch_is_inside(reader))
+        if (!reader->options.is_backward && batch_is_inside(reader))
             err = tally_rest(reader, &tally);
         if (err)
             return reader_fail(reader, err);

@@ -81,8 +81,7 @@ struct query_reader_tally {
     int64_t oldest_ms; /* these two: with counts_times */
     int64_t newest_ms;
 };
-/* Reads to the range's end and counts the records, those with the key alone unless it is null. */
-NODISCARD enum err query_reader_count(struct query_reader *reader, struct slice key,
-                                      struct query_reader_tally *out);
+/* Reads to the range's end and counts the records. */
+NODISCARD enum err query_reader_count(struct query_reader *reader, struct query_reader_tally *out);
 /* The record at hand with its headers. ERR_CORRUPT. */
 NODISCARD enum err query_reader_record(const struct query_reader *reader, struct record *out);

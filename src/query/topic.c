@@ -88,7 +88,7 @@ static void sample_learn(struct query_topic *topic, struct sample *sample)
         if (!err)
             err = query_fields_learn(
                 &topic->fields,
-                query_decode_value(&topic->decode, sample->reader.record.value, &scratch));
+                query_decode_value(&topic->decode, &sample->reader.record, &scratch));
     }
     text_deinit(&scratch);
     query_reader_close(&sample->reader);
@@ -116,8 +116,10 @@ enum query_source_fault query_topic_open(struct query_engine *engine, struct sli
     if (!topic)
         return QUERY_SOURCE_FAILED;
     topic->engine = engine;
-    topic->decode = (struct query_decode){
-        .options = engine->options, .principal = engine->caller->principal, .desk = engine->desk};
+    topic->decode = (struct query_decode){.options = engine->options,
+                                          .principal = engine->caller->principal,
+                                          .desk = engine->desk,
+                                          .source = &topic->source};
     topic->source = (struct query_source){.desk = engine->desk,
                                           .caller = engine->caller,
                                           .is_cancelled = &engine->meter->is_cancelled};

@@ -387,6 +387,38 @@ static enum err definition_parse(struct parser *parser, struct schemas_avro_type
     }
 }
 
+static bool scale_read(struct schemas_avro_type *type)
+{
+    const struct schemas_json *member = schemas_json_get(type->json, "scale");
+    int64_t scale = 0;
+    if ((member && !schemas_json_read_i64(member, &scale)) || scale != (int32_t)scale)
+        return false;
+    type->scale = (int32_t)scale;
+    return true;
+}
+
+/* Avro's specification ignores a logical type that is unknown or does not suit the type. */
+static enum schemas_avro_logical logical_find(struct schemas_avro_type *type)
+{
+    struct slice name = slice_or_empty(schemas_json_get_text(type->json, "logicalType"));
+    bool is_bytes = type->kind == SCHEMAS_AVRO_BYTES;
+    bool is_fixed = type->kind == SCHEMAS_AVRO_FIXED;
+    if ((is_bytes || is_fixed) && slice_equal_text(name, "decimal") && scale_read(type))
+        return SCHEMAS_AVRO_DECIMAL;
+    if (is_bytes && slice_equal_text(name, "big-decimal"))
+        return SCHEMAS_AVRO_BIG_DECIMAL;
+    if (is_fixed && type->size == 16 && slice_equal_text(name, "uuid"))
+        return SCHEMAS_AVRO_UUID;
+    if (is_fixed && type->size == 12 && slice_equal_text(name, "duration"))
+        return SCHEMAS_AVRO_DURATION;
+    if (type->kind == SCHEMAS_AVRO_RECORD && type->count == 2 &&
+        slice_equal_text(type->name.full, "io.debezium.data.VariableScaleDecimal") &&
+        type->fields[0].type->kind == SCHEMAS_AVRO_INT &&
+        type->fields[1].type->kind == SCHEMAS_AVRO_BYTES)
+        return SCHEMAS_AVRO_VARIABLE_DECIMAL;
+    return SCHEMAS_AVRO_PLAIN;
+}
+
 static enum err type_parse(struct parser *parser, struct schemas_json *json,
                            struct schemas_avro_type **out)
 {
@@ -412,7 +444,10 @@ static enum err type_parse(struct parser *parser, struct schemas_json *json,
     if (json->kind == SCHEMAS_JSON_ARRAY)
         return union_parse(parser, json, type);
     type->json = json->kind == SCHEMAS_JSON_OBJECT ? json : NULL;
-    return definition_parse(parser, type);
+    enum err err = definition_parse(parser, type);
+    if (!err)
+        type->logical = logical_find(type);
+    return err;
 }
 
 static enum err text_parse(struct parser *parser, struct slice text, struct schemas_avro_type **out)

@@ -24,6 +24,16 @@ enum schemas_avro_kind {
     SCHEMAS_AVRO_FIXED,
 };
 
+/* The logical types that change how a value is shown. Dates and times stay integers. */
+enum schemas_avro_logical {
+    SCHEMAS_AVRO_PLAIN,
+    SCHEMAS_AVRO_DECIMAL,
+    SCHEMAS_AVRO_BIG_DECIMAL,
+    SCHEMAS_AVRO_VARIABLE_DECIMAL, /* Debezium's record of a scale and an unscaled value */
+    SCHEMAS_AVRO_UUID,             /* on a fixed of 16 bytes */
+    SCHEMAS_AVRO_DURATION,         /* on a fixed of 12 bytes */
+};
+
 struct schemas_avro_name {
     struct slice full;  /* with the namespace */
     struct slice space; /* empty: none */
@@ -53,6 +63,8 @@ struct schemas_avro_type {
     size_t count;                        /* of fields or branches */
     int64_t size;                        /* of fixed */
     struct slice initial;                /* the default symbol of an enum; null: none */
+    enum schemas_avro_logical logical;
+    int32_t scale; /* of a decimal */
 };
 
 struct schemas_avro {

@@ -110,12 +110,59 @@ static bool float_read(struct reader *reader, bool is_double)
     if (is_double) {
         uint64_t bits = le64_get(bytes.data);
         memcpy(&number, &bits, sizeof(number));
+        schemas_decode_double_write(reader->out, number);
     } else {
         uint32_t bits = le32_get(bytes.data);
         memcpy(&half, &bits, sizeof(half));
-        number = (double)half;
+        schemas_decode_float_write(reader->out, half);
     }
-    schemas_json_write_double(reader->out, number);
+    return true;
+}
+
+/* The unscaled value as bytes, then the scale. */
+static bool big_decimal_write(struct text *out, struct slice bytes)
+{
+    struct reader inner = {.rest = bytes};
+    struct slice unscaled;
+    int64_t scale;
+    if (!bytes_read(&inner, &unscaled) || !long_read(&inner, &scale) || scale != (int32_t)scale ||
+        inner.rest.size > 0)
+        return false;
+    schemas_decode_decimal_write(out, unscaled, (int32_t)scale);
+    return true;
+}
+
+/* A value of bytes, fixed or string, by the logical type. */
+static bool bytes_write(struct text *out, const struct schemas_avro_type *type, struct slice bytes)
+{
+    switch (type->logical) {
+    case SCHEMAS_AVRO_DECIMAL:
+        schemas_decode_decimal_write(out, bytes, type->scale);
+        return true;
+    case SCHEMAS_AVRO_BIG_DECIMAL:
+        return big_decimal_write(out, bytes);
+    case SCHEMAS_AVRO_UUID:
+        text_add_text(out, "\"");
+        schemas_decode_uuid_write(out, bytes.data);
+        text_add_text(out, "\"");
+        return true;
+    case SCHEMAS_AVRO_DURATION:
+        text_add_format(out, "{\"months\":%u,\"days\":%u,\"milliseconds\":%u}",
+                        le32_get(bytes.data), le32_get(bytes.data + 4), le32_get(bytes.data + 8));
+        return true;
+    default:
+        schemas_decode_bytes_write(out, bytes);
+        return true;
+    }
+}
+
+static bool variable_decimal_read(struct reader *reader)
+{
+    struct slice unscaled;
+    int64_t scale;
+    if (!long_read(reader, &scale) || scale != (int32_t)scale || !bytes_read(reader, &unscaled))
+        return false;
+    schemas_decode_decimal_write(reader->out, unscaled, (int32_t)scale);
     return true;
 }
 
@@ -145,8 +192,7 @@ static bool scalar_read(struct reader *reader, const struct schemas_avro_type *t
         if (type->kind == SCHEMAS_AVRO_FIXED ? !bytes_take(reader, type->size, &bytes)
                                              : !bytes_read(reader, &bytes))
             return false;
-        schemas_decode_bytes_write(reader->out, bytes);
-        return true;
+        return bytes_write(reader->out, type, bytes);
     }
 }
 
@@ -163,7 +209,8 @@ static bool type_read(struct reader *reader, const struct schemas_avro_type *typ
                   type_read(reader, type->branches[branch]);
         break;
     case SCHEMAS_AVRO_RECORD:
-        is_read = record_read(reader, type);
+        is_read = type->logical == SCHEMAS_AVRO_VARIABLE_DECIMAL ? variable_decimal_read(reader)
+                                                                 : record_read(reader, type);
         break;
     case SCHEMAS_AVRO_ARRAY:
     case SCHEMAS_AVRO_MAP:
@@ -182,9 +229,7 @@ static bool type_read(struct reader *reader, const struct schemas_avro_type *typ
 bool schemas_avro_decode(const struct schemas_avro *avro, struct slice payload, struct text *out)
 {
     struct reader reader = {.rest = payload, .out = out, .items_left = payload.size + 1000};
-    if (avro->root->kind == SCHEMAS_AVRO_BYTES) { /* Confluent's serializers leave its size out */
-        schemas_decode_bytes_write(out, payload);
-        return true;
-    }
+    if (avro->root->kind == SCHEMAS_AVRO_BYTES) /* Confluent's serializers leave its size out */
+        return bytes_write(out, avro->root, payload);
     return type_read(&reader, avro->root) && reader.rest.size == 0;
 }

@@ -1,22 +1,45 @@
-// Records with the id of their schema in front, as Confluent's serializers write them, as JSON.
+// Turns the keys and values that Confluent's serializers write into JSON.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/text.h"
 #include "schemas/parsed.h"
 
-/* A zero byte and the id. */
-#define SCHEMAS_DECODE_HEAD_SIZE 5
+#define SCHEMAS_DECODE_UUID_SIZE 16
 /* Limit on the text of one record: empty elements and default values take no room in it. */
 #define SCHEMAS_DECODE_SIZE_MAX ((size_t)32 << 20)
 
-/* False: the value has no such head. */
-NODISCARD bool schemas_decode_head(struct slice value, int32_t *out_id);
+/* How a record names its schema. */
+struct schemas_decode_id {
+    int32_t number; /* -1: by its GUID */
+    uint8_t guid[SCHEMAS_DECODE_UUID_SIZE];
+};
+
+/* Takes a zero byte and an id, or a one and a GUID, off the front. False: bytes has neither. */
+NODISCARD bool schemas_decode_id_take(struct slice *bytes, struct schemas_decode_id *out);
+static inline bool schemas_decode_id_equal(const struct schemas_decode_id *a,
+                                           const struct schemas_decode_id *b)
+{
+    return a->number == b->number &&
+           (a->number >= 0 || memcmp(a->guid, b->guid, sizeof(a->guid)) == 0);
+}
+/* In the usual form with hyphens, without quotes. */
+void schemas_decode_uuid_write(struct text *out, const uint8_t uuid[SCHEMAS_DECODE_UUID_SIZE]);
+
 /* --- for the files of the types --- */
 /* Text in quotes; other bytes as {"base64": "..."}. */
 void schemas_decode_bytes_write(struct text *out, struct slice bytes);
+/* The shortest digits that give the number back. Infinities are 9e999 and -9e999; NaN is null. */
+void schemas_decode_double_write(struct text *out, double number);
+void schemas_decode_float_write(struct text *out, float number);
+/* Writes unscaled / 10^scale as a number with all its digits. unscaled is big-endian, in two's
+ * complement. One of more than SCHEMAS_DECODE_DECIMAL_SIZE_MAX bytes is written as bytes, because
+ * the cost of the conversion is quadratic. */
+#define SCHEMAS_DECODE_DECIMAL_SIZE_MAX 1024
+void schemas_decode_decimal_write(struct text *out, struct slice unscaled, int32_t scale);
+
 struct schemas_avro;
 struct schemas_protobuf;
 bool schemas_avro_decode(const struct schemas_avro *avro, struct slice payload, struct text *out);
-bool schemas_protobuf_decode(const struct schemas_protobuf *file, struct slice payload,
-                             struct text *out);
+bool schemas_protobuf_decode(const struct schemas_protobuf *file,
+                             const struct schemas_decode_input *input, struct text *out);

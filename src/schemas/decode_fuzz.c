@@ -28,7 +28,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         schemas_parsed_fixture_make(&arena, is_avro ? SCHEMAS_AVRO : SCHEMAS_PROTOBUF,
                                     is_avro ? SLICE_LITERAL(AVRO) : SLICE_LITERAL(PROTOBUF), false);
     CHECK(parsed);
-    (void)!schemas_parsed_decode(parsed, slice_make(data + 1, size - 1), &text);
+    const struct schemas_decode_input input = {.payload = slice_make(data + 1, size - 1)};
+    (void)!schemas_parsed_decode(parsed, &input, &text);
     text_deinit(&text);
     arena_deinit(&arena);
     return 0;

@@ -19,6 +19,9 @@
     "syntax=\"proto3\";package p;import \"google/protobuf/timestamp.proto\";message M{int32 a=1;"  \
     "google.protobuf.Timestamp t=2;map<string,int32> kv=3;optional string o=4;repeated int32 r=5;" \
     "E e=6;optional M m=7;}enum E{Z=0;Y=1;}"
+#define DECIMAL(scale) "{\"type\":\"bytes\",\"logicalType\":\"decimal\",\"scale\":" #scale "}"
+#define FIXED(size, logical)                                                                       \
+    "{\"type\":\"fixed\",\"name\":\"F\",\"size\":" #size ",\"logicalType\":\"" logical "\"}"
 
 static const struct {
     enum schemas_type type;
@@ -44,6 +47,32 @@ static const struct {
     {SCHEMAS_PROTOBUF, PROTOBUF, SLICE_LITERAL("\x00"), "{\"a\":0,\"kv\":{},\"r\":[],\"e\":\"Z\"}"},
     {SCHEMAS_PROTOBUF, PROTOBUF, SLICE_LITERAL("\x02\x02"), NULL},
     {SCHEMAS_PROTOBUF, PROTOBUF, SLICE_LITERAL("\x00\x12\x09"), NULL},
+    {SCHEMAS_AVRO, DECIMAL(2), SLICE_LITERAL("12"), "125.94"},
+    {SCHEMAS_AVRO, DECIMAL(2), SLICE_LITERAL("\x00"), "0.00"},
+    {SCHEMAS_AVRO, DECIMAL(3), SLICE_LITERAL("\xff"), "-0.001"},
+    {SCHEMAS_AVRO, DECIMAL(0), SLICE_LITERAL("\x80\x00"), "-32768"},
+    {SCHEMAS_AVRO, DECIMAL(-2), SLICE_LITERAL("\x07"), "7E2"},
+    {SCHEMAS_AVRO, DECIMAL(2000000000), SLICE_LITERAL("\x07"), "7E-2000000000"},
+    {SCHEMAS_AVRO, DECIMAL(true), SLICE_LITERAL("12"), "\"12\""},
+    {SCHEMAS_AVRO, DECIMAL(9), SLICE_LITERAL("\x80\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"),
+     "-170141183460469231731687303715.884105728"},
+    {SCHEMAS_AVRO, FIXED(3, "decimal"), SLICE_LITERAL("\xff\xff\xfe"), "-2"},
+    {SCHEMAS_AVRO, FIXED(16, "uuid"), SLICE_LITERAL("0123456789:;<=>?"),
+     "\"30313233-3435-3637-3839-3a3b3c3d3e3f\""},
+    {SCHEMAS_AVRO, FIXED(2, "uuid"), SLICE_LITERAL("ab"), "\"ab\""},
+    {SCHEMAS_AVRO, FIXED(12, "duration"), SLICE_LITERAL("\1\0\0\0\2\0\0\0\3\0\0\0"),
+     "{\"months\":1,\"days\":2,\"milliseconds\":3}"},
+    {SCHEMAS_AVRO, "[{\"type\":\"bytes\",\"logicalType\":\"big-decimal\"}]",
+     SLICE_LITERAL("\x00\x06\x02\x0f\x02"), "1.5"},
+    {SCHEMAS_AVRO,
+     "{\"type\":\"record\",\"name\":\"io.debezium.data.VariableScaleDecimal\",\"fields\":["
+     "{\"name\":\"scale\",\"type\":\"int\"},{\"name\":\"value\",\"type\":\"bytes\"}]}",
+     SLICE_LITERAL("\x02\x02\x0f"), "1.5"},
+    {SCHEMAS_AVRO, "{\"type\":\"int\",\"logicalType\":\"date\"}", SLICE_LITERAL("\x0a"), "5"},
+    {SCHEMAS_AVRO, "\"float\"", SLICE_LITERAL("\xcd\xcc\xcc\x3d"), "0.1"},
+    {SCHEMAS_AVRO, "\"float\"", SLICE_LITERAL("\xff\xff\x7f\x7f"), "3.4028235E38"},
+    {SCHEMAS_AVRO, "\"float\"", SLICE_LITERAL("\x00\x00\x80\xff"), "-9e999"},
+    {SCHEMAS_AVRO, "\"float\"", SLICE_LITERAL("\x00\x00\xc0\x7f"), "null"},
     {SCHEMAS_JSON, "true", SLICE_LITERAL("{\"a\": 1}"), "{\"a\": 1}"},
 };
 
@@ -58,7 +87,8 @@ static void payloads_become_json(void **state)
         arena_init(&arena, 0);
         text_init(&text);
         assert_int_equal(schemas_parsed_make(&source, false, &arena, &parsed, NULL), ERR_OK);
-        bool is_read = schemas_parsed_decode(parsed, cases[i].payload, &text);
+        const struct schemas_decode_input input = {.payload = cases[i].payload};
+        bool is_read = schemas_parsed_decode(parsed, &input, &text);
         if (is_read != (cases[i].json != NULL))
             fail_msg("case %zu: %s", i, text.data ? text.data : "");
         if (is_read)
@@ -70,11 +100,20 @@ static void payloads_become_json(void **state)
 
 static void head_has_the_id(void **state)
 {
-    int32_t id;
-    assert_true(schemas_decode_head(SLICE_LITERAL("\0\0\0\1\2x"), &id));
-    assert_int_equal(id, 258);
-    assert_false(schemas_decode_head(SLICE_LITERAL("\0\0\0\1"), &id));
-    assert_false(schemas_decode_head(SLICE_LITERAL("{\"a\":1}"), &id));
+    struct schemas_decode_id id;
+    struct slice bytes = SLICE_LITERAL("\0\0\0\1\2x");
+    assert_true(schemas_decode_id_take(&bytes, &id));
+    assert_int_equal(id.number, 258);
+    assert_true(slice_equal_text(bytes, "x"));
+    bytes = SLICE_LITERAL("\1abcdefghijklmnopx");
+    assert_true(schemas_decode_id_take(&bytes, &id));
+    assert_int_equal(id.number, -1);
+    assert_memory_equal(id.guid, "abcdefghijklmnop", sizeof(id.guid));
+    assert_true(slice_equal_text(bytes, "x"));
+    struct slice wrong[] = {SLICE_LITERAL("\0\0\0\1"), SLICE_LITERAL("\0\xff\0\0\1"),
+                            SLICE_LITERAL("\1abcdef"), SLICE_LITERAL("{\"a\":1}"), SLICE_NULL};
+    for (size_t i = 0; i < COUNT_OF(wrong); i++)
+        assert_false(schemas_decode_id_take(&wrong[i], &id));
 }
 
 int main(void)

@@ -98,16 +98,16 @@ void schemas_parsed_compare(const struct schemas_parsed *reader,
     }
 }
 
-bool schemas_parsed_decode(const struct schemas_parsed *parsed, struct slice payload,
-                           struct text *out)
+bool schemas_parsed_decode(const struct schemas_parsed *parsed,
+                           const struct schemas_decode_input *input, struct text *out)
 {
     switch (parsed->type) {
     case SCHEMAS_JSON:
-        text_add(out, payload);
+        text_add(out, input->payload);
         return true;
     case SCHEMAS_PROTOBUF:
-        return schemas_protobuf_decode(&parsed->protobuf, payload, out);
+        return schemas_protobuf_decode(&parsed->protobuf, input, out);
     default:
-        return schemas_avro_decode(&parsed->avro, payload, out);
+        return schemas_avro_decode(&parsed->avro, input->payload, out);
     }
 }

@@ -19,7 +19,8 @@ struct schemas_source {
     struct slice text;
     const struct schemas_import *imports; /* those without imports of their own first */
     size_t import_count;
-    uint64_t seed; /* of hash maps */
+    uint64_t seed;   /* of hash maps */
+    bool folds_maps; /* a Protobuf descriptor loses all its entry types, even if indexes change */
 };
 
 enum schemas_form {
@@ -47,10 +48,16 @@ void schemas_parsed_write(const struct schemas_parsed *parsed, enum schemas_form
 /* ERR_INVALID, with words in which '%' stands for the name. */
 enum err schemas_parsed_refuse(struct diag *diag, const char *words, struct slice name);
 
-/* A record's payload as JSON; decode.h has what stands before it. False: it was not written with
- * this schema; out has a part of it. */
-NODISCARD bool schemas_parsed_decode(const struct schemas_parsed *parsed, struct slice payload,
-                                     struct text *out);
+/* A key or value, without the id of its schema. */
+struct schemas_decode_input {
+    struct slice payload;
+    /* What follows the id in a header: Protobuf's message indexes. Null: the id was in front of
+     * the payload, and the indexes are there too. */
+    struct slice indexes;
+};
+/* The payload as JSON. False: it was not written with this schema; out has a part of it. */
+NODISCARD bool schemas_parsed_decode(const struct schemas_parsed *parsed,
+                                     const struct schemas_decode_input *input, struct text *out);
 
 struct schemas_faults;
 /* Can the reader understand what was written with the writer's schema? Both are of one type.

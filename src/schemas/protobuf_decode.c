@@ -126,11 +126,11 @@ static void number_write(struct reader *reader, enum schemas_protobuf_kind kind,
     switch (kind) {
     case SCHEMAS_PROTOBUF_DOUBLE:
         memcpy(&real, &value, sizeof(real));
-        schemas_json_write_double(reader->out, real);
+        schemas_decode_double_write(reader->out, real);
         return;
     case SCHEMAS_PROTOBUF_FLOAT:
         memcpy(&half, &bits, sizeof(half));
-        schemas_json_write_double(reader->out, (double)half);
+        schemas_decode_float_write(reader->out, half);
         return;
     case SCHEMAS_PROTOBUF_BOOL:
         text_add_text(reader->out, value ? "true" : "false");
@@ -380,15 +380,18 @@ static const struct schemas_protobuf_block *block_find(const struct schemas_prot
     return block;
 }
 
-bool schemas_protobuf_decode(const struct schemas_protobuf *file, struct slice payload,
-                             struct text *out)
+bool schemas_protobuf_decode(const struct schemas_protobuf *file,
+                             const struct schemas_decode_input *input, struct text *out)
 {
+    struct slice payload = input->payload;
+    struct slice indexes = input->indexes;
     struct reader reader = {
         .file = file,
         .out = out,
         .is_proto3 = file->syntax.data && slice_equal_text(file->syntax, "proto3"),
     };
-    const struct schemas_protobuf_block *block = block_find(file, &payload);
+    const struct schemas_protobuf_block *block =
+        block_find(file, indexes.data ? &indexes : &payload);
     if (!block)
         return false;
     arena_init(&reader.arena, 0);

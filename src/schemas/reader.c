@@ -9,6 +9,7 @@
 struct schemas_reader {
     struct arena arena;
     struct schemas_parsed *parsed;
+    bool is_of_topic;
 };
 
 /* Of a schema that may be gone later. */
@@ -34,16 +35,67 @@ static enum err reader_fill(struct schemas_reader *reader, const struct schemas_
     return schemas_parsed_make(&source, true, arena, &reader->parsed, NULL);
 }
 
+static const struct schemas_schema *schema_of(const struct schemas_context *context,
+                                              const struct schemas_decode_id *id)
+{
+    return id->number < 0 ? map_get(&context->guids, slice_make(id->guid, sizeof(id->guid)))
+                          : map_get_u64(&context->ids, (uint64_t)id->number);
+}
+
+static bool is_of_topic(const struct schemas_state *state, const struct schemas_schema *schema,
+                        const struct schemas_reader_find *find)
+{
+    struct text name;
+    struct slice context = schema->context->name;
+    text_init(&name);
+    if (!slice_equal_text(context, "."))
+        text_add_format(&name, ":%.*s:", (int)context.size, (const char *)context.data);
+    text_add(&name, find->topic);
+    text_add_text(&name, find->is_key ? "-key" : "-value");
+    const struct schemas_subject *subject =
+        name.failed ? NULL : schemas_state_subject(state, text_slice(&name));
+    text_deinit(&name);
+    for (size_t i = 0; subject && i < subject->count; i++)
+        if (subject->versions[i].schema == schema)
+            return true;
+    return false;
+}
+
+/* A version of the topic's subject comes first, then the default context. NULL: no context has the
+ * id, or several equally likely ones have different schemas under it. */
+static const struct schemas_schema *schema_choose(const struct schemas_state *state,
+                                                  const struct schemas_reader_find *find)
+{
+    const struct schemas_schema *best = NULL;
+    const struct schemas_context *context;
+    int best_rank = -1;
+    bool is_ambiguous = false;
+    size_t position = 0;
+    while ((context = map_next(&state->contexts, &position)) != NULL) {
+        const struct schemas_schema *schema = schema_of(context, &find->id);
+        if (!schema)
+            continue;
+        int rank = 2 * is_of_topic(state, schema, find) + slice_equal_text(context->name, ".");
+        if (rank > best_rank) {
+            best = schema;
+            best_rank = rank;
+            is_ambiguous = false;
+        } else if (rank == best_rank) {
+            is_ambiguous |= memcmp(best->guid, schema->guid, sizeof(schema->guid)) != 0;
+        }
+    }
+    return is_ambiguous ? NULL : best;
+}
+
 static void find_run(struct schemas_ask *ask, struct schemas_state *state)
 {
     struct schemas_reader_find *find = CONTAINER_OF(ask, struct schemas_reader_find, ask);
-    const struct schemas_context *context = schemas_state_context(state, SLICE_LITERAL("."));
-    const struct schemas_schema *schema =
-        context ? map_get_u64(&context->ids, (uint64_t)(uint32_t)find->id) : NULL;
+    const struct schemas_schema *schema = schema_choose(state, find);
     struct schemas_reader *reader = schema ? calloc(1, sizeof(*reader)) : NULL;
     if (!reader)
         return;
     arena_init(&reader->arena, 0);
+    reader->is_of_topic = is_of_topic(state, schema, find);
     if (reader_fill(reader, state, schema) == ERR_OK)
         find->reader = reader;
     else
@@ -63,10 +115,15 @@ void schemas_reader_find(struct schemas *schemas, struct schemas_reader_find *fi
     schemas_serve(schemas, &find->ask);
 }
 
-bool schemas_reader_read(const struct schemas_reader *reader, struct slice payload,
-                         struct text *out)
+bool schemas_reader_read(const struct schemas_reader *reader,
+                         const struct schemas_decode_input *input, struct text *out)
 {
-    return schemas_parsed_decode(reader->parsed, payload, out) && !out->failed;
+    return schemas_parsed_decode(reader->parsed, input, out) && !out->failed;
+}
+
+bool schemas_reader_is_of_topic(const struct schemas_reader *reader)
+{
+    return reader->is_of_topic;
 }
 
 void schemas_reader_free(struct schemas_reader *reader)

@@ -1,14 +1,9 @@
 // Finds schemas by id and GUID, and lists schemas and contexts.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/candidate.h"
+#include "schemas/decode.h"
 
 /* --- schema objects --------------------------------------------------------------------------- */
-
-static void guid_write(struct text *out, const uint8_t guid[SCHEMAS_DIGEST_SIZE])
-{
-    for (size_t i = 0; i < SCHEMAS_DIGEST_SIZE; i++)
-        text_add_format(out, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", guid[i]);
-}
 
 /* The text in another form: a descriptor in base64, or Avro with its references inside. */
 static bool form_write(struct schemas_call *call, const struct schemas_schema *schema,
@@ -37,7 +32,7 @@ void schemas_routes_schema_write(struct schemas_call *call, const struct schemas
         format = SLICE_LITERAL("serialized");
     schemas_json_write_key(call->out, "guid");
     text_add_text(call->out, "\"");
-    guid_write(call->out, schema->guid);
+    schemas_decode_uuid_write(call->out, schema->guid);
     text_add_text(call->out, "\"");
     schemas_json_write_member(call->out, "schemaType",
                               slice_text(schemas_parsed_type_name(schema->type)));
