@@ -369,7 +369,8 @@ static enum cli_exit tree_list(struct cli *cli, struct cli_backup_source *source
             item_measure(item_add(cli, source, name), &stat, UINT64_MAX);
     }
     for (size_t i = 0; i < folders.count && !result; i++) {
-        if (!*path && strcmp(folders.names[i], "backup.links") == 0)
+        if (!*path && (strcmp(folders.names[i], "backup.links") == 0 ||
+                       strcmp(folders.names[i], "stray") == 0))
             continue;
         const char *name = cli_words(cli, "%s%s%s", path, between, folders.names[i]);
         item_add(cli, source, name)->is_folder = true;

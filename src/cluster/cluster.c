@@ -178,7 +178,8 @@ static void replicas_follow(struct cluster *cluster, const struct cluster_image 
         return;
     cluster->image_followed = image;
     cluster->here_changes = changes;
-    cluster_replicas_update(cluster->options.replicas, image);
+    cluster_replicas_update(cluster->options.replicas, image,
+                            cluster_membership_is_in(cluster->membership, image));
     if (cluster->leads) {
         cluster_leads_update(cluster->leads, image);
         cluster_folders_update(cluster->folders);
@@ -400,13 +401,14 @@ static bool parts_open(struct cluster *cluster)
         .node_id = options->node_id,
     };
     cluster->followers = cluster_followers_new(&followers);
+    cluster->strays = cluster_strays_new(cluster->core, options->data_dir, options->replicas);
     cluster_replicas_watch(options->replicas, on_copies, cluster);
     cluster->errands = cluster_errands_new(cluster->core, &cluster->quorum, cluster->name);
     cluster->channel = cluster_channel_new(cluster->core, cluster->name, cluster->quorum.secure);
     if (options->leads && !leads_open(cluster, &between))
         return false;
     return cluster->observer && cluster->membership && cluster->errands && cluster->followers &&
-           cluster->channel;
+           cluster->channel && cluster->strays;
 }
 
 /* The clock of the core stands still before it runs. */
@@ -425,6 +427,7 @@ static void parts_close(struct cluster *cluster)
     cluster_channel_free(cluster->channel);
     cluster_replicas_watch(cluster->options.replicas, NULL, NULL);
     cluster_followers_free(cluster->followers);
+    cluster_strays_free(cluster->strays);
     cluster_folders_free(cluster->folders);
     cluster_leads_free(cluster->leads);
     mails_close(cluster);
@@ -434,6 +437,7 @@ static void parts_close(struct cluster *cluster)
     cluster_observer_free(cluster->observer);
     cluster->errands = NULL;
     cluster->followers = NULL;
+    cluster->strays = NULL;
     cluster->leads = NULL;
     cluster->folders = NULL;
     cluster->channel = NULL;

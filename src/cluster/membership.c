@@ -427,6 +427,18 @@ void cluster_membership_leave(struct cluster_membership *membership, void (*done
         ask_in(membership, 0);
 }
 
+bool cluster_membership_is_in(const struct cluster_membership *membership,
+                              const struct cluster_image *image)
+{
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_in = cluster_image_broker(image, membership->options.node_id, &arena, &broker) &&
+                 uuid_equal(&broker.incarnation_id, &membership->incarnation);
+    arena_deinit(&arena);
+    return is_in;
+}
+
 enum cluster_state cluster_membership_state(const struct cluster_membership *membership)
 {
     return membership->state;

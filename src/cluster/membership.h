@@ -54,6 +54,9 @@ void cluster_membership_fence(struct cluster_membership *membership, bool must_f
 void cluster_membership_leave(struct cluster_membership *membership, void (*done)(void *arg),
                               void *arg);
 
+/* Whether the image has the registration of this process, and so is newer than its start. */
+bool cluster_membership_is_in(const struct cluster_membership *membership,
+                              const struct cluster_image *image);
 enum cluster_state cluster_membership_state(const struct cluster_membership *membership);
 const struct cluster_lease *cluster_membership_lease(const struct cluster_membership *membership);
 int64_t cluster_membership_epoch(const struct cluster_membership *membership);   /* -1: none */

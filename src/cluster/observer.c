@@ -231,13 +231,15 @@ static void partition_take(struct cluster_observer *observer,
         read_failed(observer, err);
         return;
     }
-    if (partition->diverging_epoch.epoch < 0 &&
-        observer->feed.offset_next >= observer->high_watermark)
+    /* A controller that was just elected does not know the high watermark yet. */
+    bool is_current = partition->diverging_epoch.epoch < 0 && partition->high_watermark > 0 &&
+                      observer->feed.offset_next >= observer->high_watermark;
+    bool is_first = is_current && !observer->has_image;
+    if (is_current)
         observer->fresh_ns = observer->asked_ns;
-    if (observer->feed.offset_next > offset) {
-        observer->has_image |= observer->feed.offset_next >= observer->high_watermark;
+    observer->has_image |= is_current;
+    if (is_first || observer->feed.offset_next > offset)
         observer->options.on_change(observer->options.arg);
-    }
     ask_next(observer);
 }
 
@@ -404,7 +406,7 @@ static enum err snapshot_end(struct cluster_observer *observer)
     list_init(&observer->feed.waiting); /* it is empty at the end of a snapshot */
     snapshot->feed.image = NULL;
     snapshot_drop(observer);
-    observer->has_image |= observer->feed.offset_next >= observer->high_watermark;
+    /* A snapshot can be hours old: the first image also needs the log that follows it. */
     observer->options.on_change(observer->options.arg);
     return ERR_OK;
 }

@@ -345,6 +345,8 @@ static void test_a_snapshot_comes_in_pieces(void **state)
     world->log_start = SAMPLE_END;
     cluster_observer_start(world->observer, slice_text("the-cluster"));
     run_fetches(world, 3);
+    assert_null(cluster_observer_image(world->observer)); /* the high watermark is not known yet */
+    run_fetches(world, 1);
     assert_int_equal(world->snapshot_fetches,
                      (world->snapshot_size + world->snapshot_part - 1) / world->snapshot_part);
     assert_int_equal(topic_count(world), 2);

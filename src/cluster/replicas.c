@@ -210,11 +210,16 @@ void cluster_replicas_rest(struct cluster_replica *replica)
     char id[UUID_TEXT_SIZE + 1];
     uuid_to_text(&replica->key.topic, id);
     log_info(core_logger(replica->set->core), "cluster",
-             "the copy of partition %u of the topic with id %s is deleted: it is not assigned to "
-             "this node any more",
-             replica->key.partition, id);
+             "the replica of partition %u of the topic with id %s %s", replica->key.partition, id,
+             replica->is_deleted
+                 ? "is deleted with its topic"
+                 : "is not assigned to this node: its files move to the folder " STORE_STRAY_FOLDER
+                   " for up to 24 hours");
     replica->log = NULL;
-    store_log_delete(log, log_gone, replica);
+    if (replica->is_deleted)
+        store_log_delete(log, log_gone, replica);
+    else
+        store_log_set_aside(log, log_gone, replica);
 }
 
 /* --- partitions that this node led ------------------------------------------------------------ */
@@ -320,13 +325,13 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
         replica = replica_new(replicas, &key);
         if (!replica)
             return;
-        replica->is_assigned = true;
+        replica->is_assigned = replica->was_assigned = true;
         replica_begin(replica, partition->partition_epoch);
         return; /* the rest comes when its log is there */
     }
     if (replica->must_go)
         return; /* it begins anew when it has gone */
-    replica->is_assigned = true;
+    replica->is_assigned = replica->was_assigned = true;
     if (replica->leader_epoch != partition->leader_epoch || replica->leader != partition->leader) {
         replica->retry_ns = 0;
         replica->refusals = 0;
@@ -336,8 +341,10 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
     config_take(replica, image);
 }
 
-void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image)
+void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
+                             bool may_end)
 {
+    struct slice name;
     struct cluster_image_walk walk;
     const struct kafka_partition_record *partition;
     struct cluster_replica *replica;
@@ -350,8 +357,10 @@ void cluster_replicas_update(struct cluster_replicas *replicas, const struct clu
     position = 0;
     while ((replica = map_next(&replicas->map, &position))) {
         /* A partition that could not be read, for want of memory, is no reason to delete a copy. */
-        if (replica->is_assigned || replica->must_go || walk.has_failed)
+        if (replica->is_assigned || replica->must_go || walk.has_failed || !may_end)
             continue;
+        replica->is_deleted =
+            replica->was_assigned && !cluster_image_topic_name(image, &replica->key.topic, &name);
         replica->must_go = true;
         cluster_replicas_rest(replica);
     }

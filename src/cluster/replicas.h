@@ -20,8 +20,10 @@ struct cluster_replica {
     bool is_left_over;        /* the log was deleted, and the catalogue has the replica still */
     int32_t leader;           /* -1: none */
     int32_t leader_epoch;
-    bool is_assigned; /* the metadata names this node; false before it is known */
+    bool is_assigned;  /* the metadata names this node; false before it is known */
+    bool was_assigned; /* at some time since the start */
     bool must_go;
+    bool is_deleted; /* with must_go: its topic was deleted; otherwise the replica is a stray */
     bool is_compacted;
     /* cluster/followers.c */
     unsigned under_way;            /* appends and cuts */
@@ -52,8 +54,10 @@ void cluster_replicas_close(struct cluster_replicas *replicas);
 /* Called when a copy can be followed or has gone; NULL: nobody follows any more. */
 void cluster_replicas_watch(struct cluster_replicas *replicas, void (*on_change)(void *arg),
                             void *arg);
-/* Begins and ends copies as the image says. The image is complete. */
-void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image);
+/* Begins and ends copies as the image says. The image is complete. may_end: it is also known to be
+ * newer than any image of an earlier run; otherwise copies that it does not name stay. */
+void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
+                             bool may_end);
 /* The epoch under which all that this node told others to have is on its disk; -1: none. */
 int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas);
 /* cluster_replicas_epoch() is this one as soon as a start would know it, too; to be called until it

@@ -18,6 +18,7 @@
 #include "cluster/remove.h"
 #include "cluster/shares.h"
 #include "cluster/sizes.h"
+#include "cluster/strays.h"
 #include "wire/kafka_describe_cluster.h"
 
 extern const struct cluster_mail_ops cluster_shares_ops[CLUSTER_SHARE_VERBS];
@@ -32,6 +33,7 @@ struct cluster {
     struct cluster_errands *errands;
     struct cluster_channel *channel; /* to learn the cluster's id; NULL: it is known */
     struct cluster_followers *followers;
+    struct cluster_strays *strays;
     struct cluster_leads *leads;                       /* NULL: this node does not lead */
     struct cluster_folders *folders;                   /* likewise */
     struct cluster_mails *coordinators;                /* cluster/coordinators.c; likewise */

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "store/log.h"
 
 /* The end of a log that nobody has any more: the note in the catalogue, the folder, the note. */
@@ -19,6 +20,7 @@ struct log_removal {
     struct store *store;
     struct log_core *home;
     bool is_gone;             /* out: the folder */
+    bool keeps_files;         /* the folder is renamed */
     struct log_piece *pieces; /* of the log: they go once the catalogue has the note */
     uint32_t piece_count;
     store_done_fn done;
@@ -112,11 +114,31 @@ static void removal_found(void *arg, const char *name, bool is_directory)
     removal->paths[removal->path_count++] = path;
 }
 
+static bool removal_rename(const struct log_removal *removal)
+{
+    struct os *os = removal->store->os;
+    struct text path;
+    text_init(&path);
+    text_add_format(&path, "%s/" STORE_STRAY_FOLDER, removal->store->dir);
+    int error = path.failed ? -ENOMEM : os->ops->mkdir(os, path.data);
+    text_add_format(&path, "%s.%lld", strrchr(removal->dir, '/'), (long long)os->ops->wall_ms(os));
+    if (error == 0)
+        error = path.failed ? -ENOMEM : os->ops->rename(os, removal->dir, path.data);
+    text_deinit(&path);
+    if (error < 0 && error != -ENOENT)
+        log_warn(removal->store->logger, "store", "cannot set aside dir=%s error=%s", removal->dir,
+                 err_name(err_from_errno(-error)));
+    return error == 0;
+}
+
 /* What stays is removed at the next start: a stop need not wait for that. */
 static void removal_run(struct core_work *work)
 {
     struct log_removal *removal = CONTAINER_OF(work, struct log_removal, work);
     struct os *os = removal->store->os;
+    removal->is_gone = removal->keeps_files && removal_rename(removal);
+    if (removal->is_gone)
+        return;
     int error = os->ops->list(os, removal->dir, removal_found, removal);
     removal->is_gone = error == -ENOENT;
     if (removal->is_gone)
@@ -318,6 +340,7 @@ static void delete_quiet(struct store_log *log)
     }
     removal->done = done;
     removal->arg = arg;
+    removal->keeps_files = log->quiet.keeps_files;
     removal->change.value = SLICE_LITERAL(CHECKPOINT_GONE);
     removal->change.done = removal_put;
     removal->message.run = removal_start;
@@ -342,6 +365,20 @@ void store_log_delete(struct store_log *take_log, store_done_fn done, void *arg)
     log_mark_finished(take_log);
 }
 
+void store_log_set_aside(struct store_log *take_log, store_done_fn done, void *arg)
+{
+    log_quiet(take_log, (struct log_quiet){
+                            .purpose = LOG_MOVES, .keeps_files = true, .done = done, .arg = arg});
+}
+
+/* The checkpoint is made, or none is possible. */
+static void set_aside_continue(struct store_log *log)
+{
+    log->quiet.is_awaited = false;
+    store_log_delete(log, log->quiet.done, log->quiet.arg);
+    log->quiet.keeps_files = true;
+}
+
 void log_move_check(struct store_log *log)
 {
     if (!log->quiet.is_awaited || log_activity(log) < LOG_IDLE)
@@ -350,6 +387,8 @@ void log_move_check(struct store_log *log)
         delete_quiet(log);
     else if (log->quiet.purpose == LOG_IS_TRUNCATED)
         log_truncate_continue(log);
+    else if (log->quiet.keeps_files)
+        set_aside_continue(log);
     else
         detached(log);
 }

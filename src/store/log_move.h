@@ -14,6 +14,7 @@ enum log_purpose { LOG_STAYS, LOG_MOVES, LOG_IS_TRUNCATED, LOG_IS_DELETED };
 struct log_quiet {
     enum log_purpose purpose; /* MOVES: until the log has its new core */
     bool is_awaited;          /* log_move_check() resumes when nothing of the log is on its way */
+    bool keeps_files;         /* MOVES, then IS_DELETED: store_log_set_aside() */
     store_done_fn done;       /* MOVES, IS_DELETED */
     union {
         void *arg;                         /* for done */

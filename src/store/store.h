@@ -147,6 +147,11 @@ void store_log_free(struct store_log *log);
 /* Frees the log, and deletes its catalogue entry, then its files in the background. done is called
  * on the log's core once the deletion is durable. */
 void store_log_delete(struct store_log *take_log, store_done_fn done, void *arg);
+#define STORE_STRAY_FOLDER "stray"
+/* As store_log_delete(), but writes all records to the segments first, and renames the log's folder
+ * to stray/<its name>.<time in ms>, where the caller removes it later. The files are deleted if the
+ * rename fails, or if the server stops before it. */
+void store_log_set_aside(struct store_log *take_log, store_done_fn done, void *arg);
 /* Call after the store_log_new() of every log that has a topic. Logs that only the catalogue knows
  * were being deleted: their deletion ends now. Folders that the catalogue does not know stay, with
  * a warning. */

@@ -3,6 +3,7 @@
 import pathlib
 import sys
 import tempfile
+import time
 import unittest
 
 from member import Member
@@ -56,6 +57,14 @@ class FullTest(unittest.TestCase):
         self.assertEqual(ends(), [20])  # it may have to lead
         disk.free(folder)
         self.assertTrue(case.eventually(lambda: ends() == [15], 20 * leatd.SLOWER), ends())
+
+    def test_stray_replicas_make_room(self):
+        folder, _, member = self.member()
+        stray = member.data / "stray" / f"AQEBAQEBAQEBAQEBAQEBAQ-0.{int(time.time() * 1000)}"
+        stray.mkdir(parents=True)
+        (stray / "0.log").write_bytes(b"records")
+        disk.fill(folder)
+        self.assertTrue(case.eventually(lambda: not stray.exists(), 20 * leatd.SLOWER))
 
     def test_others_go_on_meanwhile(self):
         folder, control, member = self.member()

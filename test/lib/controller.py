@@ -21,6 +21,7 @@ VERSIONS = {"Fetch": (4, 18), "FetchSnapshot": (0, 1), "ApiVersions": (0, 4),
             "DescribeConfigs": (1, 4),
             "AlterPartition": (2, 3), "AssignReplicasToDirs": (0, 0)}
 WAIT_S = 20
+CONTROL, SNAPSHOT_HEADER, SNAPSHOT_FOOTER = 0x20, 3, 4
 ASSIGNED = b"\1" * 16  # id of the topic that Controller.assign() makes
 
 
@@ -84,6 +85,9 @@ class Controller(Node):
     def __init__(self, port=0, tls=None):
         self.log = LOG.read_bytes()
         self.end = self.last_end(self.log)
+        self.snapshot, self.snapshot_end = b"", 0  # the newest one, of the log below that offset
+        self.is_elected = False  # just now: it does not know the high watermark yet
+        self.fetches = []        # their offsets
         self.registrations, self.heartbeats = [], []
         self.broker = None       # its registration
         self.epoch = -1
@@ -142,6 +146,21 @@ class Controller(Node):
                 self.append(value)
             self.changed.notify_all()
 
+    def set(self, name, value, topic=None, broker=""):
+        """A setting of the topic, else of the broker, else of all brokers; None deletes it."""
+        self.add(record(4, "config", 0, resource_type=2 if topic else 4,
+                        resource_name=topic or str(broker), name=name,
+                        value=None if value is None else str(value)))
+
+    def take_snapshot(self):
+        """From now on a broker that starts reads a snapshot of the log so far, then the rest."""
+        def control(kind):
+            return batch.build([(struct.pack(">hh", 0, kind), b"", ())], 0, epoch=EPOCH,
+                               attributes=CONTROL)
+        with self.changed:
+            self.snapshot = control(SNAPSHOT_HEADER) + self.log + control(SNAPSHOT_FOOTER)
+            self.snapshot_end = self.end
+
     def add_broker(self, port, epoch=1):
         """Broker 1, which is alive; with a greater epoch it has restarted."""
         self.add(record(0, "register_broker", 4, broker_id=1, incarnation_id=b"\3" * 16,
@@ -163,8 +182,14 @@ class Controller(Node):
                   "aborted_transactions": [], "records": b""}
         if request["cluster_id"] != CLUSTER_ID:
             return {"error_code": 104}
+        self.fetches.append(part["fetch_offset"])
         if part["current_leader_epoch"] != EPOCH:
             answer.update(error_code=74, high_watermark=-1)
+        elif self.snapshot and part["fetch_offset"] == 0:
+            answer.update(snapshot_id={"end_offset": self.snapshot_end, "epoch": EPOCH})
+        elif self.is_elected:
+            self.changed.wait(0.05)
+            answer.update(high_watermark=-1)
         else:
             if part["fetch_offset"] >= self.end:
                 self.changed.wait(request["max_wait_ms"] / 1000)
@@ -173,6 +198,14 @@ class Controller(Node):
                                "partitions": [answer]}],
                 "node_endpoints": [{"node_id": NODE_ID, "host": "127.0.0.1", "port": self.port,
                                     "rack": None}]}
+
+    def on_fetchsnapshot(self, request):
+        topic = request["topics"][0]
+        part = topic["partitions"][0]
+        return {"topics": [{"name": topic["name"], "partitions": [
+            {"index": 0, "snapshot_id": part["snapshot_id"], "size": len(self.snapshot),
+             "position": part["position"],
+             "unaligned_records": self.snapshot[part["position"]:]}]}]}
 
     def log_from(self, offset):
         at = 0

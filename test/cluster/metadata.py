@@ -1,0 +1,134 @@
+"""What a member makes of the cluster's metadata: snapshots, stray replicas, settings and ACLs."""
+# SPDX-License-Identifier: Apache-2.0
+import pathlib
+import time
+import unittest
+
+from member import Member
+
+from lib import api
+from lib import batch
+from lib import case
+from lib import controller
+from lib import leatd
+
+DAY_MS = 86_400_000
+
+
+class MetadataCase(unittest.TestCase):
+    def setUp(self):
+        self.controller = controller.Controller()
+        self.addCleanup(self.controller.close)
+        self.controller.add_broker(1)
+
+    def start(self, extra="", member="broker"):
+        self.member = Member(f"127.0.0.1:{self.controller.port}", member=member, extra=extra)
+        self.addCleanup(self.member.close)
+        self.addCleanup(lambda: case.has_failed(self) and print(self.member.tail()))
+        self.member.start()
+        self.data = pathlib.Path(self.member.data)
+
+    def wait(self, check):
+        self.assertTrue(case.eventually(check, 20 * leatd.SLOWER))
+
+    def ask(self, *request, **fields):
+        client = api.Client(self.member.port)
+        try:
+            return client.ask(*request, **fields)
+        finally:
+            client.close()
+
+    def produce(self, value=b"v", age_ms=0):
+        data = batch.build([(b"k", value, ())], int(time.time() * 1000) - age_ms)
+        answer = self.ask("Produce", 13, acks=-1, timeout_ms=20000, topic_data=[
+            {"topic_id": controller.ASSIGNED, "partition_data": [{"index": 0, "records": data}]}])
+        return answer["responses"][0]["partition_responses"][0]["error_code"]
+
+    def offsets(self):
+        """The log start and the high watermark; None while the node does not lead."""
+        part = self.ask("Fetch", 18, max_wait_ms=0, session_epoch=-1, topics=[
+            {"topic_id": controller.ASSIGNED, "partitions": [
+                {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1}]}]
+            )["responses"][0]["partitions"][0]
+        is_led = part["error_code"] in (0, 1)  # OFFSET_OUT_OF_RANGE
+        return (part["log_start_offset"], part["high_watermark"]) if is_led else None
+
+    def lead(self, *values):
+        self.controller.assign(7)
+        self.wait(self.offsets)
+        for value in values:
+            self.assertEqual(self.produce(value), 0)
+
+    def strays(self):
+        return sorted(self.data.glob("stray/*"))
+
+
+class SnapshotTest(MetadataCase):
+    def test_a_replica_that_is_newer_than_the_snapshot_survives_a_restart(self):
+        self.controller.take_snapshot()
+        self.start()
+        self.lead(b"a", b"b")
+        for kill in (False, True):
+            self.member.restart(kill=kill)
+            self.wait(self.offsets)
+            self.assertEqual(self.offsets(), (0, 2))
+        self.assertEqual(self.strays(), [])
+
+    def test_a_snapshot_is_not_used_without_the_high_watermark(self):
+        self.start(member="fenced")
+        self.controller.assign(1, 7)
+        self.wait(lambda: self.member.report("?topics=1").get("copies"))
+        self.member.kill()
+        self.controller.take_snapshot()
+        self.controller.is_elected, self.controller.refusals = True, [101] * 100
+        self.member.start()
+        self.controller.fetches.clear()
+        self.controller.wait(lambda c: c.fetches.count(c.snapshot_end) > 2)
+        self.assertFalse(self.member.report().get("brokers"))
+        self.controller.is_elected = False  # no record follows the snapshot
+        self.wait(lambda: self.member.report().get("brokers"))
+
+
+class StrayTest(MetadataCase):
+    def test_a_stray_replica_is_kept_for_a_day(self):
+        self.start()
+        self.lead(b"precious")
+        self.controller.assign(1, epoch=1)
+        self.wait(self.strays)
+        kept, = self.strays()
+        self.assertIn(b"precious", b"".join(path.read_bytes() for path in kept.glob("*.log")))
+        self.assertEqual(list(self.data.glob("logs/" + kept.stem)), [])
+        self.assertEqual(self.member.stop(), 0)
+        old = kept.with_suffix(f".{int(kept.suffix[1:]) - DAY_MS}")
+        old.mkdir()
+        (old / "0.log").write_bytes(b"old")
+        self.member.start()
+        self.wait(lambda: not old.exists())
+        self.assertEqual(self.strays(), [kept])
+
+    def test_a_topic_that_is_missing_at_the_start_is_set_aside_after_the_registration(self):
+        self.start()
+        self.lead(b"precious")
+        self.member.kill()
+        self.controller.add(controller.record(9, "remove_topic", 0, topic_id=controller.ASSIGNED))
+        self.controller.refusals = [101] * 100
+        self.member.start()
+        self.wait(lambda: self.member.report().get("brokers"))
+        self.assertEqual(len(self.member.report("?topics=1")["copies"]), 1)
+        self.controller.refusals = []
+        self.wait(self.strays)
+        self.assertIn(b"precious", next(self.strays()[0].glob("*.log")).read_bytes())
+
+    def test_a_deleted_topic_is_deleted_at_once(self):
+        self.start()
+        self.lead(b"a")
+        self.member.restart()
+        self.wait(self.offsets)
+        folder, = self.data.glob("logs/AQEB*")
+        self.controller.add(controller.record(9, "remove_topic", 0, topic_id=controller.ASSIGNED))
+        self.wait(lambda: not folder.exists())
+        self.assertEqual(self.strays(), [])
+
+
+if __name__ == "__main__":
+    unittest.main()
