@@ -44,6 +44,7 @@ void console_request_send(struct console_request *request, const struct exchange
                    "_INBOX.console.%016" PRIx64 "%016" PRIx64, core_random(core),
                    core_random(core));
     message.reply = slice_text(request->inbox);
+    message.is_request = true;
     text_init(&request->reply);
     request->service = (struct exchange_service){.account = letter->account, .receive = receive};
     request->has_reply = false;

@@ -35,6 +35,7 @@ struct exchange_message {
     struct slice mandate;     /* who asks for lasting work, or publishes where ACLs bind streams:
                                  broker/mandate.h; null: nobody has to know */
     struct buf_range payload; /* headers and payload; "\r\n" lies behind it */
+    bool is_forwarded;        /* a service of another account gets it, too, and may answer */
     bool is_full;             /* out: the service is slow, and the publisher should wait a moment */
     /* NULL: none. A service that tells calls its done once and sets this to NULL at once. */
     struct exchange_trace *trace;
@@ -51,7 +52,7 @@ struct exchange_service {
     struct list node;
 };
 
-/* A message from a service. */
+/* A message from a service. It follows exports and imports as a client's message does. */
 struct exchange_letter {
     uint32_t account;
     struct slice to;      /* its subscribers get the message */
@@ -59,6 +60,8 @@ struct exchange_letter {
     struct slice reply;   /* null: none */
     struct slice header;  /* the whole block with its empty line; empty: none */
     struct slice payload;
+    bool is_last;    /* no more answers to the same request follow */
+    bool is_request; /* may go to JetStream's API: the sender has checked the client's rights */
 };
 
 /* The way to a client of this core that gets many messages in a row. Who sends them writes them as
@@ -136,7 +139,7 @@ struct exchange_ops {
     /* Until when the maker of lasting work may ask for it, if nothing changes (accounts_changed):
      * wall clock in ms; 0: not now. */
     int64_t (*counts_until)(struct exchange *exchange, struct slice account, struct slice mandate);
-    /* Whether the literal subject has a subscriber on any core. */
+    /* Whether the literal subject has a subscriber on any core, also behind an export or import. */
     bool (*wants)(struct exchange *exchange, uint32_t account, struct slice subject);
     /* The same, but wildcards do not count: a client's subscription to all its inboxes says nothing
      * of one of them. */

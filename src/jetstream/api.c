@@ -33,6 +33,8 @@ bool jetstream_api_receive(struct exchange_service *service, struct exchange_mes
 {
     struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, api);
     struct jetstream *js = account->js;
+    if (message->is_forwarded && !account->limits.has_jetstream)
+        return false; /* the account uses the JetStream of another one */
     if (js->waiting_count >= REQUESTS_MAX)
         return true;
     struct jetstream_request *request = calloc(1, sizeof(*request));
@@ -49,6 +51,7 @@ bool jetstream_api_receive(struct exchange_service *service, struct exchange_mes
         slice_make(payload.data + message->header_size, payload.size - message->header_size);
     request->client = message->client;
     request->mandate = message->mandate;
+    request->is_silent = message->is_forwarded;
     text_init(&request->out);
     arena_init(&request->arena, ARENA_SIZE_MAX);
     js->waiting_count++;
@@ -83,7 +86,8 @@ void jetstream_api_send(struct jetstream_request *request)
     struct exchange *exchange = request->js->exchange;
     struct exchange_letter letter = {.account = request->account->number,
                                      .to = request->reply,
-                                     .payload = text_slice(&request->out)};
+                                     .payload = text_slice(&request->out),
+                                     .is_last = true};
     if (request->reply.data && !request->out.failed)
         (void)exchange->ops->publish(exchange, &letter);
     if (strcmp(request->type, "stream_msg_get_response") != 0) /* as nats-server */

@@ -37,7 +37,8 @@ static void answer_status(struct jetstream_request *request, const char *status)
     text_add_format(&request->out, "NATS/1.0 %s\r\n\r\n", status);
     struct exchange_letter letter = {.account = request->account->number,
                                      .to = request->reply,
-                                     .header = text_slice(&request->out)};
+                                     .header = text_slice(&request->out),
+                                     .is_last = true};
     if (request->reply.data && !request->out.failed)
         (void)exchange->ops->publish(exchange, &letter);
     exchange->ops->flush(exchange);

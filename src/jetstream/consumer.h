@@ -123,6 +123,7 @@ struct jetstream_step {
     struct slice pin_id; /* for the header Nats-Pin-Id; null: none */
     struct jetstream_delivery delivery;
     uint64_t finished_first;
+    bool is_last; /* the message ends its pull request */
 };
 /* durable_seq: messages up to this one may be delivered. False: nothing until an event or the
  * deadline. */

@@ -274,6 +274,7 @@ static void serve(struct jetstream_consumer *consumer, struct jetstream_pull *re
         out->pin_id = slice_text(consumer->pin);
     }
     count_served(consumer, request, now_ns);
+    out->is_last = request->batch <= 0 && request->bytes <= 0;
 }
 
 uint64_t jetstream_consumer_pull_turns(const struct jetstream_consumer *consumer, int64_t now_ns,

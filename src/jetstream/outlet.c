@@ -142,6 +142,7 @@ static void send_message(struct jetstream_outlet *outlet, const struct jetstream
                                          &step->delivery, found->time_ms),
         .header = found->parts.header,
         .payload = headers_only ? SLICE_LITERAL("") : found->parts.payload,
+        .is_last = step->is_last,
     };
     if (has_more) {
         text_init(&header);
@@ -218,6 +219,8 @@ static void do_status(struct jetstream_outlet *outlet)
                                      .to = outlet->step.to,
                                      .reply = outlet->step.reply,
                                      .header = outlet->step.text};
+    /* Every status but 100, which is a heartbeat or flow control, ends a pull request. */
+    letter.is_last = letter.header.data[sizeof("NATS/1.0")] != '1';
     (void)exchange->ops->publish(exchange, &letter);
 }
 

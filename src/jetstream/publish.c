@@ -18,6 +18,7 @@
 #include "jetstream/prune.h"
 #include "jetstream/stream.h"
 #include "jetstream/time.h"
+#include "wire/nats_headers.h"
 
 #define NS_PER_S  INT64_C(1000000000)
 #define INBOX_MIN 64
@@ -260,33 +261,70 @@ static void inbox_add(struct jetstream_stream *stream, const struct jetstream_pu
     jetstream_publish_resume(stream);
 }
 
-/* The message under the name that the stream gives it, in a buffer of its own. */
-static bool transform(struct jetstream_stream *stream, struct jetstream_publish *publish)
+/* Moves the message to a buffer of its own, with another subject. False: out of memory. */
+static bool detach(struct jetstream_publish *publish, struct slice subject)
 {
     struct slice payload = buf_range_slice(publish->payload);
+    struct buf *buf = buf_new(subject.size + publish->reply.size + payload.size);
+    if (!buf)
+        return false;
+    uint8_t *at = buf->data;
+    memcpy(at, subject.data, subject.size);
+    publish->subject = slice_make(at, subject.size);
+    at += subject.size;
+    if (publish->reply.data) {
+        memcpy(at, publish->reply.data, publish->reply.size);
+        publish->reply = slice_make(at, publish->reply.size);
+        at += publish->reply.size;
+    }
+    memcpy(at, payload.data, payload.size);
+    release(publish);
+    publish->payload = (struct buf_range){buf, (uint32_t)(at - buf->data), (uint32_t)payload.size};
+    publish->has_ref = true;
+    return true;
+}
+
+/* Gives the message the subject under which the stream stores it. False: out of memory. */
+static bool transform(struct jetstream_stream *stream, struct jetstream_publish *publish)
+{
+    if (!stream->has_transform || !subject_matches(publish->subject, stream->transform.source))
+        return true;
     struct text subject;
     text_init(&subject);
     subject_transform_apply(&stream->transform, publish->subject, core_random(stream->js->core),
                             &subject);
-    size_t size = subject.size + publish->reply.size + payload.size;
-    struct buf *buf = subject.failed ? NULL : buf_new(size);
-    if (buf) {
-        uint8_t *at = buf->data;
-        memcpy(at, subject.data, subject.size);
-        publish->subject = slice_make(at, subject.size);
-        at += subject.size;
-        if (publish->reply.data) {
-            memcpy(at, publish->reply.data, publish->reply.size);
-            publish->reply = slice_make(at, publish->reply.size);
-            at += publish->reply.size;
-        }
-        memcpy(at, payload.data, payload.size);
-        publish->payload =
-            (struct buf_range){buf, (uint32_t)(at - buf->data), (uint32_t)payload.size};
-        publish->has_ref = true;
-    }
+    bool is_done = !subject.failed && detach(publish, text_slice(&subject));
     text_deinit(&subject);
-    return buf != NULL;
+    return is_done;
+}
+
+/* Removes a status, which clients would take for the server's, and the header that a service import
+ * adds. False: out of memory. */
+static bool clean_headers(struct jetstream_publish *publish)
+{
+    static const char version[] = "NATS/1.0";
+    static const char info[] = "Nats-Request-Info";
+    const size_t start = sizeof(version) - 1;
+    struct slice block = slice_make(buf_range_slice(publish->payload).data, publish->header_size);
+    if (block.size <= start || memcmp(block.data, version, start) != 0)
+        return true;
+    const uint8_t *line_end = memchr(block.data + start, '\r', block.size - start);
+    size_t status_size = line_end ? (size_t)(line_end - block.data) - start : 0;
+    bool has_info = memmem(block.data, block.size, info, sizeof(info) - 1) != NULL;
+    if (status_size == 0 && !has_info)
+        return true;
+    if (!detach(publish, publish->subject))
+        return false;
+    uint8_t *end = publish->payload.buf->data + publish->payload.offset + block.size;
+    size_t size = block.size - status_size;
+    uint8_t *at = end - size;
+    memcpy(at, version, start);
+    size = wire_nats_headers_strip(slice_make(at, size), slice_text(info), false, at);
+    memmove(end - size, at, size);
+    publish->payload.offset += (uint32_t)(block.size - size);
+    publish->payload.size -= (uint32_t)(block.size - size);
+    publish->header_size = (uint32_t)size;
+    return true;
 }
 
 bool jetstream_publish_own(struct jetstream_stream *stream, const struct text *text,
@@ -303,11 +341,9 @@ bool jetstream_publish_own(struct jetstream_stream *stream, const struct text *t
         .has_ref = true,
         .is_own = true,
     };
-    if (stream->has_transform && subject_matches(publish.subject, stream->transform.source)) {
-        bool is_good = transform(stream, &publish);
-        buf_unref(buf);
-        if (!is_good)
-            return false;
+    if (!transform(stream, &publish)) {
+        release(&publish);
+        return false;
     }
     inbox_add(stream, &publish);
     return true;
@@ -345,9 +381,11 @@ bool jetstream_publish_receive(struct exchange_service *service, struct exchange
                      !broker_mandate_writes(stream->js->core, message->mandate,
                                             stream->account->name, stream->topic->name),
     };
-    if (stream->has_transform && subject_matches(message->subject, stream->transform.source) &&
-        !transform(stream, &publish))
+    if ((stream->has_transform && !transform(stream, &publish)) ||
+        (publish.header_size > 0 && !clean_headers(&publish))) {
+        release(&publish);
         return false;
+    }
     message->trace = NULL;
     if (publish.trace && publish.trace->is_only) {
         tell(stream, &publish, NULL);

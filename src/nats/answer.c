@@ -61,8 +61,18 @@ static bool answer_alone(struct nats_core *home, const struct exchange_letter *l
     return is_taken;
 }
 
+/* Clients choose reply and delivery subjects. What the server sends there must not count as a
+ * request or an acknowledgement, because nobody's rights were checked for it. */
+static bool is_for_jetstream(struct slice to)
+{
+    return to.size > 8 && to.data[0] == '$' &&
+           (memcmp(to.data, "$JS.API.", 8) == 0 || memcmp(to.data, "$JS.ACK.", 8) == 0);
+}
+
 bool nats_answer_letter(struct nats_answers *answers, const struct exchange_letter *letter)
 {
+    if (!letter->is_request && is_for_jetstream(letter->to))
+        return false;
     size_t size = letter->header.size + letter->payload.size;
     bool is_plain = letter->account == 0 && letter->header.size == 0 && letter->payload.data &&
                     size <= NATS_COPY_MAX;
@@ -76,7 +86,8 @@ bool nats_answer_letter(struct nats_answers *answers, const struct exchange_lett
         return true; /* whether anybody wanted it is not known */
     uint8_t *at = start;
     struct nats_message message = {.account = letter->account,
-                                   .header_size = (uint32_t)letter->header.size};
+                                   .header_size = (uint32_t)letter->header.size,
+                                   .is_last = letter->is_last};
     struct slice to = put(&at, letter->to);
     message.to = letter->subject.data ? to : SLICE_NULL;
     message.subject = letter->subject.data ? put(&at, letter->subject) : to;
@@ -90,9 +101,8 @@ bool nats_answer_letter(struct nats_answers *answers, const struct exchange_lett
     put(&at, letter->payload);
     put(&at, SLICE_LITERAL("\r\n"));
     answers->used += (uint32_t)(at - start);
-    if (message.account != 0 && nats_crossing_answer(answers->home, &message))
-        return true;
-    return nats_publish_spread(answers->home, &message);
+    return message.account != 0 ? nats_crossing_publish(answers->home, &message)
+                                : nats_publish_spread(answers->home, &message);
 }
 
 void nats_answer_add(struct nats_answers *answers, struct slice reply, const struct text *json)

@@ -169,9 +169,12 @@ struct nats_config {
     bool has_authorization; /* the block, even if it is empty */
     bool is_open;           /* clients without credentials have all rights in $G */
     const struct nats_user
-        *single_user;              /* the user of `authorization { user, password }` or NULL */
-    struct map users;              /* struct nats_user by name */
-    struct map accounts;           /* struct nats_account by name, without $G */
+        *single_user;    /* the user of `authorization { user, password }` or NULL */
+    struct map users;    /* struct nats_user by name */
+    struct map accounts; /* struct nats_account by name, without $G */
+    /* The same by the number of their tenant, with gaps; set by nats_space_enroll(). */
+    const struct nats_account **numbered;
+    uint32_t numbered_count;
     struct nats_mapping *mappings; /* of $G */
     bool has_operator;             /* every login needs a token */
     const struct nats_operator_key *operator_keys;

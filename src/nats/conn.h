@@ -156,6 +156,8 @@ struct nats_message {
     uint32_t account;         /* whose subjects these are; 0: $G */
     bool met_full;            /* out: some taker is slow */
     bool names_client;        /* its Nats-Request-Info is the server's */
+    bool is_last;             /* no more answers to the same request follow */
+    bool is_forwarded;        /* a service of another account gets the request, too */
     uint8_t hops;             /* cores whose members of the group had just left */
     uint32_t mandate_size;    /* of who publishes, behind the payload's "\r\n"; 0: nobody asks */
 };

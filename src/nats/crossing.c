@@ -3,7 +3,10 @@
 //
 // A message that crosses is copied: its subject, reply and headers differ. The reply subject of a
 // request becomes "_R_.xxxxxx.yyyyyy": ten random letters, and two that name the core which
-// remembers who asked. Only the account that serves the request can answer there.
+// remembers who asked. Only the account that serves the request can answer there. That core is the
+// publisher's, except for pull requests: core 0 remembers those, because their consumer checks
+// there whether the client still listens. The reply subject of a fast batch describes the message,
+// so it is appended to the new one.
 #include "nats/crossing.h"
 
 #include <inttypes.h>
@@ -16,19 +19,20 @@
 #include "nats/guard.h"
 #include "nats/maker.h"
 #include "nats/mapping.h"
+#include "nats/reach.h"
 #include "nats/space.h"
 #include "nats/trace.h"
 #include "wire/nats_headers.h"
 
-#define REPLY_PREFIX    "_R_."
-#define REPLY_SIZE      17 /* "_R_.xxxxxx.yyyyyy" */
-#define REPLY_RANDOM    10
-#define LETTERS_COUNT   62
-#define REQUESTS_MAX    65536 /* of one core that wait for answers */
-#define CROSSINGS_DEPTH 8     /* accounts that one request may pass */
-#define NS_PER_MS       1000000ull
-#define INFO_HEADER     "Nats-Request-Info:"
-#define TRACE_HEADER    "Nats-Trace-Dest:"
+#define REPLY_PREFIX  "_R_."
+#define REPLY_SIZE    17 /* "_R_.xxxxxx.yyyyyy" */
+#define REPLY_RANDOM  10
+#define LETTERS_COUNT 62
+#define REQUESTS_MAX  65536 /* of one core that wait for answers */
+#define NS_PER_MS     1000000ull
+#define INFO_HEADER   "Nats-Request-Info:"
+#define TRACE_HEADER  "Nats-Trace-Dest:"
+#define FAST_SUFFIX   ".$FI"
 
 static const char letters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
@@ -36,19 +40,25 @@ _Static_assert(INTEREST_CORES_MAX <= LETTERS_COUNT * LETTERS_COUNT, "two letters
 
 /* A request that another account may answer. */
 struct request {
-    struct list node; /* oldest first */
+    struct list node;            /* oldest first */
+    struct core_message message; /* takes a pull request to core 0 */
     uint64_t expires_ns;
+    unsigned threshold_ms;
     uint32_t asker; /* accounts */
     uint32_t server;
     bool is_streamed; /* until an empty answer */
-    size_t reply_size;
+    struct slice reply;
+    /* The client's own account and reply subject, which differ after a chain of imports. */
+    uint32_t origin;
+    struct slice origin_reply;
+    size_t size; /* charged to the budget */
     uint8_t key[REPLY_SIZE];
-    uint8_t reply[];
+    uint8_t text[];
 };
 
 /* What a copy has instead of the original. */
 struct changes {
-    struct slice subject;
+    struct slice subject; /* whose subscribers get it */
     struct slice reply;
     struct slice info;    /* for the header Nats-Request-Info; null: that one stays */
     struct slice mandate; /* for WIRE_NATS_MANDATE; null: there is none */
@@ -125,7 +135,9 @@ static bool copy(struct nats_core *home, const struct nats_message *of,
     char digits[2][24];
     int header_digits = snprintf(digits[0], sizeof(digits[0]), "%zu", headers.size);
     int size_digits = snprintf(digits[1], sizeof(digits[1]), "%zu", headers.size + body.size);
-    size_t size = changes->subject.size + changes->reply.size + (size_t)header_digits +
+    /* A consumer's message keeps the subject under which it is stored. */
+    struct slice shown = of->to.data ? of->subject : SLICE_NULL;
+    size_t size = changes->subject.size + shown.size + changes->reply.size + (size_t)header_digits +
                   (size_t)size_digits + headers.size + body.size + 2 + changes->behind.size;
     struct buf *buf = made.failed ? NULL : buf_pool_get(core_buffers(home->core), size);
     if (buf) {
@@ -134,9 +146,12 @@ static bool copy(struct nats_core *home, const struct nats_message *of,
         *out = *of;
         out->account = changes->account;
         out->also_size = 0;
+        out->is_forwarded = false;
         out->trace = NULL;
         out->names_client = changes->info.data != NULL;
-        at = put(at, changes->subject, &out->subject);
+        at = put(at, changes->subject, shown.data ? &out->to : &out->subject);
+        if (shown.data)
+            at = put(at, shown, &out->subject);
         at = put(at, changes->reply, &out->reply);
         at = put(at, slice_make(digits[0], (size_t)header_digits), &out->header_text);
         at = put(at, slice_make(digits[1], (size_t)size_digits), &out->size_text);
@@ -155,44 +170,17 @@ static bool copy(struct nats_core *home, const struct nats_message *of,
     return buf != NULL;
 }
 
-/* The subject that matches `from`, with the parts that wildcards matched in their places in `to`.
- * out has room for both sizes. */
-static struct slice rename_subject(struct slice subject, struct slice from, struct slice to,
-                                   uint8_t *out)
-{
-    struct slice pattern = SLICE_NULL, token = SLICE_NULL, of_to;
-    size_t size = 0;
-    while (subject_token_next(&to, &of_to)) {
-        if (size > 0)
-            out[size++] = '.';
-        bool is_tail = slice_equal_text(of_to, ">");
-        struct slice part = of_to;
-        if (is_tail || slice_equal_text(of_to, "*")) {
-            do {
-                part = subject;
-                CHECK(subject_token_next(&from, &pattern) && subject_token_next(&subject, &token));
-            } while (!slice_equal(pattern, of_to));
-            if (!is_tail)
-                part = token;
-        }
-        memcpy(out + size, part.data, part.size);
-        size += part.size;
-    }
-    return slice_make(out, size);
-}
-
 /* --- requests --------------------------------------------------------------------------------- */
 
 static void request_free(struct nats_core *home, struct request *request)
 {
     (void)map_remove(&home->requests, slice_make(request->key, REPLY_SIZE));
     list_remove(&request->node);
-    budget_release(reactor_budget(core_reactor(home->core)),
-                   sizeof(*request) + request->reply_size);
+    budget_release(reactor_budget(core_reactor(home->core)), request->size);
     free(request);
 }
 
-static void make_key(struct nats_core *home, uint8_t key[REPLY_SIZE])
+static void make_key(struct nats_core *home, unsigned core, uint8_t key[REPLY_SIZE])
 {
     uint8_t random[REPLY_RANDOM];
     uint8_t text[REPLY_RANDOM + 2];
@@ -200,48 +188,12 @@ static void make_key(struct nats_core *home, uint8_t key[REPLY_SIZE])
     os->ops->random(os, random, sizeof(random));
     for (size_t i = 0; i < REPLY_RANDOM; i++)
         text[i] = (uint8_t)letters[random[i] % LETTERS_COUNT];
-    text[REPLY_RANDOM] = (uint8_t)letters[core_id(home->core) / LETTERS_COUNT];
-    text[REPLY_RANDOM + 1] = (uint8_t)letters[core_id(home->core) % LETTERS_COUNT];
+    text[REPLY_RANDOM] = (uint8_t)letters[core / LETTERS_COUNT];
+    text[REPLY_RANDOM + 1] = (uint8_t)letters[core % LETTERS_COUNT];
     memcpy(key, REPLY_PREFIX, 4);
     memcpy(key + 4, text, 6);
     key[10] = '.';
     memcpy(key + 11, text + 6, 6);
-}
-
-/* NULL: out of memory; the request goes without a reply subject then. */
-static struct request *request_add(struct nats_core *home, const struct nats_message *message,
-                                   const struct nats_crossing *crossing)
-{
-    uint64_t now_ns = core_now_ns(home->core);
-    struct budget *budget = reactor_budget(core_reactor(home->core));
-    size_t size = sizeof(struct request) + message->reply.size;
-    while (!list_empty(&home->request_order)) {
-        struct request *oldest = LIST_ENTRY(home->request_order.next, struct request, node);
-        if (home->requests.count < REQUESTS_MAX && oldest->expires_ns > now_ns)
-            break;
-        request_free(home, oldest);
-    }
-    if (!budget_charge(budget, size))
-        return NULL;
-    struct request *request = malloc(size);
-    if (!request) {
-        budget_release(budget, size);
-        return NULL;
-    }
-    *request = (struct request){
-        .expires_ns = now_ns + crossing->threshold_ms * NS_PER_MS,
-        .asker = message->account,
-        .server = crossing->to->tenant->number,
-        .is_streamed = crossing->is_streamed,
-        .reply_size = message->reply.size,
-    };
-    memcpy(request->reply, message->reply.data, message->reply.size);
-    make_key(home, request->key);
-    list_push_back(&home->request_order, &request->node);
-    if (map_put(&home->requests, slice_make(request->key, REPLY_SIZE), request, NULL))
-        return request;
-    request_free(home, request);
-    return NULL;
 }
 
 static unsigned letter_value(uint8_t letter)
@@ -250,35 +202,162 @@ static unsigned letter_value(uint8_t letter)
     return at ? (unsigned)(at - letters) : LETTERS_COUNT * LETTERS_COUNT;
 }
 
+static bool is_fast(struct slice reply)
+{
+    size_t size = sizeof(FAST_SUFFIX) - 1;
+    return reply.size > size && memcmp(reply.data + reply.size - size, FAST_SUFFIX, size) == 0;
+}
+
 /* The core that remembers the request; UINT_MAX or so: the subject is no such reply. */
 static unsigned core_of(struct slice subject)
 {
-    if (subject.size != REPLY_SIZE || memcmp(subject.data, REPLY_PREFIX, 4) != 0)
+    if (subject.size < REPLY_SIZE || memcmp(subject.data, REPLY_PREFIX, 4) != 0 ||
+        (subject.size > REPLY_SIZE && !(subject.data[REPLY_SIZE] == '.' && is_fast(subject))))
         return LETTERS_COUNT * LETTERS_COUNT;
     return letter_value(subject.data[REPLY_SIZE - 2]) * LETTERS_COUNT +
            letter_value(subject.data[REPLY_SIZE - 1]);
 }
 
-bool nats_crossing_answer(struct nats_core *home, struct nats_message *message)
+static bool is_answer(const struct nats_core *home, struct slice subject)
 {
-    if (core_of(message->subject) != core_id(home->core))
-        return false;
-    struct request *request = map_get(&home->requests, message->subject);
-    if (!request || request->server != message->account ||
-        request->expires_ns <= core_now_ns(home->core))
+    return core_of(subject) < home->nats->core_count;
+}
+
+/* The request of this core that the account may answer on the subject; NULL: none. */
+static struct request *request_find(struct nats_core *home, uint32_t account, struct slice subject)
+{
+    if (core_of(subject) != core_id(home->core))
+        return NULL;
+    struct request *request = map_get(&home->requests, slice_make(subject.data, REPLY_SIZE));
+    return request && request->server == account && request->expires_ns > core_now_ns(home->core)
+               ? request
+               : NULL;
+}
+
+static void request_renew(struct nats_core *home, struct request *request)
+{
+    request->expires_ns = core_now_ns(home->core) + request->threshold_ms * NS_PER_MS;
+    list_remove(&request->node);
+    list_push_back(&home->request_order, &request->node);
+}
+
+/* Takes the request. Without memory for it, its answers are dropped. */
+static void request_keep(struct nats_core *home, struct request *request)
+{
+    while (!list_empty(&home->request_order)) {
+        struct request *oldest = LIST_ENTRY(home->request_order.next, struct request, node);
+        if (home->requests.count < REQUESTS_MAX && oldest->expires_ns > core_now_ns(home->core))
+            break;
+        request_free(home, oldest);
+    }
+    request_renew(home, request);
+    if (!map_put(&home->requests, slice_make(request->key, REPLY_SIZE), request, NULL))
+        request_free(home, request);
+}
+
+static void request_arrives(struct core *core, struct core_message *message)
+{
+    request_keep(nats_state_of(core), CONTAINER_OF(message, struct request, message));
+}
+
+/* Remembers who asks, and adds the reply subject for the service to *out. Without memory it adds
+ * nothing, and the request goes without a reply subject. */
+static void request_add(struct nats_core *home, const struct nats_message *message,
+                        const struct nats_crossing *crossing, struct slice subject,
+                        struct text *out)
+{
+    struct budget *budget = reactor_budget(core_reactor(home->core));
+    const struct request *before = request_find(home, message->account, message->reply);
+    size_t size =
+        sizeof(struct request) + message->reply.size + (before ? before->origin_reply.size : 0);
+    if (!budget_charge(budget, size))
+        return;
+    struct request *request = malloc(size);
+    if (!request) {
+        budget_release(budget, size);
+        return;
+    }
+    *request = (struct request){
+        .message.run = request_arrives,
+        .threshold_ms = crossing->threshold_ms,
+        .asker = message->account,
+        .server = crossing->to->tenant->number,
+        .is_streamed = crossing->is_streamed,
+        .origin = before ? before->origin : message->account,
+        .size = size,
+    };
+    list_init(&request->node);
+    uint8_t *at = put(request->text, message->reply, &request->reply);
+    request->origin_reply = request->reply;
+    if (before)
+        (void)put(at, before->origin_reply, &request->origin_reply);
+    unsigned core = begins_with(subject, "$JS.API.CONSUMER.MSG.NEXT.") ? 0 : core_id(home->core);
+    make_key(home, core, request->key);
+    text_add(out, slice_make(request->key, REPLY_SIZE));
+    if (is_fast(message->reply)) {
+        text_add_text(out, ".");
+        text_add(out, message->reply);
+    }
+    if (core == core_id(home->core))
+        request_keep(home, request);
+    else
+        core_send(home->core, core, &request->message);
+}
+
+bool nats_crossing_asker(struct nats_core *home, uint32_t *account, struct slice *subject)
+{
+    const struct request *request = request_find(home, *account, *subject);
+    if (request) {
+        *account = request->origin;
+        *subject = request->origin_reply;
+    }
+    return request != NULL;
+}
+
+/* Clients cannot name such a reply subject, so it comes from a consumer. */
+static bool is_ack(struct slice reply)
+{
+    return reply.size > 8 && memcmp(reply.data, "$JS.ACK.", 8) == 0;
+}
+
+/* Gives an answer to the client that asked, through each import that the request has passed. False:
+ * nobody takes it. */
+static bool send_answer(struct nats_core *home, struct nats_message *message)
+{
+    struct slice to = nats_conn_address(message);
+    if (core_of(to) != core_id(home->core))
+        return nats_parcel_add(home, core_of(to), message, SLICE_NULL);
+    struct request *request = request_find(home, message->account, to);
+    if (!request)
         return false;
     struct changes changes = {
-        .subject = slice_make(request->reply, request->reply_size),
+        .subject = request->reply,
+        .reply = is_ack(message->reply) ? message->reply : SLICE_NULL,
         .account = request->asker,
     };
     struct nats_message answer;
-    if (copy(home, message, &changes, &answer)) {
-        (void)nats_publish_spread(home, &answer);
-        message->met_full |= answer.met_full;
-        buf_unref(answer.payload.buf);
-    }
-    if (!request->is_streamed || message->payload.size == 0)
+    bool is_copied = copy(home, message, &changes, &answer);
+    /* A stored message may be empty without being the last answer. */
+    if (!request->is_streamed || message->is_last ||
+        (message->payload.size == 0 && !message->to.data))
         request_free(home, request);
+    else
+        request_renew(home, request);
+    if (!is_copied)
+        return true; /* whether anybody wanted it is not known */
+    bool is_taken = is_answer(home, nats_conn_address(&answer))
+                        ? send_answer(home, &answer)
+                        : nats_publish_spread(home, &answer);
+    message->met_full |= answer.met_full;
+    buf_unref(answer.payload.buf);
+    return is_taken;
+}
+
+bool nats_crossing_answer(struct nats_core *home, struct nats_message *message)
+{
+    if (!request_find(home, message->account, nats_conn_address(message)))
+        return false;
+    (void)send_answer(home, message);
     return true;
 }
 
@@ -287,28 +366,28 @@ bool nats_crossing_answer(struct nats_core *home, struct nats_message *message)
 static bool cross_all(struct nats_core *home, struct nats_message *message,
                       const struct nats_crossing *crossings, unsigned depth);
 
+static bool is_requested_elsewhere(const struct nats_crossing *crossings, struct slice subject)
+{
+    while (crossings &&
+           !(crossings->is_service && subject_matches(subject, crossings->from_filter)))
+        crossings = crossings->next;
+    return crossings != NULL;
+}
+
 static bool cross(struct nats_core *home, struct nats_message *message,
                   const struct nats_crossing *crossing, unsigned depth)
 {
-    size_t room = message->subject.size + crossing->to_filter.size;
-    uint8_t *memory = malloc(room);
-    if (!memory) {
-        metric_add(&home->counters.dropped, 1);
-        return false;
-    }
+    struct text subject, asker, reply;
+    text_init(&subject);
+    text_init(&asker);
+    text_init(&reply);
+    nats_reach_rename(home, crossing, nats_conn_address(message), &subject);
     struct changes changes = {
-        .subject =
-            rename_subject(message->subject, crossing->from_filter, crossing->to_filter, memory),
+        .subject = text_slice(&subject),
         .reply = message->reply,
         .account = crossing->to->tenant->number,
     };
-    struct request *request = NULL;
-    struct text asker, mapped;
-    text_init(&asker);
-    text_init(&mapped);
-    if (crossing->is_service && nats_mapping_apply(crossing->to->mappings, changes.subject,
-                                                   core_random(home->core), &mapped))
-        changes.subject = text_slice(&mapped);
+    bool is_traced_only = message->trace && nats_trace_is_only(message->trace);
     if (crossing->is_service) {
         text_add_text(&asker, "{\"acc\":");
         text_add_json(&asker, crossing->from->name);
@@ -316,27 +395,35 @@ static bool cross(struct nats_core *home, struct nats_message *message,
             text_add_format(&asker, ",\"rtt\":%" PRIu64, message->publisher->rtt_ns);
         text_add_text(&asker, "}");
         changes.info = text_slice(&asker);
-        if (message->reply.data)
-            request = request_add(home, message, crossing);
-        changes.reply = request ? slice_make(request->key, REPLY_SIZE) : SLICE_NULL;
+    }
+    if (crossing->is_service && message->reply.data && !is_ack(message->reply) && !is_traced_only) {
+        request_add(home, message, crossing, changes.subject, &reply);
+        changes.reply = reply.size > 0 ? text_slice(&reply) : SLICE_NULL;
     }
     struct nats_message copied;
-    bool is_taken = message->trace && nats_trace_is_only(message->trace);
+    bool is_taken = is_traced_only;
     if (message->trace)
         nats_trace_cross(message->trace, crossing->is_service, crossing->to->name, message->subject,
                          changes.subject);
-    if (!is_taken && !asker.failed && !mapped.failed && copy(home, message, &changes, &copied)) {
+    if (subject.failed || asker.failed || reply.failed) {
+        metric_add(&home->counters.dropped, 1);
+    } else if (!is_taken && copy(home, message, &changes, &copied)) {
+        bool goes_on = crossing->is_service && depth < NATS_REACH_DEPTH_MAX;
+        copied.is_forwarded =
+            goes_on && is_requested_elsewhere(crossing->to->crossings, changes.subject);
         is_taken = nats_publish_spread(home, &copied);
-        if (crossing->is_service && depth < CROSSINGS_DEPTH)
+        if (goes_on)
             is_taken |= cross_all(home, &copied, crossing->to->crossings, depth + 1);
         message->met_full |= copied.met_full;
         buf_unref(copied.payload.buf);
     }
-    if (request && (!is_taken || (message->trace && nats_trace_is_only(message->trace))))
-        request_free(home, request);
+    struct request *unheard =
+        is_taken ? NULL : request_find(home, changes.account, text_slice(&reply));
+    if (unheard)
+        request_free(home, unheard);
+    text_deinit(&subject);
     text_deinit(&asker);
-    text_deinit(&mapped);
-    free(memory);
+    text_deinit(&reply);
     return is_taken;
 }
 
@@ -345,7 +432,7 @@ static bool cross_all(struct nats_core *home, struct nats_message *message,
 {
     bool is_taken = false;
     for (const struct nats_crossing *at = crossings; at; at = at->next)
-        if (subject_matches(message->subject, at->from_filter))
+        if (subject_matches(nats_conn_address(message), at->from_filter))
             is_taken |= cross(home, message, at, depth);
     return is_taken;
 }
@@ -355,6 +442,14 @@ static bool is_wanted_elsewhere(const struct nats_crossing *crossings, struct sl
     while (crossings && !subject_matches(subject, crossings->from_filter))
         crossings = crossings->next;
     return crossings != NULL;
+}
+
+bool nats_crossing_publish(struct nats_core *home, struct nats_message *message)
+{
+    if (is_answer(home, nats_conn_address(message)))
+        return send_answer(home, message);
+    bool is_taken = nats_publish_spread(home, message);
+    return cross_all(home, message, nats_space_crossings(home, message->account), 0) || is_taken;
 }
 
 static struct nats_message message_of(struct nats_conn *conn,
@@ -394,9 +489,15 @@ static bool is_told(const struct nats_conn *conn, struct slice subject)
         if (subject.size > strlen(untold[i]) &&
             memcmp(subject.data, untold[i], strlen(untold[i])) == 0)
             return false;
-    const struct interest *interest = conn->space->interest;
-    return interest_wants(interest, SLICE_LITERAL("$JS.EVENT.ADVISORY.API")) ||
-           interest_wants(interest, SLICE_LITERAL("$JS.EVENT.ADVISORY.STREAM.*.*"));
+    static const char *const events[] = {"$JS.EVENT.ADVISORY.API", "$JS.EVENT.ADVISORY.STREAM.*.*"};
+    for (size_t i = 0; i < COUNT_OF(events); i++) {
+        if (interest_wants(conn->space->interest, slice_text(events[i])))
+            return true;
+        for (const struct nats_crossing *at = conn->crossings; at; at = at->next)
+            if (subject_collide(slice_text(events[i]), at->from_filter))
+                return true;
+    }
+    return false;
 }
 
 bool nats_crossing_introduce(struct nats_conn *conn, const struct wire_nats_request *request,
@@ -447,8 +548,10 @@ bool nats_crossing_vouch(struct nats_conn *conn, const struct nats_message *mess
                               .behind = text_slice(&mandate),
                               .account = message->account};
     bool is_copied = !mandate.failed && copy(conn->home, message, &changes, out);
-    if (is_copied)
+    if (is_copied) {
         out->trace = message->trace;
+        out->is_forwarded = message->is_forwarded;
+    }
     text_deinit(&mandate);
     return is_copied;
 }
@@ -483,14 +586,15 @@ bool nats_crossing_handle(struct nats_conn *conn, const struct wire_nats_request
 {
     struct nats_core *home = conn->home;
     unsigned core = core_of(request->subject);
-    bool is_answer = core < home->nats->core_count;
-    if (!is_answer && !is_wanted_elsewhere(conn->crossings, request->subject))
+    bool answers = is_answer(home, request->subject);
+    if (!answers && !is_wanted_elsewhere(conn->crossings, request->subject))
         return false;
     struct nats_message message = message_of(conn, request, buf);
-    if (is_answer && core == core_id(home->core))
+    if (answers && core == core_id(home->core))
         return nats_crossing_answer(home, &message);
-    if (is_answer)
+    if (answers)
         return nats_parcel_add(home, core, &message, SLICE_NULL);
+    message.is_forwarded = is_requested_elsewhere(conn->crossings, request->subject);
     struct nats_message vouched;
     bool must_vouch = home->is_guarded && nats_crossing_must_vouch(conn);
     bool is_taken = must_vouch;

@@ -10,6 +10,7 @@
 
 #include "nats/answer.h"
 #include "nats/closed.h"
+#include "nats/reach.h"
 #include "nats/report.h"
 #include "nats/service.h"
 #include "nats/space.h"
@@ -50,8 +51,7 @@ static const struct nats_tenant *system_of(const struct nats_core *home)
 static bool is_wanted(struct nats_core *home, struct slice subject)
 {
     const struct nats_tenant *system = system_of(home);
-    const struct nats_space *space = system ? nats_space_get(home, system->number) : NULL;
-    return space && interest_wants(space->interest, subject);
+    return system && nats_reach_wants(home, system->number, subject);
 }
 
 static void publish(struct nats_core *home, struct slice subject, const struct text *json)
@@ -283,7 +283,9 @@ static void notice_arrives(struct core *core, struct core_message *message)
 
 static bool is_counted(struct nats_core *home)
 {
-    return is_wanted(home, SLICE_LITERAL(COUNTS)) || is_wanted(home, SLICE_LITERAL(OLD_COUNTS));
+    const struct nats_tenant *system = system_of(home);
+    return (system && nats_space_crossings(home, system->number)) ||
+           is_wanted(home, SLICE_LITERAL(COUNTS)) || is_wanted(home, SLICE_LITERAL(OLD_COUNTS));
 }
 
 void nats_events_count(struct nats_core *home, struct nats_tenant *tenant)

@@ -10,6 +10,7 @@
 #include "nats/guard.h"
 #include "nats/lane.h"
 #include "nats/maker.h"
+#include "nats/reach.h"
 #include "nats/space.h"
 #include "nats/trace.h"
 #include "nats/view.h"
@@ -103,24 +104,26 @@ static int64_t counts_until(struct exchange *on, struct slice account, struct sl
 
 static bool wants(struct exchange *on, uint32_t account, struct slice subject)
 {
-    const struct interest *interest = interest_of(exchange_of(on), account, subject);
-    return interest && interest_wants(interest, subject);
+    return nats_reach_wants(exchange_of(on)->home, account, subject);
 }
 
-static bool wants_it_alone(struct exchange *on, uint32_t account, struct slice subject)
+static bool has_literal(struct nats_core *home, struct interest *interest, struct slice subject)
 {
-    struct nats_exchange *exchange = exchange_of(on);
-    struct interest *interest = interest_of(exchange, account, subject);
     const struct interest_match *match;
-    if (!interest || interest_match(interest, subject, &match) != ERR_OK)
+    if (interest_match(interest, subject, &match) != ERR_OK)
         return false;
     for (uint32_t i = 0; i < match->plain_count; i++)
         if (match->plain[i] && slice_equal(interest_subject(match->plain[i]), subject))
             return true;
-    for (uint32_t core = 1; core < exchange->home->nats->core_count; core++)
+    for (uint32_t core = 1; core < home->nats->core_count; core++)
         if (interest_remote_get(interest, core, subject, SLICE_NULL) > 0)
             return true;
     return false;
+}
+
+static bool wants_it_alone(struct exchange *on, uint32_t account, struct slice subject)
+{
+    return nats_reach_any(exchange_of(on)->home, account, subject, has_literal);
 }
 
 static void watch(struct exchange *on, struct exchange_watch *take)
@@ -166,7 +169,7 @@ void nats_exchange_notice(struct nats_core *home, uint32_t account, struct slice
 {
     list_for_each_safe (node, following, &home->nats->exchange->watches) {
         struct exchange_watch *watch = LIST_ENTRY(node, struct exchange_watch, node);
-        if (watch->account == account && subject_matches(watch->subject, filter))
+        if (nats_reach_concerns(home, watch, account, filter))
             watch->changed(watch);
     }
 }
@@ -176,6 +179,11 @@ void nats_exchange_accounts(struct nats_core *home)
     struct exchange *exchange = &home->nats->exchange->exchange;
     if (exchange->accounts_changed)
         exchange->accounts_changed(exchange->arg);
+    list_for_each_safe (node, following, &home->nats->exchange->watches) {
+        struct exchange_watch *watch = LIST_ENTRY(node, struct exchange_watch, node);
+        if (watch->account != 0) /* its exports and imports may have changed */
+            watch->changed(watch);
+    }
 }
 
 static void announce(void *arg, struct slice subject, struct slice queue, uint32_t count)
@@ -218,7 +226,10 @@ bool nats_exchange_receive(const struct nats_sub *sub, struct nats_message *mess
         .reply = message->reply,
         .header_size = message->header_size,
         .payload = message->payload,
+        .is_forwarded = message->is_forwarded,
     };
+    if (message->to.data && message->to.data[0] == '$' && !sub->service->tells)
+        return false; /* a consumer's message, which is no request whatever its subject is */
     if (message->source)
         return false; /* a record of the log, which services know already */
     struct slice headers = slice_make(buf_range_slice(message->payload).data, message->header_size);
@@ -250,6 +261,7 @@ bool nats_exchange_take(struct exchange_service *service, struct nats_conn *conn
     received.client = SLICE_NULL;
     received.mandate = SLICE_NULL;
     received.payload = payload;
+    received.is_forwarded = false;
     received.is_full = false;
     received.trace = NULL;
     bool is_taken = service->receive(service, &received);

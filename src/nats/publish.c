@@ -181,6 +181,8 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
     message.payload = payload;
     message.met_full = false;
     message.names_client = false;
+    message.is_last = false;
+    message.is_forwarded = false;
     message.hops = 0;
     message.mandate_size = 0;
     if (!must_vouch)

@@ -33,6 +33,16 @@ enum err nats_space_enroll(struct nats *nats, struct nats_config *config)
         if (!account->tenant)
             return ERR_NO_MEMORY;
     }
+    uint32_t count = nats->tenant_count + 1;
+    const struct nats_account **numbered =
+        arena_alloc_array(&config->arena, count, sizeof(struct nats_account *));
+    if (!numbered)
+        return ERR_NO_MEMORY;
+    memset(numbered, 0, count * sizeof(struct nats_account *));
+    for (position = 0; (account = map_next(&config->accounts, &position)) != NULL;)
+        numbered[account->tenant->number] = account;
+    config->numbered = numbered;
+    config->numbered_count = count;
     return ERR_OK;
 }
 

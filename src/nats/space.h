@@ -24,6 +24,15 @@ static inline struct nats_space *nats_space_get(struct nats_core *home, uint32_t
 }
 /* The same, created if missing; NULL: out of memory. */
 struct nats_space *nats_space_open(struct nats_core *home, uint32_t account);
+/* The exports and imports through which messages leave the account; NULL: none. */
+static inline const struct nats_crossing *nats_space_crossings(const struct nats_core *home,
+                                                               uint32_t account)
+{
+    const struct nats_config *config = home->config;
+    return account < config->numbered_count && config->numbered[account]
+               ? config->numbered[account]->crossings
+               : NULL;
+}
 void nats_space_add(struct nats_traffic *sum, const struct nats_traffic *more);
 /* Adds the traffic of a connection. */
 void nats_space_count(struct nats_traffic *traffic, const struct nats_conn *conn);

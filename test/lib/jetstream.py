@@ -186,19 +186,29 @@ class Original(leatd.Server):
 
     ready_words = re.compile("Server is ready")
 
-    def __init__(self, binary, folder=None):
-        super().__init__(folder=folder, nats=True)
+    def __init__(self, binary, folder=None, config=None):
+        super().__init__(folder=folder, nats=True, config=config)
         self.binary = binary
 
     def command(self):
-        return [self.binary, "-a", "127.0.0.1", "-p", str(self.nats_port), "-js", "-sd",
-                str(self.data)]
+        command = [self.binary, "-a", "127.0.0.1", "-p", str(self.nats_port), "-js", "-sd",
+                   str(self.data)]
+        if not self.config:
+            return command
+        (self.folder / "nats.conf").write_text(self.config, encoding="utf-8")
+        return command + ["-c", str(self.folder / "nats.conf")]
 
 
-def server(**options):
-    """What the tests of JetStream are about: a leatd, or the nats-server that LEATD names."""
-    if os.path.basename(leatd.BINARY) == "nats-server":
-        return Original(leatd.BINARY)
+IS_ORIGINAL = os.path.basename(leatd.BINARY or "") == "nats-server"
+
+
+def server(nats_config=None, **options):
+    """What the tests of JetStream are about: a leatd, or the nats-server that LEATD names.
+    nats_config: settings for either of them; config is for leatd alone."""
+    if IS_ORIGINAL:
+        return Original(leatd.BINARY, config=nats_config)
+    if nats_config:
+        options["config"] = nats_config + (options.get("config") or "")
     return leatd.Server(nats=True, **options)
 
 
@@ -206,11 +216,12 @@ class StreamCase(case.ServerCase):
     """One server with JetStream for the tests of a class."""
 
     nats = True
+    nats_config = None
 
     @classmethod
     def serve(cls, **options):
         options.pop("nats", None)
-        cls.server = server(config=cls.config, memory=cls.memory, **options)
+        cls.server = server(cls.nats_config, config=cls.config, memory=cls.memory, **options)
         try:
             cls.server.start()
         except BaseException:
