@@ -28,6 +28,7 @@ struct jetstream_fast {
     uint16_t step_max;   /* what the publisher allows */
     bool may_have_gaps;
     bool is_ending;
+    struct slice end_reply; /* of the request that waits for the end, in its own memory; or null */
     size_t id_size;
     uint8_t id[ID_SIZE_MAX];
 };
@@ -97,6 +98,7 @@ static void fast_free(struct jetstream_fast *fast)
     core_timer_cancel(stream->js->core, &fast->timer);
     (void)map_remove(&stream->fasts, slice_make(fast->id, fast->id_size));
     stream->js->fast_count--;
+    free((void *)(uintptr_t)fast->end_reply.data);
     free(fast);
 }
 
@@ -182,7 +184,18 @@ static bool advance(struct jetstream_fast *fast, struct slice reply)
     return true;
 }
 
-/* Ends the batch behind its newest message, as soon as that is durable. */
+/* Without memory, the reply subject of the batch's last message gets the answer. */
+static void keep_end_reply(struct jetstream_fast *fast, struct slice reply)
+{
+    uint8_t *copy = fast->end_reply.data ? NULL : malloc(reply.size);
+    if (!copy)
+        return;
+    memcpy(copy, reply.data, reply.size);
+    fast->end_reply = slice_make(copy, reply.size);
+}
+
+/* Ends the batch behind its newest message, as soon as that is durable. The first request that ends
+ * it gets the answer. */
 static bool end(struct jetstream_fast *fast, struct slice reply, bool is_repeat)
 {
     struct jetstream_stream *stream = fast->stream;
@@ -190,8 +203,10 @@ static bool end(struct jetstream_fast *fast, struct slice reply, bool is_repeat)
     fast->is_ending = true;
     if (fast->pending == 0)
         fast->durable = fast->last;
-    if (fast->durable != fast->last)
+    if (fast->durable != fast->last) {
+        keep_end_reply(fast, reply);
         return false;
+    }
     text_init(&text);
     text_add_text(&text, "{\"stream\":");
     jetstream_json_text(&text, stream->config->name);
@@ -199,7 +214,7 @@ static bool end(struct jetstream_fast *fast, struct slice reply, bool is_repeat)
                     is_repeat ? ",\"duplicate\": true" : "");
     jetstream_json_text(&text, slice_make(fast->id, fast->id_size));
     text_add_format(&text, ",\"count\":%" PRIu64 "}", fast->last);
-    jetstream_batch_answer(stream, reply, &text);
+    jetstream_batch_answer(stream, fast->end_reply.data ? fast->end_reply : reply, &text);
     text_deinit(&text);
     fast_free(fast);
     return true;
