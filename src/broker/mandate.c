@@ -34,8 +34,8 @@ bool broker_mandate_read(struct slice text, struct broker_mandate *out)
     return true;
 }
 
-static bool allows(const struct core *core, struct slice mandate, struct slice account,
-                   enum security_acl_operation operation, struct slice topic)
+bool broker_mandate_allows(const struct core *core, struct slice mandate, struct slice account,
+                           enum security_acl_operation operation, struct slice topic)
 {
     struct security_principal principal = {.login = SECURITY_LOGIN_PASSWORD, .account = account};
     struct broker_caller caller = {.principal = &principal};
@@ -49,17 +49,20 @@ static bool allows(const struct core *core, struct slice mandate, struct slice a
     if (!broker_mandate_read(mandate, &said) || !security_acl_address(said.address, caller.address))
         return false;
     principal.name = said.name;
+    if (!topic.data)
+        return broker_guard_allows(core, &caller, SECURITY_ACL_CLUSTER, operation,
+                                   SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
     return broker_guard_allows(core, &caller, SECURITY_ACL_TOPIC, operation, topic);
 }
 
 bool broker_mandate_reads(const struct core *core, struct slice mandate, struct slice account,
                           struct slice topic)
 {
-    return allows(core, mandate, account, SECURITY_ACL_READ, topic);
+    return broker_mandate_allows(core, mandate, account, SECURITY_ACL_READ, topic);
 }
 
 bool broker_mandate_writes(const struct core *core, struct slice mandate, struct slice account,
                            struct slice topic)
 {
-    return allows(core, mandate, account, SECURITY_ACL_WRITE, topic);
+    return broker_mandate_allows(core, mandate, account, SECURITY_ACL_WRITE, topic);
 }

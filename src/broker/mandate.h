@@ -26,3 +26,6 @@ bool broker_mandate_reads(const struct core *core, struct slice mandate, struct 
 /* The same of writing to it. */
 bool broker_mandate_writes(const struct core *core, struct slice mandate, struct slice account,
                            struct slice topic);
+/* The same of any operation. With a null topic, the operation is on the cluster. */
+bool broker_mandate_allows(const struct core *core, struct slice mandate, struct slice account,
+                           enum security_acl_operation operation, struct slice topic);

@@ -113,6 +113,16 @@ enum broker_subject_kind broker_subject_parse(struct slice prefix, struct slice 
 
 /* --- the subject of a record ------------------------------------------------------------------ */
 
+struct slice broker_subject_bucket(struct slice stream, uint8_t *out)
+{
+    if (stream.size < 3 || memcmp(stream.data, "KV_", 3) != 0)
+        return SLICE_NULL;
+    memcpy(out, "$KV.", 4);
+    memcpy(out + 4, stream.data + 3, stream.size - 3);
+    out[stream.size + 1] = '.';
+    return slice_make(out, stream.size + 2);
+}
+
 bool broker_subject_is_bound(const struct broker_subject_place *place, struct slice subject)
 {
     if (subject.size == 0 || subject.size > BROKER_SUBJECT_SIZE_MAX || !is_printable(subject) ||

@@ -9,6 +9,7 @@ enum broker_subject_limit {
     BROKER_SUBJECT_PREFIX_SIZE_MAX = 64,
     /* prefix, topic with every byte escaped, partition, two dots */
     BROKER_SUBJECT_VIEW_SIZE_MAX = BROKER_SUBJECT_PREFIX_SIZE_MAX + 3 * 249 + 10 + 2,
+    BROKER_SUBJECT_BUCKET_SIZE_MAX = 256 + 8, /* names of streams have at most 255 bytes */
     /* Longer keys do not count as subjects. */
     BROKER_SUBJECT_SIZE_MAX = 1024,
 };
@@ -45,6 +46,11 @@ struct broker_subject_place {
     const struct slice *bound; /* valid filters */
     size_t bound_count;
 };
+
+/* The records of a key-value bucket, the stream KV_<bucket>, have keys without the first two tokens
+ * of their subjects. Writes "$KV.<bucket>." to out (BROKER_SUBJECT_BUCKET_SIZE_MAX bytes) and
+ * returns it; null: the stream is no bucket. */
+struct slice broker_subject_bucket(struct slice stream, uint8_t *out);
 
 /* Whether the filters match the literal subject. Never for reserved subjects or the view's. */
 bool broker_subject_is_bound(const struct broker_subject_place *place, struct slice subject);

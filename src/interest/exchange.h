@@ -134,8 +134,13 @@ struct exchange_ops {
     bool (*lane_open)(struct exchange *exchange, struct exchange_lane *lane, size_t size);
     /* What was written goes out. */
     void (*lane_close)(struct exchange *exchange, struct exchange_lane *lane);
-    /* Whether who gave the mandate may publish on a subject of $G that stands for a topic. */
-    bool (*admits)(struct exchange *exchange, struct slice mandate, struct slice subject);
+    /* Whether the ACLs let the user of the mandate publish on a subject of the account. */
+    bool (*admits)(struct exchange *exchange, struct slice account, struct slice mandate,
+                   struct slice subject);
+    /* Whether the subject permissions of that user allow reading, writing and deleting the topic of
+     * this stored name. Without a mandate, only a server without logins and ACLs allows it. */
+    bool (*may_adopt)(struct exchange *exchange, struct slice account, struct slice mandate,
+                      struct slice topic);
     /* Until when the maker of lasting work may ask for it, if nothing changes (accounts_changed):
      * wall clock in ms; 0: not now. */
     int64_t (*counts_until)(struct exchange *exchange, struct slice account, struct slice mandate);

@@ -6,6 +6,7 @@
 #include "jetstream/account.h"
 #include "jetstream/advisory.h"
 #include "jetstream/api.h"
+#include "jetstream/maker.h"
 #include "jetstream/memo.h"
 #include "jetstream/outlet.h"
 #include "jetstream/stream.h"
@@ -17,11 +18,16 @@ void jetstream_api_account_info(struct jetstream_request *request, struct slice 
     const struct jetstream_account *account = request->account;
     const struct exchange_account *limits = &account->limits;
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-    uint64_t consumers = 0, reserved[2] = {0};
+    uint64_t consumers = 0, reserved[2] = {0}, sizes[2] = {0};
+    size_t streams = 0;
     for (; stream; stream = jetstream_stream_after(account, stream->name)) {
+        if (!jetstream_maker_sees(request, stream))
+            continue;
         if (!jetstream_stream_enter(stream, request))
             return;
         jetstream_account_count(stream);
+        streams++;
+        sizes[stream->config->storage] += stream->size;
         consumers += jetstream_outlet_count(stream);
         reserved[stream->config->storage] += (uint64_t)MAX(stream->config->max_bytes, INT64_C(0));
     }
@@ -29,9 +35,9 @@ void jetstream_api_account_info(struct jetstream_request *request, struct slice 
     text_add_format(&request->out,
                     ",\"memory\":%" PRIu64 ",\"storage\":%" PRIu64 ",\"reserved_memory\":%" PRIu64
                     ",\"reserved_storage\":%" PRIu64 ",\"streams\":%zu,\"consumers\":%" PRIu64,
-                    account->sizes[JETSTREAM_STORAGE_MEMORY],
-                    account->sizes[JETSTREAM_STORAGE_FILE], reserved[JETSTREAM_STORAGE_MEMORY],
-                    reserved[JETSTREAM_STORAGE_FILE], account->streams.count, consumers);
+                    sizes[JETSTREAM_STORAGE_MEMORY], sizes[JETSTREAM_STORAGE_FILE],
+                    reserved[JETSTREAM_STORAGE_MEMORY], reserved[JETSTREAM_STORAGE_FILE], streams,
+                    consumers);
     text_add_format(&request->out,
                     ",\"limits\":{\"max_memory\":%" PRId64 ",\"max_storage\":%" PRId64
                     ",\"max_streams\":%" PRId64 ",\"max_consumers\":%" PRId64

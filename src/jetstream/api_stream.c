@@ -9,6 +9,7 @@
 #include "broker/note.h"
 #include "broker/topic_name.h"
 #include "jetstream/account.h"
+#include "jetstream/adopt.h"
 #include "jetstream/advisory.h"
 #include "jetstream/api.h"
 #include "jetstream/filter.h"
@@ -16,6 +17,7 @@
 #include "jetstream/json.h"
 #include "jetstream/limits.h"
 #include "jetstream/listing.h"
+#include "jetstream/maker.h"
 #include "jetstream/memo.h"
 #include "jetstream/overlap.h"
 #include "jetstream/purge.h"
@@ -192,6 +194,37 @@ static void topic_alter(struct making *making, const struct broker_topic *topic)
     broker_settings_alter(making->request->js->core, &making->alter);
 }
 
+static void adoption_checked(void *arg, const struct jetstream_fault *fault)
+{
+    struct making *making = arg;
+    struct jetstream_request *request = making->request;
+    struct jetstream *js = request->js;
+    const struct broker_topic *topic = broker_topic_find_id(js->core, &making->alter.topic_id);
+    if (!fault && topic && !jetstream_stream_find(request->account, making->config->name)) {
+        topic_alter(making, topic);
+    } else {
+        making_free(making);
+        if (fault)
+            jetstream_api_refuse(request, fault);
+        else if (topic) /* another request has adopted it meanwhile */
+            jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NAME_EXIST);
+        else
+            jetstream_api_again(request);
+    }
+    jetstream_memo_release(js);
+}
+
+static void topic_adopt(struct making *making, const struct broker_topic *topic)
+{
+    making->alter.topic_id = topic->id;
+    jetstream_memo_hold(making->request->js);
+    jetstream_adopt_check(&(struct jetstream_adopt_options){.request = making->request,
+                                                            .config = making->config,
+                                                            .topic = topic,
+                                                            .done = adoption_checked,
+                                                            .arg = making});
+}
+
 /* --- STREAM.CREATE, STREAM.UPDATE ------------------------------------------------------------- */
 
 /* Whether the consumers keep to limits of the stream that are new. */
@@ -355,7 +388,7 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
     const struct broker_topic *topic =
         making ? broker_topic_find(js->core, text_slice(&making->topic)) : NULL;
     if (making && topic)
-        topic_alter(making, topic);
+        topic_adopt(making, topic);
     else if (making)
         topic_create(making);
 }
@@ -412,9 +445,12 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
 
 /* --- STREAM.NAMES, STREAM.LIST, STREAM.INFO --------------------------------------------------- */
 
-static bool is_listed(const struct jetstream_stream *stream, struct slice filter)
+static bool is_listed(const struct jetstream_request *request,
+                      const struct jetstream_stream *stream, struct slice filter)
 {
     const struct jetstream_stream_config *config = stream->config;
+    if (!jetstream_maker_sees(request, stream))
+        return false;
     if (filter.size == 0)
         return true;
     for (size_t i = 0; i < config->subject_count; i++)
@@ -423,12 +459,13 @@ static bool is_listed(const struct jetstream_stream *stream, struct slice filter
     return false;
 }
 
-static uint64_t count_listed(const struct jetstream_account *account, struct slice filter)
+static uint64_t count_listed(const struct jetstream_request *request, struct slice filter)
 {
+    const struct jetstream_account *account = request->account;
     uint64_t count = 0;
     const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
     for (; stream; stream = jetstream_stream_after(account, stream->name))
-        count += is_listed(stream, filter);
+        count += is_listed(request, stream, filter);
     return count;
 }
 
@@ -438,7 +475,7 @@ static void add_page(struct jetstream_request *request, const struct jetstream_r
 {
     const struct jetstream_account *account = request->account;
     const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-    uint64_t total = count_listed(account, page->subject);
+    uint64_t total = count_listed(request, page->subject);
     uint64_t offset = MIN(page->offset, total);
     size_t count = 0;
     uint64_t at = 0;
@@ -447,7 +484,7 @@ static void add_page(struct jetstream_request *request, const struct jetstream_r
                     ",\"total\":%" PRIu64 ",\"offset\":%" PRIu64 ",\"limit\":%zu,\"streams\":",
                     total, offset, max);
     for (; stream && count < max; stream = jetstream_stream_after(account, stream->name)) {
-        if (!is_listed(stream, page->subject) || at++ < offset)
+        if (!is_listed(request, stream, page->subject) || at++ < offset)
             continue;
         text_add_text(&request->out, count++ > 0 ? "," : "[");
         add(stream, &request->out);
@@ -490,7 +527,7 @@ void jetstream_api_stream_list(struct jetstream_request *request, struct slice r
         return;
     }
     for (; stream; stream = jetstream_stream_after(request->account, stream->name))
-        if (is_listed(stream, page.subject) && !jetstream_stream_enter(stream, request))
+        if (is_listed(request, stream, page.subject) && !jetstream_stream_enter(stream, request))
             return;
     add_page(request, &page, LIST_MAX, add_info);
 }

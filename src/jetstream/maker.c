@@ -48,6 +48,25 @@ bool jetstream_maker_writes(const struct jetstream_stream *stream, struct slice 
             counts(stream, mandate, NULL));
 }
 
+bool jetstream_maker_delivers(const struct jetstream_stream *stream, struct slice subject)
+{
+    struct exchange *exchange = stream->js->exchange;
+    struct slice mandate = stream->config->mandate;
+    return subject.size == 0 || mandate.size == 0 ||
+           exchange->ops->admits(exchange, stream->account->name, mandate, subject);
+}
+
+bool jetstream_maker_sees(const struct jetstream_request *request,
+                          const struct jetstream_stream *stream)
+{
+    const struct core *core = stream->js->core;
+    struct slice account = stream->account->name;
+    return broker_mandate_allows(core, request->mandate, account, SECURITY_ACL_DESCRIBE,
+                                 stream->topic->name) ||
+           broker_mandate_allows(core, request->mandate, account, SECURITY_ACL_DESCRIBE,
+                                 SLICE_NULL);
+}
+
 struct slice jetstream_maker_name(struct slice mandate)
 {
     struct broker_mandate said;

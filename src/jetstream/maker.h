@@ -10,6 +10,12 @@ bool jetstream_maker_reads(const struct jetstream_stream *stream, struct slice m
                            struct slice topic, struct jetstream_maker *known);
 /* The same of writing to the stream. */
 bool jetstream_maker_writes(const struct jetstream_stream *stream, struct slice mandate);
+/* Whether the user who created or restored the stream may have its messages delivered to the
+ * subject. A null subject, that of a pull consumer, is always allowed. */
+bool jetstream_maker_delivers(const struct jetstream_stream *stream, struct slice subject);
+/* Whether the caller of a request that lists streams may see this one. */
+bool jetstream_maker_sees(const struct jetstream_request *request,
+                          const struct jetstream_stream *stream);
 /* The user's name, for logs. */
 struct slice jetstream_maker_name(struct slice mandate);
 /* Whether what is known of the permissions may have changed. */

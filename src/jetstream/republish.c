@@ -106,10 +106,9 @@ static bool is_admitted(struct jetstream_stream *stream, struct slice to)
 {
     struct jetstream *js = stream->js;
     struct slice mandate = stream->config->mandate;
-    bool is_fine =
-        mandate.size == 0 ||
-        (jetstream_maker_reads(stream, mandate, stream->topic->name, &stream->maker) &&
-         (stream->account != js->global || js->exchange->ops->admits(js->exchange, mandate, to)));
+    bool is_fine = mandate.size == 0 ||
+                   (jetstream_maker_reads(stream, mandate, stream->topic->name, &stream->maker) &&
+                    js->exchange->ops->admits(js->exchange, stream->account->name, mandate, to));
     struct slice maker = jetstream_maker_name(mandate);
     if (!is_fine && !stream->republishes_nothing)
         log_warn(core_logger(js->core), "jetstream",

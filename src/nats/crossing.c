@@ -507,13 +507,16 @@ bool nats_crossing_introduce(struct nats_conn *conn, const struct wire_nats_requ
     struct nats_message message = message_of(conn, request, buf);
     struct nats_message copied;
     struct text client, mandate;
-    bool has_mandate = needs_mandate(conn, request->subject);
+    bool is_filtered = home->is_guarded && nats_guard_filters(conn, request->subject);
+    bool has_mandate = is_filtered || needs_mandate(conn, request->subject);
     if (!has_mandate && (home->trace || !is_told(conn, request->subject)))
         return false;
     text_init(&client);
     text_init(&mandate);
     nats_events_write_client(conn, &client);
-    if (has_mandate)
+    if (is_filtered)
+        nats_guard_write_mandate(conn, &mandate);
+    else if (has_mandate)
         nats_maker_write(conn, request->subject, &mandate);
     struct changes changes = {.subject = message.subject,
                               .reply = message.reply,

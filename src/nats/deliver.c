@@ -146,10 +146,7 @@ static bool is_same_text(const struct delivery *delivery, const struct nats_sub 
 static bool is_denied(const struct nats_sub *sub, const struct nats_message *message)
 {
     struct slice subject = nats_conn_address(message);
-    /* what a consumer of JetStream delivers stays a record of the topic that it comes from */
-    if (sub->conn->home->is_guarded &&
-        (!nats_guard_delivers(sub->conn, subject) ||
-         (message->to.data && !nats_guard_delivers(sub->conn, message->subject))))
+    if (sub->conn->home->is_guarded && !nats_guard_delivers(sub->conn, message))
         return true;
     if (!(sub->is_filtered || message->also_size > 0))
         return false;

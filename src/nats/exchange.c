@@ -92,9 +92,16 @@ static void lane_close(struct exchange *on, struct exchange_lane *lane)
     nats_lane_close(exchange_of(on)->home, lane);
 }
 
-static bool admits(struct exchange *on, struct slice mandate, struct slice subject)
+static bool admits(struct exchange *on, struct slice account, struct slice mandate,
+                   struct slice subject)
 {
-    return nats_guard_admits(exchange_of(on)->home, mandate, subject);
+    return nats_guard_admits(exchange_of(on)->home, account, mandate, subject);
+}
+
+static bool may_adopt(struct exchange *on, struct slice account, struct slice mandate,
+                      struct slice topic)
+{
+    return nats_maker_may_adopt(exchange_of(on)->home, account, mandate, topic);
 }
 
 static int64_t counts_until(struct exchange *on, struct slice account, struct slice mandate)
@@ -157,6 +164,7 @@ static const struct exchange_ops ops = {
     .lane_open = lane_open,
     .lane_close = lane_close,
     .admits = admits,
+    .may_adopt = may_adopt,
     .counts_until = counts_until,
     .wants = wants,
     .wants_it_alone = wants_it_alone,

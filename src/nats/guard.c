@@ -9,15 +9,20 @@
 #include "broker/mandate.h"
 #include "nats/bound.h"
 #include "nats/state.h"
+#include "nats/streams.h"
 #include "wire/nats_json.h"
 
 #define STORED_SIZE_MAX                                                                            \
     (sizeof(BROKER_TOPIC_NAME_HIDDEN) + BROKER_ACCOUNT_PREFIX_SIZE_MAX +                           \
      3 * BROKER_TOPIC_NAME_SIZE_MAX)
 
-/* The topic that the subject stands for; null: none. memory: BROKER_SUBJECT_VIEW_SIZE_MAX bytes. */
-static struct slice topic_of(struct nats_core *home, struct slice subject, uint8_t *memory)
+/* The stored name of the topic that the subject stands for; null: none. account: null for $G, else
+ * its prefix. memory: BROKER_SUBJECT_VIEW_SIZE_MAX bytes. */
+static struct slice topic_of(struct nats_core *home, struct slice account, struct slice subject,
+                             uint8_t *memory)
 {
+    if (account.data)
+        return nats_streams_find(home->streams, account, subject);
     struct slice name;
     int32_t partition;
     enum broker_subject_kind kind =
@@ -25,7 +30,16 @@ static struct slice topic_of(struct nats_core *home, struct slice subject, uint8
     if (kind == BROKER_SUBJECT_TOPIC || kind == BROKER_SUBJECT_PARTITION)
         return name;
     const struct nats_bound *bound = nats_bound_find(&home->global, subject);
-    return bound ? bound->topic->name : SLICE_NULL;
+    return bound ? bound->topic->name : nats_streams_find(home->streams, account, subject);
+}
+
+/* The same for a subject that the client uses; null also if no ACLs apply to the client. */
+static struct slice topic_for(const struct nats_conn *conn, struct slice subject, uint8_t *memory)
+{
+    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    if (!nats_guard_is_bound(conn))
+        return SLICE_NULL;
+    return topic_of(conn->home, broker_account_prefix(conn->principal, prefix), subject, memory);
 }
 
 bool nats_guard_is_bound(const struct nats_conn *conn)
@@ -62,24 +76,51 @@ static bool is_allowed(struct nats_conn *conn, enum security_acl_resource resour
     return broker_guard_allows(conn->home->core, &caller, resource, operation, name);
 }
 
-/* What requests to JetStream do with the topic that their stream is. The first row that fits
- * counts. */
-struct api_right {
-    const char *beginning; /* behind "$JS.API." */
-    enum security_acl_operation operation;
+/* What a request to JetStream is about. */
+enum api_scope {
+    API_STREAM,   /* the topic of the stream whose name follows in the subject */
+    API_FILTERED, /* all streams: the answer leaves out those that the client may not describe */
+    API_CLUSTER,
 };
 
-static const struct api_right api_rights[] = {
-    {"STREAM.CREATE.", SECURITY_ACL_CREATE},         {"STREAM.UPDATE.", SECURITY_ACL_ALTER_CONFIGS},
-    {"STREAM.DELETE.", SECURITY_ACL_DELETE},         {"STREAM.PURGE.", SECURITY_ACL_DELETE},
-    {"STREAM.MSG.DELETE.", SECURITY_ACL_DELETE},     {"STREAM.INFO.", SECURITY_ACL_DESCRIBE},
-    {"STREAM.MSG.GET.", SECURITY_ACL_READ},          {"DIRECT.GET.", SECURITY_ACL_READ},
-    {"CONSUMER.DURABLE.CREATE.", SECURITY_ACL_READ}, {"CONSUMER.MSG.NEXT.", SECURITY_ACL_READ},
-    {"CONSUMER.CREATE.", SECURITY_ACL_READ},         {"CONSUMER.DELETE.", SECURITY_ACL_READ},
-    {"CONSUMER.PAUSE.", SECURITY_ACL_READ},          {"CONSUMER.RESET.", SECURITY_ACL_READ},
-    {"CONSUMER.UNPIN.", SECURITY_ACL_READ},          {"CONSUMER.INFO.", SECURITY_ACL_DESCRIBE},
-    {"CONSUMER.NAMES.", SECURITY_ACL_DESCRIBE},      {"CONSUMER.LIST.", SECURITY_ACL_DESCRIBE},
-    {"CONSUMER.WHY.", SECURITY_ACL_DESCRIBE},        {"CONSUMER.WHY.", SECURITY_ACL_DESCRIBE},
+/* The right that each request needs. A request without a row is refused. */
+static const struct api_right {
+    const char *name; /* after "$JS.API."; more tokens follow one that ends with a dot */
+    enum api_scope scope;
+    enum security_acl_operation operation;
+} api_rights[] = {
+    {"CONSUMER.MSG.NEXT.", API_STREAM, SECURITY_ACL_READ},
+    {"DIRECT.GET.", API_STREAM, SECURITY_ACL_READ},
+    {"INFO", API_FILTERED, SECURITY_ACL_DESCRIBE},
+    {"STREAM.NAMES", API_FILTERED, SECURITY_ACL_DESCRIBE},
+    {"STREAM.LIST", API_FILTERED, SECURITY_ACL_DESCRIBE},
+    {"STREAM.CREATE.", API_STREAM, SECURITY_ACL_CREATE},
+    {"STREAM.RESTORE.", API_STREAM, SECURITY_ACL_CREATE},
+    {"STREAM.UPDATE.", API_STREAM, SECURITY_ACL_ALTER_CONFIGS},
+    {"STREAM.DELETE.", API_STREAM, SECURITY_ACL_DELETE},
+    {"STREAM.PURGE.", API_STREAM, SECURITY_ACL_DELETE},
+    {"STREAM.MSG.DELETE.", API_STREAM, SECURITY_ACL_DELETE},
+    {"STREAM.INFO.", API_STREAM, SECURITY_ACL_DESCRIBE},
+    {"STREAM.MSG.GET.", API_STREAM, SECURITY_ACL_READ},
+    {"STREAM.SNAPSHOT.", API_STREAM, SECURITY_ACL_READ},
+    {"CONSUMER.DURABLE.CREATE.", API_STREAM, SECURITY_ACL_READ},
+    {"CONSUMER.CREATE.", API_STREAM, SECURITY_ACL_READ},
+    {"CONSUMER.DELETE.", API_STREAM, SECURITY_ACL_READ},
+    {"CONSUMER.PAUSE.", API_STREAM, SECURITY_ACL_READ},
+    {"CONSUMER.RESET.", API_STREAM, SECURITY_ACL_READ},
+    {"CONSUMER.UNPIN.", API_STREAM, SECURITY_ACL_READ},
+    {"CONSUMER.INFO.", API_STREAM, SECURITY_ACL_DESCRIBE},
+    {"CONSUMER.NAMES.", API_STREAM, SECURITY_ACL_DESCRIBE},
+    {"CONSUMER.LIST.", API_STREAM, SECURITY_ACL_DESCRIBE},
+    {"CONSUMER.WHY.", API_STREAM, SECURITY_ACL_DESCRIBE},
+    {"ACCOUNT.PURGE.", API_CLUSTER, SECURITY_ACL_ALTER},
+    {"STREAM.LEADER.STEPDOWN.", API_CLUSTER, SECURITY_ACL_ALTER},
+    {"STREAM.PEER.REMOVE.", API_CLUSTER, SECURITY_ACL_ALTER},
+    {"STREAM.PEER.EVACUATE.", API_CLUSTER, SECURITY_ACL_ALTER},
+    {"STREAM.CANCEL_MOVE.", API_CLUSTER, SECURITY_ACL_ALTER},
+    {"CONSUMER.LEADER.STEPDOWN.", API_CLUSTER, SECURITY_ACL_ALTER},
+    {"CONSUMER.PEER.REMOVE.", API_CLUSTER, SECURITY_ACL_ALTER},
+    {"CONSUMER.PEER.EVACUATE.", API_CLUSTER, SECURITY_ACL_ALTER},
 };
 
 static struct slice behind(struct slice text, const char *beginning)
@@ -90,20 +131,38 @@ static struct slice behind(struct slice text, const char *beginning)
     return slice_make(text.data + size, text.size - size);
 }
 
-/* Requests about no stream in particular show all of them: for that DESCRIBE of the cluster is
- * needed. */
-static bool is_api_allowed(struct nats_conn *conn, struct slice name)
+/* NULL: the request has no row. out_rest: what follows the row's name. */
+static const struct api_right *api_right_of(struct slice name, struct slice *out_rest)
 {
     for (size_t i = 0; i < COUNT_OF(api_rights); i++) {
-        struct slice stream;
-        struct slice rest = behind(name, api_rights[i].beginning);
-        if (rest.data && subject_token_next(&rest, &stream))
-            return api_rights[i].operation == SECURITY_ACL_CREATE
-                       ? nats_guard_creates(conn, stream)
-                       : is_allowed(conn, SECURITY_ACL_TOPIC, api_rights[i].operation, stream);
+        *out_rest = behind(name, api_rights[i].name);
+        if (out_rest->data && (out_rest->size == 0) == (api_rights[i].scope == API_FILTERED))
+            return &api_rights[i];
     }
-    return is_allowed(conn, SECURITY_ACL_CLUSTER, SECURITY_ACL_DESCRIBE,
-                      SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
+    return NULL;
+}
+
+static bool is_api_allowed(struct nats_conn *conn, struct slice name)
+{
+    struct slice rest, stream;
+    const struct api_right *right = api_right_of(name, &rest);
+    if (!right || right->scope == API_FILTERED)
+        return right != NULL;
+    if (right->scope == API_CLUSTER)
+        return is_allowed(conn, SECURITY_ACL_CLUSTER, right->operation,
+                          SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
+    if (!subject_token_next(&rest, &stream))
+        return false;
+    return right->operation == SECURITY_ACL_CREATE
+               ? nats_guard_creates(conn, stream)
+               : is_allowed(conn, SECURITY_ACL_TOPIC, right->operation, stream);
+}
+
+bool nats_guard_filters(const struct nats_conn *conn, struct slice subject)
+{
+    struct slice rest;
+    const struct api_right *right = api_right_of(behind(subject, "$JS.API."), &rest);
+    return right && right->scope == API_FILTERED && nats_guard_is_bound(conn);
 }
 
 /* $JS.ACK.<stream>..., or with two more tokens in front of the stream. */
@@ -129,17 +188,20 @@ static bool is_subject_allowed(struct nats_conn *conn, struct slice subject,
                                enum security_acl_operation operation)
 {
     uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
-    if (!broker_guard_is_on(conn->home->core) || conn->account != 0)
+    struct broker_caller caller;
+    struct slice topic = topic_for(conn, subject, memory);
+    if (!topic.data)
         return true;
-    struct slice topic = topic_of(conn->home, subject, memory);
-    return !topic.data || is_allowed(conn, SECURITY_ACL_TOPIC, operation, topic);
+    broker_guard_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+    return broker_guard_allows(conn->home->core, &caller, SECURITY_ACL_TOPIC, operation, topic);
 }
 
 bool nats_guard_publishes(struct nats_conn *conn, struct slice subject)
 {
     if (subject.size > 4 && memcmp(subject.data, "$JS.", 4) == 0)
         return is_jetstream_allowed(conn, subject);
-    return is_subject_allowed(conn, subject, SECURITY_ACL_WRITE);
+    /* The streams of other accounts check the mandate that the message carries, and answer. */
+    return conn->account != 0 || is_subject_allowed(conn, subject, SECURITY_ACL_WRITE);
 }
 
 /* --- what the server writes for a client ------------------------------------------------------ */
@@ -208,7 +270,8 @@ static struct slice find_refused(struct nats_conn *conn, struct slice subject, s
     arena_init(&arena, 0);
     if (is_stream)
         refused = find_origin(conn, body, &arena);
-    else if (behind(subject, "$JS.API.CONSUMER.").data)
+    else if (behind(subject, "$JS.API.CONSUMER.").data ||
+             behind(subject, "$JS.API.STREAM.SNAPSHOT.").data)
         refused = find_delivery(conn, body, &arena);
     arena_deinit(&arena);
     return refused;
@@ -220,7 +283,7 @@ struct slice nats_guard_answer(struct nats_conn *conn, const struct wire_nats_re
     struct slice subject = request->subject;
     bool is_service = subject.size > 0 && subject.data[0] == '$';
     if (request->reply.data && !behind(request->reply, "_INBOX.").data &&
-        (is_service || topic_of(conn->home, subject, memory).data) &&
+        (is_service || topic_for(conn, subject, memory).data) &&
         !is_subject_allowed(conn, request->reply, SECURITY_ACL_WRITE))
         return request->reply;
     if (!is_service)
@@ -230,9 +293,12 @@ struct slice nats_guard_answer(struct nats_conn *conn, const struct wire_nats_re
                                    request->payload.size - request->header_size));
 }
 
-bool nats_guard_delivers(struct nats_conn *conn, struct slice subject)
+bool nats_guard_delivers(struct nats_conn *conn, const struct nats_message *message)
 {
-    return is_subject_allowed(conn, subject, SECURITY_ACL_READ);
+    /* A consumer's delivery is a record of the stream that its acknowledgement subject names. */
+    struct slice ack = message->to.data ? behind(message->reply, "$JS.ACK.") : SLICE_NULL;
+    return is_subject_allowed(conn, nats_conn_address(message), SECURITY_ACL_READ) &&
+           (!ack.data || !nats_guard_is_bound(conn) || is_ack_allowed(conn, ack));
 }
 
 void nats_guard_write_mandate(const struct nats_conn *conn, struct text *out)
@@ -242,12 +308,15 @@ void nats_guard_write_mandate(const struct nats_conn *conn, struct text *out)
     broker_mandate_write(&caller, SLICE_NULL, out);
 }
 
-bool nats_guard_admits(struct nats_core *home, struct slice mandate, struct slice subject)
+bool nats_guard_admits(struct nats_core *home, struct slice account, struct slice mandate,
+                       struct slice subject)
 {
-    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
-    struct slice topic = topic_of(home, subject, memory);
-    return !topic.data || broker_mandate_writes(home->core, mandate,
-                                                SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL), topic);
+    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX], prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    const struct security_principal user = {.account = account};
+    if (!home->is_guarded)
+        return true;
+    struct slice topic = topic_of(home, broker_account_prefix(&user, prefix), subject, memory);
+    return !topic.data || broker_mandate_writes(home->core, mandate, account, topic);
 }
 
 bool nats_guard_creates(struct nats_conn *conn, struct slice topic)

@@ -9,7 +9,10 @@
  * they do with the topic of their stream; in an account other than $G once it has ACLs. Subjects
  * that stand for no topic are not asked about. Without an authorizer all is allowed. */
 bool nats_guard_publishes(struct nats_conn *conn, struct slice subject);
-bool nats_guard_delivers(struct nats_conn *conn, struct slice subject);
+bool nats_guard_delivers(struct nats_conn *conn, const struct nats_message *message);
+/* Whether the answer to this JetStream request shows only the streams that the client may describe.
+ * Such a request must carry the client's mandate. */
+bool nats_guard_filters(const struct nats_conn *conn, struct slice subject);
 /* The server itself answers requests of JetStream and messages to topics, and delivers what
  * consumers read. Where that would write to a topic to which the client may not: the subject; else
  * null. */
@@ -19,6 +22,7 @@ struct slice nats_guard_answer(struct nats_conn *conn, const struct wire_nats_re
 bool nats_guard_is_bound(const struct nats_conn *conn);
 void nats_guard_write_mandate(const struct nats_conn *conn, struct text *out);
 /* Whether who gave the mandate (broker/mandate.h) may publish to the subject. */
-bool nats_guard_admits(struct nats_core *home, struct slice mandate, struct slice subject);
+bool nats_guard_admits(struct nats_core *home, struct slice account, struct slice mandate,
+                       struct slice subject);
 /* Whether publishing may make the topic. */
 bool nats_guard_creates(struct nats_conn *conn, struct slice topic);

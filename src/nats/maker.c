@@ -9,7 +9,9 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 
+#include "broker/account.h"
 #include "broker/mandate.h"
+#include "broker/subject.h"
 #include "broker/table.h"
 #include "nats/callout.h"
 #include "nats/exchange.h"
@@ -273,54 +275,107 @@ static const struct security_principal *judge_token(struct nats_core *home,
     return verdict.principal;
 }
 
-static int64_t judge_principal(const struct security_principal *principal, struct slice account,
-                               struct slice subject)
+/* What a maker's permissions must allow. */
+struct question {
+    struct nats_core *home;
+    struct slice account;
+    struct broker_mandate mandate;
+    struct slice adopted; /* the stored name of a topic that becomes a stream; null: none */
+};
+
+/* The owner of a stream reads and writes its topic, and can delete it. */
+static bool may_own(const struct question *question, const struct security_permissions *permissions)
 {
-    bool may_ask = principal && slice_equal(principal->account, account) &&
-                   security_permissions_publish(principal->permissions, subject);
+    const struct security_principal user = {.account = question->account,
+                                            .permissions = permissions};
+    const struct broker_caller caller = {.principal = &user, .by_subjects = true};
+    uint8_t memory[BROKER_GUARD_SUBJECT_SIZE];
+    struct slice topic = question->adopted, prefix = question->home->nats->view_prefix;
+    struct text deletion;
+    if (broker_guard_subject_missing(question->home->core, &caller, topic, memory).data)
+        return false;
+    text_init(&deletion);
+    text_add_text(&deletion, "$JS.API.STREAM.DELETE.");
+    text_add(&deletion, broker_account_topic_plain(topic, memory));
+    bool may = !deletion.failed && security_permissions_publish(permissions, text_slice(&deletion));
+    text_deinit(&deletion);
+    if (!may || broker_topic_name_is_hidden(topic)) /* no subject stands for an account's topic */
+        return may;
+    return security_permissions_publish(
+        permissions,
+        broker_subject_view(prefix.data ? prefix : SLICE_LITERAL("kafka"), topic, -1, memory));
+}
+
+static bool permits(const struct question *question, const struct security_permissions *permissions)
+{
+    return question->adopted.data
+               ? may_own(question, permissions)
+               : security_permissions_publish(permissions, question->mandate.subject);
+}
+
+static int64_t judge_principal(const struct security_principal *principal,
+                               const struct question *question)
+{
+    bool may_ask = principal && slice_equal(principal->account, question->account) &&
+                   permits(question, principal->permissions);
     int64_t until_ms = may_ask && principal->expires_ms > 0 ? principal->expires_ms : INT64_MAX;
     security_principal_unref(principal);
     return may_ask ? until_ms : 0;
 }
 
 /* Whom the configuration names; its view for WebSocket clients may have others. */
-static bool is_user(const struct nats_config *config, struct slice account,
-                    const struct broker_mandate *mandate)
+static bool is_user(const struct nats_config *config, const struct question *question)
 {
+    struct slice name = question->mandate.name;
     if (config->token.data) /* all who have it are one user */
-        return slice_equal_text(mandate->name, "token");
-    const struct nats_user *user = nats_config_user(config, mandate->name);
-    if (!user && config->no_auth_user && slice_equal(config->no_auth_user->name, mandate->name))
+        return slice_equal_text(name, "token");
+    const struct nats_user *user = nats_config_user(config, name);
+    if (!user && config->no_auth_user && slice_equal(config->no_auth_user->name, name))
         user = config->no_auth_user; /* need not be one of those who log in */
     struct slice own =
         user && user->account ? user->account->name : SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
-    return user && slice_equal(own, account) &&
-           security_permissions_publish(user->permissions, mandate->subject);
+    return user && slice_equal(own, question->account) && permits(question, user->permissions);
 }
 
-int64_t nats_maker_counts_until(struct nats_core *home, struct slice account, struct slice text)
+static int64_t judge(const struct question *question)
 {
+    struct nats_core *home = question->home;
     const struct nats_config *config = home->config;
-    struct broker_mandate mandate;
+    const struct broker_mandate *mandate = &question->mandate;
     struct text key;
-    if (!broker_mandate_read(text, &mandate))
-        return 0;
-    if (!mandate.subject.data || !nats_config_needs_login(config))
-        return INT64_MAX; /* by a version that did not ask for it; or everybody may do everything */
+    if (!nats_config_needs_login(config))
+        return INT64_MAX; /* everybody may do everything */
     text_init(&key);
-    add_key(&key, account, mandate.name);
+    add_key(&key, question->account, mandate->name);
     struct slice value = key.failed ? SLICE_NULL : find_token(home, text_slice(&key));
     text_deinit(&key);
     if (value.data && (config->has_operator || config->callout)) {
         const struct security_principal maker = {
-            .login = SECURITY_LOGIN_CALLOUT, .account = account, .name = mandate.name};
-        return judge_principal(judge_token(home, &maker, &mandate, value), account,
-                               mandate.subject);
+            .login = SECURITY_LOGIN_CALLOUT, .account = question->account, .name = mandate->name};
+        return judge_principal(judge_token(home, &maker, mandate, value), question);
     }
-    return is_user(config, account, &mandate) ||
-                   (config->websocket_view && is_user(config->websocket_view, account, &mandate))
+    return is_user(config, question) ||
+                   (config->websocket_view && is_user(config->websocket_view, question))
                ? INT64_MAX
                : 0;
+}
+
+int64_t nats_maker_counts_until(struct nats_core *home, struct slice account, struct slice text)
+{
+    struct question question = {.home = home, .account = account};
+    if (!broker_mandate_read(text, &question.mandate))
+        return 0;
+    /* Some stored mandates have no subject to ask about. */
+    return question.mandate.subject.data ? judge(&question) : INT64_MAX;
+}
+
+bool nats_maker_may_adopt(struct nats_core *home, struct slice account, struct slice mandate,
+                          struct slice topic)
+{
+    struct question question = {.home = home, .account = account, .adopted = topic};
+    if (!broker_mandate_read(mandate, &question.mandate))
+        return !home->is_guarded && !nats_config_needs_login(home->config);
+    return judge(&question) > core_wall_ms(home->core);
 }
 
 void nats_maker_close(struct nats *nats)

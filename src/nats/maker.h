@@ -16,6 +16,9 @@ void nats_maker_renew(struct nats_conn *conn);
 /* Core 0. Until when the maker's login counts and may publish on that subject, if nothing changes:
  * wall clock in ms; 0: it may not. */
 int64_t nats_maker_counts_until(struct nats_core *home, struct slice account, struct slice mandate);
+/* Core 0. exchange_ops.may_adopt. */
+bool nats_maker_may_adopt(struct nats_core *home, struct slice account, struct slice mandate,
+                          struct slice topic);
 /* After the reactor has stopped. */
 void nats_maker_close(struct nats *nats);
 

@@ -16,6 +16,7 @@
 #include "nats/move.h"
 #include "nats/resolver.h"
 #include "nats/space.h"
+#include "nats/streams.h"
 #include "nats/view_live.h"
 
 static bool core_open(struct nats *nats, struct core *core)
@@ -56,8 +57,10 @@ static bool core_open(struct nats *nats, struct core *core)
         home->listeners[0] = true;
         home->listener_count = 1;
     }
-    return nats_bound_open(home) == ERR_OK && home->global.interest && home->view_interest &&
-           home->listeners && home->announcements && home->parcels;
+    home->streams = home->is_guarded ? nats_streams_new(home) : NULL;
+    return nats_bound_open(home) == ERR_OK && (home->streams || !home->is_guarded) &&
+           home->global.interest && home->view_interest && home->listeners && home->announcements &&
+           home->parcels;
 }
 
 static void core_close(struct nats_core *home)
@@ -69,6 +72,7 @@ static void core_close(struct nats_core *home)
     nats_deliver_deinit(home);
     nats_parcel_deinit(home);
     nats_announce_deinit(home);
+    nats_streams_free(home->streams);
     nats_bound_close(home);
     interest_free(home->global.interest);
     nats_space_deinit(home);

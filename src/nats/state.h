@@ -130,7 +130,8 @@ struct nats_core {
     struct interest *bound_interest; /* filters that are bound to topics */
     struct list bounds;              /* struct nats_bound */
     struct broker_topic_listener bound_listener;
-    struct list readers; /* struct nats_reader that live here */
+    struct nats_streams *streams; /* nats/streams.h; NULL: there is no authorizer */
+    struct list readers;          /* struct nats_reader that live here */
     size_t reader_count;
     struct list conns;      /* struct nats_conn.node */
     struct list arrivals;   /* struct nats_move: connections that come here */

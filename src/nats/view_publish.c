@@ -332,6 +332,30 @@ static enum err gather(struct nats_conn *conn, const struct target *target,
     return err;
 }
 
+/* Whether the client is denied every subject of the stream. */
+static bool is_stream_denied(const struct nats_conn *conn, const struct broker_topic *topic)
+{
+    const struct security_permissions denials = {.subscribe_deny =
+                                                     conn->principal->permissions->publish_deny};
+    for (size_t i = 0; topic->binding && i < topic->binding->count; i++)
+        if (security_permissions_subscribe(&denials, topic->binding->filters[i], SLICE_NULL))
+            return false;
+    return topic->note && topic->binding;
+}
+
+/* The subject of a key in a bucket; null: the topic is no bucket, or the key makes no bound
+ * subject. memory: BROKER_SUBJECT_SIZE_MAX bytes. */
+static struct slice key_subject(const struct broker_subject_place *place,
+                                const struct broker_topic *topic, struct slice key, uint8_t *memory)
+{
+    struct slice start = topic->note ? broker_subject_bucket(topic->name, memory) : SLICE_NULL;
+    if (!start.data || key.size == 0 || start.size + key.size > BROKER_SUBJECT_SIZE_MAX)
+        return SLICE_NULL;
+    memcpy(memory + start.size, key.data, key.size);
+    struct slice subject = slice_make(memory, start.size + key.size);
+    return broker_subject_is_bound(place, subject) ? subject : SLICE_NULL;
+}
+
 /* The record's subject (docs/two-views.md), which its publisher may use like any other. */
 static bool is_allowed(struct nats_conn *conn, const struct target *target,
                        const struct build_record *record)
@@ -342,7 +366,8 @@ static bool is_allowed(struct nats_conn *conn, const struct target *target,
         .bound = binding ? binding->filters : NULL,
         .bound_count = binding ? binding->count : 0,
     };
-    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
+    uint8_t memory[BROKER_SUBJECT_SIZE_MAX];
+    _Static_assert(sizeof(memory) >= BROKER_SUBJECT_VIEW_SIZE_MAX, "room for the view's subject");
     if (!conn->principal->permissions || target->is_bound)
         return true;
     for (size_t i = 0; i < record->header_count; i++) {
@@ -354,8 +379,12 @@ static bool is_allowed(struct nats_conn *conn, const struct target *target,
     }
     if (broker_subject_is_bound(&place, record->key))
         return nats_publish_is_allowed(conn, record->key);
-    return nats_publish_is_allowed(
-        conn, broker_subject_view(place.prefix, target->topic->name, target->partition, memory));
+    struct slice of_key = key_subject(&place, target->topic, record->key, memory);
+    if (of_key.data)
+        return nats_publish_is_allowed(conn, of_key);
+    return !is_stream_denied(conn, target->topic) &&
+           nats_publish_is_allowed(conn, broker_subject_view(place.prefix, target->topic->name,
+                                                             target->partition, memory));
 }
 
 static enum err append_record(struct nats_conn *conn, const struct wire_nats_request *request,

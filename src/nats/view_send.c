@@ -17,7 +17,8 @@ struct sending {
     struct nats_core *home;
     struct nats_reader *reader;
     struct broker_subject_place place;
-    struct buf *buf; /* several small messages lie in one */
+    struct slice bucket; /* what the subjects of its keys begin with; null: it is no bucket */
+    struct buf *buf;     /* several small messages lie in one */
     uint32_t used;
     size_t size;
     bool view_is_wanted;
@@ -27,6 +28,7 @@ struct sending {
 /* A record under one of its subjects. */
 struct sent {
     struct slice subject;
+    struct slice also_start; /* with also: the subject that must not be denied either */
     struct slice also;
     struct wire_nats_record view;
 };
@@ -65,18 +67,19 @@ static bool send_as(struct sending *sending, const struct sent *sent)
     wire_nats_record_measure(&sent->view, &text);
     size_t head = (size_t)snprintf(sizes[0], sizeof(sizes[0]), "%zu", text.header_size);
     size_t whole = (size_t)snprintf(sizes[1], sizeof(sizes[1]), "%zu", text.size);
-    size_t before = sent->subject.size + sent->also.size + head + whole;
+    size_t also_size = sent->also_start.size + sent->also.size;
+    size_t before = sent->subject.size + also_size + head + whole;
     uint8_t *start = room(sending, before + text.size + 2);
     if (!start)
         return false;
-    uint8_t *at = put(put(start, sent->subject), sent->also);
+    uint8_t *at = put(put(put(start, sent->subject), sent->also_start), sent->also);
     struct nats_message message = {
         .source = &sending->reader->source,
         .subject = slice_make(start, sent->subject.size),
         .header_text = slice_make(at, head),
         .size_text = slice_make(at + head, whole),
         .header_size = (uint32_t)text.header_size,
-        .also_size = (uint32_t)sent->also.size,
+        .also_size = (uint32_t)also_size,
         .payload = {sending->buf, (uint32_t)(sending->used + before), (uint32_t)text.size},
     };
     memcpy(at, sizes[0], head);
@@ -87,6 +90,24 @@ static bool send_as(struct sending *sending, const struct sent *sent)
     (void)nats_publish_spread(sending->home, &message);
     sending->reader->source.met_full |= message.met_full;
     return true;
+}
+
+/* A record of a stream has the subject under which the stream shows it, which need not be a bound
+ * one: buckets shorten their keys, and mirrors and subject transforms keep other subjects. */
+static void name_stored(const struct sending *sending, bool is_published, struct sent *sent)
+{
+    const struct record *record = sent->view.record;
+    struct slice rest = record->headers;
+    struct record_header header;
+    if (!is_published && (sent->also.data || !sending->bucket.data))
+        return;
+    while (is_published && record_headers_next(&rest, &header) == ERR_OK)
+        if (slice_equal_text(header.key, RECORD_SUBJECT_HEADER)) {
+            sent->also = header.value;
+            return;
+        }
+    sent->also_start = record->key.size > 0 ? sending->bucket : SLICE_NULL;
+    sent->also = record->key;
 }
 
 /* Under its partition's subject, and under the bound one unless those who publish there have
@@ -121,6 +142,8 @@ static bool send_record(struct sending *sending, const struct batch_header *head
         return true;
     sent.subject = slice_make(reader->subject, reader->subject_size);
     sent.also = bound;
+    if (reader->topic->note)
+        name_stored(sending, header->attributes & BATCH_DELIVERED, &sent);
     sent.view.subject = SLICE_NULL;
     return send_as(sending, &sent);
 }
@@ -244,10 +267,12 @@ enum nats_live_result nats_view_send_batches(struct nats_core *home, struct nats
     const struct broker_read *read = &reader->read;
     const struct broker_topic *topic = reader->topic;
     struct slice subject = slice_make(reader->subject, reader->subject_size);
+    uint8_t bucket[BROKER_SUBJECT_BUCKET_SIZE_MAX];
     struct sending sending = {
         .home = home,
         .reader = reader,
         .place = {.prefix = home->nats->view_prefix, .topic = topic->name},
+        .bucket = topic->note ? broker_subject_bucket(topic->name, bucket) : SLICE_NULL,
         .view_is_wanted = subject.size > 0 && is_matched(home->view_interest, subject),
         .bound_is_wanted = nats_bound_is_wanted(home, topic),
     };

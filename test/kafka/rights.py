@@ -292,7 +292,7 @@ class RightsTest(case.ServerCase):
         user.send(b"SUB _INBOX.u 1\r\n")
         rows = [(name, rights.topic(operation, name="stream"))
                 for name, operation in rights.STREAMS.items()]
-        rows += [(name, rights.cluster(rights.DESCRIBE)) for name in rights.SERVERS]
+        rows += [(name, rights.cluster(rights.ALTER)) for name in rights.SERVERS]
         for name, need in rows:
             for is_allowed in self.each_right(w, need):
                 with self.subTest(name=name, is_allowed=is_allowed):
@@ -391,7 +391,7 @@ class RightsTest(case.ServerCase):
     def test_every_api_has_a_row(self):
         text = (api.ROOT / "src/jetstream/api.def").read_text(encoding="utf-8")
         self.assertEqual(set(re.findall(r'^JETSTREAM_API\("([^"]+)"', text, re.M)),
-                         {*rights.STREAMS, *rights.SERVERS, *rights.SYSTEM},
+                         {*rights.STREAMS, *rights.SERVERS, *rights.SYSTEM, *rights.FILTERED},
                          "test/lib/rights.py has them all")
         text = (api.ROOT / "src/kafka/apis.def").read_text(encoding="utf-8")
         answered = set(re.findall(r"^KAFKA_HANDLER\((\w+),", text, re.M))

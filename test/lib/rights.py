@@ -308,6 +308,8 @@ RECEIVED = {  # READ; subscription: where a record must be published to arrive t
 # subject behind "$JS.API."; the stream's name follows.
 STREAMS = {
     "STREAM.CREATE.": CREATE,
+    "STREAM.RESTORE.": CREATE,
+    "STREAM.SNAPSHOT.": READ,
     "STREAM.UPDATE.": ALTER_CONFIGS,
     "STREAM.INFO.": DESCRIBE,
     "STREAM.MSG.GET.": READ,
@@ -329,9 +331,10 @@ STREAMS = {
 }
 # Only users of the system account get an answer; test/nats/tool.py has it.
 SYSTEM = ("ACCOUNT.PURGE.",)
-# The others need DESCRIBE on the cluster.
+# Everybody may ask; the answers cover the streams that the caller may describe.
+FILTERED = ("INFO", "STREAM.NAMES", "STREAM.LIST")
+# These need ALTER on the cluster. A request that is in none of the lists is refused.
 SERVERS = (
-    "INFO", "STREAM.NAMES", "STREAM.LIST", "STREAM.SNAPSHOT.", "STREAM.RESTORE.",
     "STREAM.LEADER.STEPDOWN.", "STREAM.PEER.REMOVE.", "STREAM.PEER.EVACUATE.",
     "STREAM.CANCEL_MOVE.", "CONSUMER.LEADER.STEPDOWN.", "CONSUMER.PEER.REMOVE.",
     "CONSUMER.PEER.EVACUATE.",

@@ -1,0 +1,226 @@
+// Finds the stream that listens to a subject, from the settings of the streams' topics.
+// SPDX-License-Identifier: Apache-2.0
+#include "nats/streams.h"
+
+#include <stdlib.h>
+
+#include "broker/binding.h"
+#include "broker/note.h"
+#include "broker/topic_name.h"
+#include "nats/state.h"
+#include "wire/nats_json.h"
+
+#define CACHE_ENTRIES 64
+#define GLOBAL_KEY    "_24G." /* "$G", as the names of hidden topics have it */
+/* A topic of no account: the guard refuses it to every user. */
+#define UNKNOWN_TOPIC BROKER_TOPIC_NAME_HIDDEN "."
+
+struct nats_streams {
+    struct nats_core *home;
+    struct broker_topic_listener listener;
+    struct map accounts; /* struct account, by its escaped name and a dot */
+    struct map by_name;  /* struct stream, by the stored name of its topic */
+    bool is_incomplete;  /* memory ran out, so any subject may belong to a stream */
+};
+
+struct account {
+    struct interest *interest;
+    uint8_t key[];
+};
+
+struct stream {
+    struct account *account;
+    struct filter *filters;
+    struct slice name;
+    uint8_t bytes[];
+};
+
+struct filter {
+    struct interest_sub interest;
+    struct stream *stream;
+    struct filter *next;
+    uint8_t bytes[];
+};
+
+static struct slice key_of(struct slice topic)
+{
+    size_t start = sizeof(BROKER_TOPIC_NAME_HIDDEN) - 1;
+    const uint8_t *dot = broker_topic_name_is_hidden(topic)
+                             ? memchr(topic.data + start, '.', topic.size - start)
+                             : NULL;
+    return dot ? slice_make(topic.data + start, (size_t)(dot - topic.data) + 1 - start)
+               : SLICE_LITERAL(GLOBAL_KEY);
+}
+
+static struct account *account_open(struct nats_streams *streams, struct slice key)
+{
+    struct core *core = streams->home->core;
+    struct account *account = map_get(&streams->accounts, key);
+    if (account)
+        return account;
+    account = malloc(sizeof(*account) + key.size);
+    if (!account)
+        return NULL;
+    memcpy(account->key, key.data, key.size);
+    account->interest = interest_new(&(struct interest_options){
+        .seed = {core_random(core), core_random(core)},
+        .budget = reactor_budget(core_reactor(core)),
+        .cache_entries = CACHE_ENTRIES,
+    });
+    if (account->interest &&
+        map_put(&streams->accounts, slice_make(account->key, key.size), account, NULL))
+        return account;
+    interest_free(account->interest);
+    free(account);
+    return NULL;
+}
+
+static enum err filter_add(struct stream *stream, struct slice text)
+{
+    struct filter *filter = calloc(1, sizeof(*filter) + text.size);
+    if (!filter)
+        return ERR_NO_MEMORY;
+    memcpy(filter->bytes, text.data, text.size);
+    interest_set(&filter->interest, slice_make(filter->bytes, text.size), 0);
+    enum err err = interest_add(stream->account->interest, &filter->interest);
+    if (err) {
+        free(filter);
+        return err;
+    }
+    filter->stream = stream;
+    filter->next = stream->filters;
+    stream->filters = filter;
+    return ERR_OK;
+}
+
+/* A hidden topic has no binding: its subjects are in the stream's configuration. */
+static enum err filters_add_noted(struct stream *stream, const struct broker_note *note)
+{
+    struct wire_nats_json json;
+    struct wire_nats_json_token token;
+    struct arena arena;
+    struct slice text;
+    bool is_subject = false;
+    enum err err = ERR_OK;
+    arena_init(&arena, 0);
+    wire_nats_json_init(&json, slice_make(note->text, note->size));
+    while (!err && wire_nats_json_next(&json, &token) == ERR_OK &&
+           token.kind != WIRE_NATS_JSON_DONE) {
+        if (token.is_key) {
+            is_subject = token.depth == 1 && slice_equal_text(token.raw, "subjects");
+        } else if (is_subject && token.kind == WIRE_NATS_JSON_STRING) {
+            err = wire_nats_json_unescape(&token, &arena, &text);
+            err = err ? err : filter_add(stream, text);
+        }
+    }
+    arena_deinit(&arena);
+    return err;
+}
+
+static void stream_free(struct stream *stream)
+{
+    while (stream && stream->filters) {
+        struct filter *filter = stream->filters;
+        stream->filters = filter->next;
+        interest_remove(stream->account->interest, &filter->interest);
+        free(filter);
+    }
+    free(stream);
+}
+
+static enum err stream_add(struct nats_streams *streams, const struct broker_topic *topic)
+{
+    struct account *account = account_open(streams, key_of(topic->name));
+    struct stream *stream = account ? calloc(1, sizeof(*stream) + topic->name.size) : NULL;
+    if (!stream)
+        return ERR_NO_MEMORY;
+    memcpy(stream->bytes, topic->name.data, topic->name.size);
+    stream->account = account;
+    stream->name = slice_make(stream->bytes, topic->name.size);
+    if (!map_put(&streams->by_name, stream->name, stream, NULL)) {
+        free(stream);
+        return ERR_NO_MEMORY;
+    }
+    if (broker_topic_name_is_hidden(topic->name))
+        return filters_add_noted(stream, topic->note);
+    enum err err = ERR_OK;
+    for (size_t i = 0; topic->binding && i < topic->binding->count && !err; i++)
+        err = filter_add(stream, topic->binding->filters[i]);
+    return err;
+}
+
+static void streams_clear(struct nats_streams *streams)
+{
+    struct stream *stream;
+    size_t position = 0;
+    while ((stream = map_next(&streams->by_name, &position)))
+        stream_free(map_remove(&streams->by_name, stream->name));
+}
+
+static void streams_load(struct nats_streams *streams)
+{
+    struct core *core = streams->home->core;
+    const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
+    streams_clear(streams);
+    streams->is_incomplete = false;
+    for (; topic && !streams->is_incomplete; topic = broker_topic_after(core, topic->name))
+        streams->is_incomplete = topic->note && stream_add(streams, topic) == ERR_NO_MEMORY;
+}
+
+static void changed(struct broker_topic_listener *listener, const struct broker_topic *before,
+                    const struct broker_topic *after)
+{
+    struct nats_streams *streams = CONTAINER_OF(listener, struct nats_streams, listener);
+    stream_free(map_remove(&streams->by_name, (before ? before : after)->name));
+    if (after && after->note && stream_add(streams, after) == ERR_NO_MEMORY)
+        streams->is_incomplete = true;
+}
+
+struct nats_streams *nats_streams_new(struct nats_core *home)
+{
+    struct nats_streams *streams = calloc(1, sizeof(*streams));
+    if (!streams)
+        return NULL;
+    streams->home = home;
+    streams->listener.changed = changed;
+    map_init(&streams->accounts, core_random(home->core));
+    map_init(&streams->by_name, core_random(home->core));
+    streams_load(streams);
+    broker_topic_listen(home->core, &streams->listener);
+    return streams;
+}
+
+void nats_streams_free(struct nats_streams *streams)
+{
+    struct account *account;
+    size_t position = 0;
+    if (!streams)
+        return;
+    list_remove(&streams->listener.node);
+    streams_clear(streams);
+    while ((account = map_next(&streams->accounts, &position))) {
+        interest_free(account->interest);
+        free(account);
+    }
+    map_deinit(&streams->accounts);
+    map_deinit(&streams->by_name);
+    free(streams);
+}
+
+struct slice nats_streams_find(struct nats_streams *streams, struct slice account,
+                               struct slice subject)
+{
+    const struct interest_match *match;
+    if (broker_binding_is_reserved(subject))
+        return SLICE_NULL;
+    if (streams->is_incomplete)
+        streams_load(streams);
+    struct slice key =
+        account.data ? slice_make(account.data + 1, account.size - 1) : SLICE_LITERAL(GLOBAL_KEY);
+    const struct account *found = map_get(&streams->accounts, key);
+    if (streams->is_incomplete || (found && interest_match(found->interest, subject, &match)))
+        return SLICE_LITERAL(UNKNOWN_TOPIC);
+    if (!found || match->plain_count == 0)
+        return SLICE_NULL;
+    return CONTAINER_OF(match->plain[0], struct filter, interest)->stream->name;
+}

@@ -1,0 +1,277 @@
+"""ACLs and subject permissions hold on every path to the records of a stream or a topic."""
+# SPDX-License-Identifier: Apache-2.0
+import base64
+import http.client
+import itertools
+import json
+import time
+import unittest
+
+from lib import api
+from lib import batch
+from lib import case
+from lib import jetstream
+from lib import leatd
+from lib import rights
+
+TIMEOUT_S = 60 * case.SLOWER
+ALLOW, LITERAL = 3, 3
+OWNER = (rights.CREATE, rights.READ, rights.ALTER_CONFIGS, rights.DELETE)
+numbers = itertools.count(1)
+
+
+class RightsCase(case.ServerCase):
+    """Every user has the password "p". One core keeps deliveries in the order of requests."""
+
+    users = ""
+    authorizer = ""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.port, cls.nats_port, cls.http_port = (leatd.free_port() for _ in range(3))
+        cls.config = f"""cores: 1
+        listen: "127.0.0.1:{cls.nats_port}"
+        http: "127.0.0.1:{cls.http_port}"
+        jetstream: enabled
+        {cls.users}
+        kafka {{
+            listeners: "SASL_PLAINTEXT://127.0.0.1:{cls.port}"
+            sasl.enabled.mechanisms: PLAIN
+            users {{ admin: p }}
+            {cls.authorizer}
+        }}"""
+        cls.serve(listens=False)
+
+    def kafka(self, user="admin"):
+        client = api.Client(self.port, timeout_s=TIMEOUT_S)
+        self.addCleanup(client.close)
+        self.assertEqual(client.login(user, "p")["error_code"], 0)
+        return client
+
+    def dial(self, user="admin"):
+        client = jetstream.Client(self.nats_port, user=user, **{"pass": "p"})
+        self.addCleanup(client.close)
+        return client
+
+    def topic(self, keys=(b"a", b"b", b"c"), age_s=0, name=None, user="admin"):
+        name, client = name or f"topic-{next(numbers)}", self.kafka(user)
+        client.ask("CreateTopics", topics=[
+            {"name": name, "num_partitions": 1, "replication_factor": 1}])
+        self.produce(client, name, keys, age_s)
+        return name
+
+    def produce(self, client, name, keys, age_s=0):
+        records = batch.build([(key, b"secret") for key in keys], int(time.time() - age_s) * 1000)
+        answer = client.ask("Produce", 12, acks=-1, timeout_ms=60000, topic_data=[
+            {"name": name, "partition_data": [{"index": 0, "records": records}]}])
+        self.assertEqual(answer["responses"][0]["partition_responses"][0]["error_code"], 0)
+
+    @staticmethod
+    def create(client, name, **config):
+        return client.api(f"STREAM.CREATE.{name}",
+                          {"name": name, "subjects": [f"{name}.>"], **config})
+
+    def assert_refused(self, answer, *words):
+        for word in words:
+            self.assertIn(word, answer.get("error", {}).get("description", ""), answer)
+
+    def assert_violation(self, client, subject, body=None, reply=""):
+        client.publish(subject, json.dumps(body), reply=reply)
+        self.assertIn(b"Permissions Violation", client.flush())
+
+    def http(self, user, method, path, body=None):
+        client = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=TIMEOUT_S)
+        self.addCleanup(client.close)
+        login = base64.b64encode(f"{user}:p".encode()).decode()
+        client.request(method, path, body, {"Authorization": f"Basic {login}"})
+        answer = client.getresponse()
+        return answer.status, answer.read()
+
+
+class PermissionsTest(RightsCase):
+    users = """authorization { users: [
+        { user: admin, password: p }
+        { user: app, password: p, permissions {
+            publish: ["app.>", "$JS.API.>"], subscribe: ["app.>", "_INBOX.>"] } }
+        { user: reader, password: p, permissions { publish: "$JS.API.>" } }
+        { user: keeper, password: p, permissions { publish { deny: "$JS.API.STREAM.DELETE.*" } } }
+        { user: owner, password: p, permissions {
+            publish: ["kafka.*", "$JS.API.>"], subscribe: ["kafka.>", "_INBOX.>"] } }
+        { user: eve, password: p, permissions {
+            publish { deny: ["$KV.vault.>", "$KV.half.no", "sec.>", "$JS.>"] }
+            subscribe { deny: ["$KV.vault.>", "$KV.half.no", "sec.>"] } } }
+    ] }"""
+
+    def test_adoption_needs_permissions_on_the_topic(self):
+        name = self.topic()
+        for user in ("app", "reader", "keeper"):
+            with self.subTest(user=user):
+                answer = self.create(self.dial(user), name, metadata={"leat.adopt": "true"})
+                self.assert_refused(answer, name, "may not adopt")
+        self.assertEqual(self.create(self.dial("owner"), name)["state"]["messages"], 3)
+
+    def test_adoption_removes_no_record_unless_asked_to(self):
+        admin = self.dial()
+        for limit, removes, keeps in (
+                ("max_msgs", 2, 3), ("max_bytes", 100, 1000), ("max_msgs_per_subject", 2, 3),
+                ("max_age", 60 * 10**9, 7200 * 10**9), ("retention", "interest", "workqueue")):
+            with self.subTest(limit=limit):
+                name, other = self.topic(age_s=3600), self.topic(age_s=3600)
+                self.assert_refused(self.create(admin, name, **{limit: removes}),
+                                    name, limit, "leat.adopt")
+                self.assertEqual(self.create(admin, name, **{limit: keeps})["state"]["messages"], 3)
+                self.assertNotIn("error", self.create(
+                    admin, other, metadata={"leat.adopt": "true"}, **{limit: removes}))
+
+    def test_adoption_reads_the_whole_topic(self):
+        name, kafka = self.topic(), self.kafka()
+        for _ in range(4):
+            self.produce(kafka, name, [b"k" * 1000] * 700)
+        self.assert_refused(self.create(self.dial(), name, max_msgs=2802), "max_msgs")
+        self.assertEqual(self.create(self.dial(), name, max_msgs=2803)["state"]["messages"], 2803)
+
+    def test_a_bucket_over_a_topic(self):
+        for bucket, keys in (("distinct", (b"a", b"b")), ("repeated", (b"a", b"a"))):
+            answer = self.create(self.dial(), self.topic(keys, name=f"KV_{bucket}"),
+                                 subjects=[f"$KV.{bucket}.>"], max_msgs_per_subject=1)
+            self.assertEqual("error" in answer, bucket == "repeated", answer)
+        self.topic(name="KV_console")
+        status, _ = self.http("app", "POST", "/api/v1/buckets/create?bucket=console&holds=keys")
+        self.assertNotEqual(status, 200)
+        self.assertIn("error", self.dial().api("STREAM.INFO.KV_console"))
+
+    def test_a_restore_leaves_a_topic_alone(self):
+        name, admin = self.topic(), self.dial()
+        self.assertIn("error", admin.api(f"STREAM.RESTORE.{name}", {
+            "config": {"name": name, "max_msgs": 1}, "state": {}}))
+        self.assertEqual(self.create(admin, name)["state"]["messages"], 3)
+
+    def test_the_view_applies_the_subjects_of_buckets(self):
+        admin, eve = self.dial(), self.dial("eve")
+        for bucket in ("vault", "half"):
+            self.create(admin, f"KV_{bucket}", subjects=[f"$KV.{bucket}.>"])
+        self.create(admin, "SEC", subjects=["sec.>"])
+        for topic, key in (("KV_vault", "k"), ("KV_half", "no"), ("KV_vault", "a b"), ("SEC", "")):
+            with self.subTest(topic=topic, key=key):
+                answer = eve.request(f"kafka.{topic}", "x", [("Leat-Key", key)] if key else ())
+                self.assert_refused(answer.json(), "may not be published")
+        self.assertEqual(eve.request("kafka.KV_half", "x", [("Leat-Key", "yes")]).json()["seq"], 1)
+        sid = eve.subscribe("kafka.KV_half.0")
+        eve.settle()
+        admin.request("$KV.half.no", "secret")
+        admin.request("$KV.half.no", "secret", [("Leat-Key", "yes")])
+        self.produce(self.kafka(), "KV_half", [b"no"])
+        admin.request("$KV.half.yes", "public")
+        self.assertEqual(eve.next(sid).data, b"public")
+
+
+class AclsTest(RightsCase):
+    users = """authorization { users: [{ user: admin, password: p }, { user: eve, password: p }] }
+    accounts { BANK { jetstream: enabled,
+                      users: [{ user: boss, password: p }, { user: ana, password: p }] } }"""
+    authorizer = """authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+            super.users: "User:admin;User:boss" """
+    PAIRS = (("admin", "eve"), ("boss", "ana"))  # a super user and an ordinary one of an account
+
+    def grant(self, admin, user, **topics):
+        """Replaces the user's ACLs. The name "cluster" stands for the cluster."""
+        client = self.kafka(admin)
+        client.ask("DeleteAcls", filters=[rights.any_acl(f"User:{user}")])
+        client.ask("CreateAcls", creations=[
+            {"resource_type": rights.CLUSTER if name == "cluster" else rights.TOPIC,
+             "resource_name": "kafka-cluster" if name == "cluster" else name,
+             "principal": f"User:{user}", "host": "*", "resource_pattern_type": LITERAL,
+             "operation": operation, "permission_type": ALLOW}
+            for name, operations in topics.items() for operation in operations])
+
+    def stream(self, admin, stem="s", **config):
+        name = f"{stem}{next(numbers)}"
+        self.assertNotIn("error", self.create(self.dial(admin), name, **config))
+        return name
+
+    def test_adoption_needs_every_right(self):
+        for admin, user in self.PAIRS:
+            name = self.topic(user=admin)
+            for lacking in OWNER[1:]:
+                with self.subTest(user=user, lacking=lacking):
+                    self.grant(admin, user, **{name: set(OWNER) - {lacking}})
+                    self.assert_refused(self.create(self.dial(user), name), "may not adopt")
+            self.grant(admin, user, **{name: OWNER})
+            self.assertEqual(self.create(self.dial(user), name)["state"]["messages"], 3)
+
+    def test_snapshots_and_restores(self):
+        for admin, user in self.PAIRS:
+            name, other, client = self.stream(admin), self.stream(admin), self.dial(user)
+            subject = f"$JS.API.STREAM.SNAPSHOT.{name}"
+            self.grant(admin, user, cluster=[rights.DESCRIBE])
+            self.assert_violation(client, subject, {"deliver_subject": "x"})
+            self.assert_violation(client, "$JS.API.STREAM.RESTORE.new", {"config": {"name": "new"}})
+            self.grant(admin, user, **{name: [rights.READ]})
+            self.assert_violation(client, subject, {"deliver_subject": f"{other}.x"})
+            client.must(f"STREAM.SNAPSHOT.{name}", {"deliver_subject": "x"})
+
+    def test_a_request_without_a_rule_is_refused(self):
+        for name in ("STREAM.UNKNOWN.s", "INFO.more", "STREAM.NAMESAKE"):
+            self.assert_violation(self.dial(), f"$JS.API.{name}")
+
+    def test_live_messages_need_read(self):
+        """Also of a stream whose name no topic can have, and on unusual subjects."""
+        for (admin, user), stem, last in itertools.product(
+                self.PAIRS, ("s", "s+"), ("x", "*", "x" * 2000)):
+            name, sender, client = self.stream(admin, stem), self.dial(admin), self.dial(user)
+            client.subscribe(f"{name}.>")
+            for operation in (rights.DESCRIBE, rights.READ):
+                with self.subTest(user=user, name=name, last=last[:2], operation=operation):
+                    self.grant(admin, user, **{name: [operation]})
+                    client.settle()
+                    sender.request(f"{name}.{last}", "secret")
+                    self.assertEqual(len(client.settle()), int(operation == rights.READ))
+            client.publish(f"{name}.{last}", "forged")
+            client.flush()
+            sender.request(f"{name}.x", "last")
+            self.assertEqual(sender.must(f"STREAM.INFO.{name}")["state"]["messages"], 3)
+
+    def test_deliveries_need_read_on_the_consumers_stream(self):
+        for admin, user in self.PAIRS:
+            origin, sender, client = self.stream(admin), self.dial(admin), self.dial(user)
+            copy = self.stream(admin, subjects=[], mirror={"name": origin})
+            sid = sender.subscribe(f"to.{copy}")
+            client.subscribe(f"to.{copy}")
+            sender.must(f"CONSUMER.CREATE.{copy}.c", {"stream_name": copy, "config": {
+                "name": "c", "deliver_subject": f"to.{copy}", "ack_policy": "none"}})
+            for readable in (origin, copy):
+                with self.subTest(user=user, readable=readable):
+                    self.grant(admin, user, **{readable: [rights.READ]})
+                    client.settle()
+                    sender.request(f"{origin}.x", "secret")
+                    sender.next(sid)
+                    self.assertEqual(len(client.settle()), int(readable == copy))
+
+    def test_the_server_writes_to_no_stream_for_a_client_without_write(self):
+        for admin, user in self.PAIRS:
+            own, target, client = f"own{next(numbers)}", self.stream(admin), self.dial(user)
+            self.grant(admin, user, **{own: (*OWNER, rights.WRITE)})
+            self.create(client, own, republish={"src": f"{own}.>", "dest": f"{target}.>"})
+            client.request(f"{own}.x", "forged")
+            self.assert_violation(client, f"{own}.x", reply=f"{target}.x")
+            self.assert_violation(client, f"$JS.API.CONSUMER.CREATE.{own}.c", {
+                "stream_name": own, "config": {"name": "c", "deliver_subject": f"{target}.x"}})
+            self.assertEqual(self.dial(admin).request(f"{target}.x", "first").json()["seq"], 1)
+
+    def test_lists_show_the_streams_that_a_user_may_describe(self):
+        for admin, user in self.PAIRS:
+            name, hidden, client = self.stream(admin), self.stream(admin), self.dial(user)
+            self.dial(admin).request(f"{hidden}.x", "secret")
+            self.grant(admin, user, **{name: [rights.READ]})
+            self.assertEqual(client.must("STREAM.NAMES")["streams"], [name])
+            self.assertEqual(client.must("STREAM.NAMES", {"subject": f"{hidden}.x"})["total"], 0)
+            self.assertEqual([each["config"]["name"]
+                              for each in client.must("STREAM.LIST")["streams"]], [name])
+            info = client.must("INFO")
+            self.assertEqual((info["streams"], info["storage"]), (1, 0))
+            self.grant(admin, user, cluster=[rights.DESCRIBE])
+            self.assertIn(hidden, client.must("STREAM.NAMES")["streams"])
+
+
+if __name__ == "__main__":
+    unittest.main()
