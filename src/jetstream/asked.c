@@ -84,6 +84,8 @@ void jetstream_asked_read(struct slice block, struct jetstream_asked *out)
     if (block.size == 0 || wire_nats_headers_start(block, &headers) != ERR_OK)
         return;
     while (wire_nats_headers_next(&headers, &line)) {
+        if (slice_equal_text(line.name, "KV-Operation"))
+            out->is_marker |= slice_equal_text(line.value, "PURGE");
         if (!begins_with(line.name, "Nats-"))
             continue;
         if (begins_with(line.name, "Nats-Expected-"))

@@ -24,7 +24,7 @@ struct jetstream_asked {
     bool has_expected_subject_seq;
     bool has_batch_seq;
     bool is_ttl_invalid;
-    bool is_marker;    /* Nats-Marker-Reason */
+    bool is_marker;    /* Nats-Marker-Reason, or KV-Operation: PURGE */
     bool has_source;   /* Nats-Stream-Source, which servers alone may set */
     bool has_schedule; /* Nats-Schedule and the like: schedule.h */
 };
