@@ -41,16 +41,24 @@ static void haul_free(struct jetstream_haul *haul)
     jetstream_stream_unref(stream);
 }
 
-struct jetstream_haul *jetstream_haul_new(struct jetstream_inlet *inlet)
+static struct jetstream_haul *haul_make(struct jetstream_stream *stream)
 {
     struct jetstream_haul *haul = calloc(1, sizeof(*haul));
     if (!haul)
         return NULL;
-    haul->inlet = inlet;
-    haul->stream = jetstream_stream_ref(inlet->stream);
-    size_t size_max = (size_t)haul->stream->topic->config->max_message_bytes;
-    build_init(&haul->build, size_max);
+    haul->stream = jetstream_stream_ref(stream);
+    build_init(&haul->build, (size_t)stream->topic->config->max_message_bytes);
     haul->build.header.attributes |= BATCH_DELIVERED;
+    return haul;
+}
+
+struct jetstream_haul *jetstream_haul_new(struct jetstream_inlet *inlet)
+{
+    struct jetstream_haul *haul = haul_make(inlet->stream);
+    if (!haul)
+        return NULL;
+    haul->inlet = inlet;
+    size_t size_max = (size_t)haul->stream->topic->config->max_message_bytes;
     if (jetstream_inlet_is_mirror(inlet))
         return haul;
     haul->batch = jetstream_batch_new(haul->stream, size_max, 0);
@@ -313,9 +321,9 @@ enum err jetstream_haul_send(struct jetstream_haul *take_haul)
     return err;
 }
 
-enum err jetstream_haul_skip_to(struct jetstream_inlet *inlet, uint64_t seq)
+enum err jetstream_haul_skip_to(struct jetstream_stream *stream, uint64_t seq)
 {
-    struct jetstream_haul *haul = jetstream_haul_new(inlet);
+    struct jetstream_haul *haul = haul_make(stream);
     struct batch_header one = {.last_offset_delta = 0};
     struct codec_output bytes;
     if (!haul)

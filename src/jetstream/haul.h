@@ -17,5 +17,5 @@ NODISCARD enum err jetstream_haul_add(struct jetstream_haul *haul, uint64_t seq,
  * them yet, and perhaps never will; jetstream_inlet_resume() follows. Any other error: it has not.
  */
 NODISCARD enum err jetstream_haul_send(struct jetstream_haul *take_haul);
-/* Moves the end of an empty mirror, so that the origin's message seq comes next. */
-NODISCARD enum err jetstream_haul_skip_to(struct jetstream_inlet *inlet, uint64_t seq);
+/* Moves the end of the stream's log forward, so that the next message gets the sequence seq. */
+NODISCARD enum err jetstream_haul_skip_to(struct jetstream_stream *stream, uint64_t seq);

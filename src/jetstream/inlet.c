@@ -119,7 +119,7 @@ static enum err begin_mirror(struct jetstream_inlet *inlet)
     if (inlet->next_seq > 1)
         return ERR_OK;
     uint64_t first = first_seq(inlet);
-    enum err err = first > 1 ? jetstream_haul_skip_to(inlet, first) : ERR_OK;
+    enum err err = first > 1 ? jetstream_haul_skip_to(inlet->stream, first) : ERR_OK;
     inlet->next_seq = err ? 0 : first;
     return err;
 }

@@ -3,9 +3,12 @@
 #include "jetstream/purge.h"
 
 #include "jetstream/filter.h"
+#include "jetstream/haul.h"
 #include "jetstream/prune.h"
 
 #define LOOK_EVERY 64 /* messages between two looks at the clock */
+/* Limit on the sequences that one purge skips: the log writes a batch for each 2^31 of them. */
+#define SKIP_MAX (UINT64_C(1) << 36)
 
 struct jetstream_purge {
     int64_t created_ns; /* of the stream */
@@ -52,15 +55,30 @@ static struct jetstream_purge *begin(const struct jetstream_stream *stream,
     return purge;
 }
 
+/* A mirror's sequences are those of its origin, and do not move. */
+static enum err skip_to(struct jetstream_stream *stream, uint64_t seq)
+{
+    if (seq <= stream->next_seq || stream->config->mirror_count > 0)
+        return ERR_OK;
+    if (seq - stream->next_seq > SKIP_MAX || seq > (uint64_t)INT64_MAX / 2)
+        return ERR_TOO_LARGE;
+    if (!broker_keeper_is_ready(broker_partition_at(stream->topic, 0)))
+        return ERR_BUSY;
+    return jetstream_haul_skip_to(stream, seq);
+}
+
 enum err jetstream_purge(struct jetstream_stream *stream, struct jetstream_request *request,
                          const struct jetstream_request_purge *asked, uint64_t *out_count)
 {
     bool is_all = asked->filter.size == 0 || slice_equal_text(asked->filter, ">");
     struct slice filter = is_all ? SLICE_NULL : asked->filter;
+    enum err err = is_all && asked->keep == 0 ? skip_to(stream, asked->seq) : ERR_OK;
+    if (err)
+        return err;
     struct jetstream_purge *purge = begin(stream, request, asked);
     if (!purge)
         return ERR_NO_MEMORY;
-    enum err err = purge->keep > 0 ? find_end(stream, filter, purge) : ERR_OK;
+    err = purge->keep > 0 ? find_end(stream, filter, purge) : ERR_OK;
     if (!err) {
         struct jetstream_index_state state;
         jetstream_index_state(stream->index, &state);
