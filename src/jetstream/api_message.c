@@ -119,10 +119,12 @@ void jetstream_api_message_delete(struct jetstream_request *request, struct slic
     else if (stream->config->deny_delete)
         jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED,
                                "message delete not permitted");
-    else if (jetstream_limits_remove(stream, seq) == 0)
-        explain_missing(stream, seq, &fault);
-    else
+    else if (!request->is_settled && jetstream_limits_remove(stream, seq) > 0)
         is_fine = true;
+    else if (jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED))
+        explain_missing(stream, seq, &fault); /* which a crash cannot make untrue any more */
+    else
+        return;
     if (is_fine)
         jetstream_limits_flush(stream, delete_durable, request);
     else

@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "jetstream/api.h"
+#include "jetstream/asked.h"
 #include "jetstream/bookmark.h"
 #include "jetstream/checkpoint.h"
 #include "jetstream/inlet.h"
@@ -18,7 +20,9 @@
 
 #define SWEEP_NS     UINT64_C(250000000)
 #define HOLES_MIN    256
-#define EXPIRE_ROUND 1024 /* messages that end before others get their turn */
+#define HOLES_KEPT   65536 /* the largest capacity that stays allocated after a flush */
+#define EXPIRE_ROUND 1024  /* messages that end before others get their turn */
+#define WAIT_MS_MAX  INT64_C(86400000)
 #define NEVER_MS     INT64_MAX
 
 /* --- what goes -------------------------------------------------------------------------------- */
@@ -30,17 +34,16 @@ static void sweep_soon(struct jetstream_stream *stream)
         core_timer_set(core, &stream->sweep.timer, core_now_ns(core) + SWEEP_NS);
 }
 
-/* Out of memory, the log keeps the record: after a restart the limits remove it again. */
+/* The budget cannot refuse a hole: its removal may be acknowledged, and frees memory itself. */
 static void add_hole(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_sweep *sweep = &stream->sweep;
     if (sweep->count == sweep->capacity) {
         size_t capacity = MAX(sweep->capacity * 2, (size_t)HOLES_MIN);
-        int64_t *holes =
-            jetstream_memory_resize(stream->js->budget, sweep->holes,
-                                    sweep->capacity * sizeof(*holes), capacity * sizeof(*holes));
+        int64_t *holes = reallocarray(sweep->holes, capacity, sizeof(*holes));
         if (!holes)
             return;
+        budget_charge_always(stream->js->budget, (capacity - sweep->capacity) * sizeof(*holes));
         sweep->holes = holes;
         sweep->capacity = capacity;
     }
@@ -217,12 +220,11 @@ static bool next_to_age(const struct jetstream_stream *stream, struct jetstream_
 static bool expire_all(struct jetstream_stream *stream, int64_t before_ms)
 {
     struct jetstream_index_state state;
-    uint64_t count = 0;
     jetstream_index_state(stream->index, &state);
     if (state.messages == 0 || state.first_ms > before_ms)
         return true;
     uint64_t first = jetstream_index_at_time(stream->index, before_ms + 1);
-    return jetstream_prune_below(stream, first > 0 ? first : state.last_seq + 1, &count);
+    return jetstream_prune_aged(stream, first > 0 ? first : state.last_seq + 1);
 }
 
 /* False: there is more to do. */
@@ -251,6 +253,30 @@ static bool expire(struct jetstream_stream *stream, int64_t now_ms)
     return true;
 }
 
+static void set_expiry(struct jetstream_stream *stream, int64_t until_ms)
+{
+    struct core *core = stream->js->core;
+    /* A distant deadline would overflow in nanoseconds; an early timer sets itself again. */
+    int64_t wait_ms = MIN(MAX(until_ms - core_wall_ms(core), INT64_C(0)), WAIT_MS_MAX);
+    stream->expiry_ms = until_ms;
+    core_timer_set(core, &stream->expiry,
+                   core_now_ns(core) + (uint64_t)((wait_ms + 1) * JETSTREAM_NS_PER_MS));
+}
+
+void jetstream_limits_watch_new(struct jetstream_stream *stream, int64_t time_ms, int64_t ttl_s)
+{
+    int64_t until_ms = NEVER_MS;
+    if (!stream->config->allow_ttl)
+        ttl_s = 0;
+    if (ttl_s > 0)
+        until_ms = jetstream_limits_ttl_end(time_ms, ttl_s);
+    if (ttl_s != JETSTREAM_TTL_NEVER && stream->config->max_age_ns > 0)
+        until_ms = MIN(until_ms, time_ms + max_age_ms(stream));
+    if (until_ms != NEVER_MS &&
+        (!core_timer_is_set(&stream->expiry) || until_ms < stream->expiry_ms))
+        set_expiry(stream, until_ms);
+}
+
 void jetstream_limits_watch(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
@@ -259,13 +285,10 @@ void jetstream_limits_watch(struct jetstream_stream *stream)
     int64_t until_ms = entry ? entry->until_ms : NEVER_MS;
     if (stream->config->max_age_ns > 0 && next_to_age(stream, &message))
         until_ms = MIN(until_ms, message.time_ms + max_age_ms(stream));
-    if (until_ms == NEVER_MS) {
+    if (until_ms == NEVER_MS)
         core_timer_cancel(core, &stream->expiry);
-        return;
-    }
-    uint64_t wait_ms = (uint64_t)MAX(until_ms - core_wall_ms(core), INT64_C(0));
-    core_timer_set(core, &stream->expiry,
-                   core_now_ns(core) + (wait_ms + 1) * (uint64_t)JETSTREAM_NS_PER_MS);
+    else
+        set_expiry(stream, until_ms);
 }
 
 static void expiry_run(struct core *core, struct core_timer *timer)
@@ -326,14 +349,25 @@ static void flush_end(struct jetstream_flush *flush, enum err err)
 static void trim_done(struct broker_call *call)
 {
     struct jetstream_flush *flush = CONTAINER_OF(call, struct jetstream_flush, trim.call);
-    if (call->err)
+    if (call->err && flush->stream->stage == JETSTREAM_STAGE_OPEN) {
         flush->stream->sweep.trimmed_seq = 0; /* the next flush asks again */
+        sweep_soon(flush->stream);
+    }
     flush_end(flush, call->err);
+}
+
+/* Holes that the log has not taken go to the next flush. */
+static void holes_end(struct jetstream_flush *flush, enum err err)
+{
+    struct jetstream_stream *stream = flush->stream;
+    for (size_t i = 0; err && i < flush->count && stream->stage == JETSTREAM_STAGE_OPEN; i++)
+        jetstream_limits_tell(stream, (uint64_t)flush->offsets[i] + 1);
+    flush_end(flush, err);
 }
 
 static void punch_done(struct broker_call *call)
 {
-    flush_end(CONTAINER_OF(call, struct jetstream_flush, punch.call), call->err);
+    holes_end(CONTAINER_OF(call, struct jetstream_flush, punch.call), call->err);
 }
 
 /* The next start knows of the holes: the log may hear of them. */
@@ -341,13 +375,10 @@ static void holes_are_told(void *arg, enum err err)
 {
     struct jetstream_flush *flush = arg;
     struct jetstream_stream *stream = flush->stream;
-    if (!err) {
+    if (err)
+        holes_end(flush, err);
+    else
         broker_punch(stream->js->core, broker_partition_at(stream->topic, 0), &flush->punch);
-        return;
-    }
-    for (size_t i = 0; i < flush->count && stream->stage == JETSTREAM_STAGE_OPEN; i++)
-        jetstream_limits_tell(stream, (uint64_t)flush->offsets[i] + 1);
-    flush_end(flush, err);
 }
 
 /* Bookmarks that only the messages had until now are durable: the messages may go. */
@@ -381,11 +412,16 @@ static size_t take_holes(struct jetstream_stream *stream, int64_t first, int64_t
             out[taken++] = sweep->holes[i];
     }
     sweep->count = kept;
+    if (kept == 0 && sweep->capacity > HOLES_KEPT) {
+        sweep->holes = jetstream_memory_resize(stream->js->budget, sweep->holes,
+                                               sweep->capacity * sizeof(*sweep->holes), 0);
+        sweep->capacity = 0;
+    }
     return taken;
 }
 
-void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_done_fn done,
-                            void *arg)
+/* Sends the removals of durable messages. */
+static void flush_start(struct jetstream_stream *stream, jetstream_limits_done_fn done, void *arg)
 {
     struct jetstream_sweep *sweep = &stream->sweep;
     struct jetstream_index_state state;
@@ -434,6 +470,94 @@ void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_do
         flush_end(flush, ERR_OK);
 }
 
+static bool is_offline(const struct jetstream_stream *stream)
+{
+    return broker_partition_is_offline(broker_partition_at(stream->topic, 0));
+}
+
+/* A flush that waits for messages to become durable: the log removes no others. */
+struct early_flush {
+    struct jetstream_wait wait;
+    struct jetstream_stream *stream; /* ends the wait when it closes */
+    uint64_t seq;
+    jetstream_limits_done_fn done;
+    void *arg;
+};
+
+static void early_flush_ready(struct jetstream_wait *wait)
+{
+    struct early_flush *early = CONTAINER_OF(wait, struct early_flush, wait);
+    struct jetstream_stream *stream = early->stream;
+    if (stream->stage != JETSTREAM_STAGE_OPEN) {
+        early->done(early->arg, ERR_CANCELLED);
+    } else if (stream->durable_seq >= early->seq) {
+        flush_start(stream, early->done, early->arg);
+    } else if (is_offline(stream)) {
+        early->done(early->arg, ERR_OFFLINE);
+    } else {
+        list_push_back(&stream->early, &wait->node);
+        return;
+    }
+    free(early);
+}
+
+/* The newest removed message that is not durable yet; 0: none. */
+static uint64_t last_early_removal(const struct jetstream_stream *stream)
+{
+    struct jetstream_index_state state;
+    jetstream_index_state(stream->index, &state);
+    uint64_t seq = state.first_seq - 1;
+    for (size_t i = 0; i < stream->sweep.count; i++)
+        seq = MAX(seq, (uint64_t)stream->sweep.holes[i] + 1);
+    return seq > stream->durable_seq ? seq : 0;
+}
+
+void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_done_fn done,
+                            void *arg)
+{
+    uint64_t seq = done ? last_early_removal(stream) : 0;
+    if (seq == 0) {
+        flush_start(stream, done, arg);
+        return;
+    }
+    struct early_flush *early = malloc(sizeof(*early));
+    if (!early) {
+        done(arg, ERR_NO_MEMORY);
+        return;
+    }
+    *early = (struct early_flush){
+        .wait.ready = early_flush_ready, .stream = stream, .seq = seq, .done = done, .arg = arg};
+    list_init(&early->wait.node);
+    early_flush_ready(&early->wait);
+}
+
+static void request_settled(void *arg, enum err err)
+{
+    struct jetstream_request *request = arg;
+    request->is_settled = true;
+    request->settle_err = err;
+    jetstream_api_again(request);
+}
+
+bool jetstream_limits_settle(struct jetstream_stream *stream, struct jetstream_request *request,
+                             enum jetstream_error error)
+{
+    const struct jetstream_sweep *sweep = &stream->sweep;
+    struct jetstream_index_state state;
+    struct jetstream_fault fault;
+    if (request->settle_err) {
+        jetstream_fault_format(&fault, error, "%s", err_text(request->settle_err));
+        jetstream_api_refuse(request, &fault);
+        return false;
+    }
+    jetstream_index_state(stream->index, &state);
+    if (request->is_settled || (sweep->count == 0 && sweep->flushes == 0 &&
+                                state.first_seq <= MAX(sweep->trimmed_seq, UINT64_C(1))))
+        return true;
+    jetstream_limits_flush(stream, request_settled, request);
+    return false;
+}
+
 bool jetstream_limits_are_settled(const struct jetstream_stream *stream)
 {
     return stream->sweep.flushes == 0 && !jetstream_prune_is_busy(stream);
@@ -442,7 +566,7 @@ bool jetstream_limits_are_settled(const struct jetstream_stream *stream)
 static void sweep_run(struct core *core, struct core_timer *timer)
 {
     struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, sweep.timer);
-    if (stream->stage == JETSTREAM_STAGE_OPEN)
+    if (stream->stage == JETSTREAM_STAGE_OPEN && !is_offline(stream))
         jetstream_limits_flush(stream, NULL, NULL);
 }
 

@@ -31,6 +31,13 @@ const char *jetstream_limits_refuse(const struct jetstream_stream *stream, struc
                                     const struct jetstream_staged *staged);
 /* Sets the timer of the next message that gets too old. */
 void jetstream_limits_watch(struct jetstream_stream *stream);
+/* Moves that timer forward if a new message expires earlier. ttl_s: as in jetstream_asked. */
+void jetstream_limits_watch_new(struct jetstream_stream *stream, int64_t time_ms, int64_t ttl_s);
+/* When a time to live ends; a publisher may ask for any positive ttl_s. */
+static inline int64_t jetstream_limits_ttl_end(int64_t time_ms, int64_t ttl_s)
+{
+    return time_ms + MIN(ttl_s, INT64_MAX / 2000) * 1000;
+}
 /* A message with a time to live. ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_limits_add_ttl(struct jetstream_stream *stream, uint64_t seq,
                                             int64_t until_ms);
@@ -50,8 +57,14 @@ void jetstream_limits_init(struct jetstream_stream *stream);
 void jetstream_limits_deinit(struct jetstream_stream *stream);
 /* Whether nothing is going, or on its way to the log. */
 bool jetstream_limits_are_settled(const struct jetstream_stream *stream);
-/* Tells the log of all that went until now; done may be NULL. done is called when that is durable.
- */
+/* Tells the log of all removals until now. done may be NULL; it is called when they are durable,
+ * including those of messages that are not durable themselves yet. After an error the next flush
+ * repeats the removals. */
 typedef void (*jetstream_limits_done_fn)(void *arg, enum err err);
 void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_done_fn done,
                             void *arg);
+/* True: all removals before the request's first call of this function are durable. False: the
+ * request will be served again, or was refused with error, whose text takes a reason. */
+NODISCARD bool jetstream_limits_settle(struct jetstream_stream *stream,
+                                       struct jetstream_request *request,
+                                       enum jetstream_error error);

@@ -67,7 +67,8 @@ bool jetstream_prune_some(struct jetstream_stream *stream, struct slice filter,
     return false;
 }
 
-bool jetstream_prune_below(struct jetstream_stream *stream, uint64_t seq, uint64_t *count)
+/* Removes all but the last part of the messages below seq. False: there are more parts. */
+static bool trim_parts(struct jetstream_stream *stream, uint64_t seq, uint64_t *count)
 {
     /* What is looked at for each part must not cost more than the part. */
     size_t blocks = BLOCKS_AT_ONCE + stream->special.count / 1024;
@@ -80,7 +81,23 @@ bool jetstream_prune_below(struct jetstream_stream *stream, uint64_t seq, uint64
         if (core_time_is_up(stream->js->core))
             return false;
     }
+    return true;
+}
+
+bool jetstream_prune_below(struct jetstream_stream *stream, uint64_t seq, uint64_t *count)
+{
+    if (!trim_parts(stream, seq, count))
+        return false;
     *count += jetstream_limits_purge(stream, seq);
+    return true;
+}
+
+bool jetstream_prune_aged(struct jetstream_stream *stream, uint64_t seq)
+{
+    uint64_t count = 0;
+    if (!trim_parts(stream, seq, &count))
+        return false;
+    (void)jetstream_limits_trim(stream, seq);
     return true;
 }
 

@@ -24,6 +24,8 @@ NODISCARD bool jetstream_prune_some(struct jetstream_stream *stream, struct slic
  */
 NODISCARD bool jetstream_prune_below(struct jetstream_stream *stream, uint64_t seq,
                                      uint64_t *count);
+/* The same for messages that are too old: consumers send advisories for unacknowledged ones. */
+NODISCARD bool jetstream_prune_aged(struct jetstream_stream *stream, uint64_t seq);
 
 /* Removes what lies below seq on subjects that match (null: all): a message asks for it. */
 void jetstream_prune_roll_up(struct jetstream_stream *stream, struct slice filter, uint64_t seq);

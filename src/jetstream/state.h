@@ -107,6 +107,8 @@ struct jetstream_request {
     struct jetstream_listing *listing; /* of subjects, that has begun */
     struct slice made;                 /* name of the consumer that it has made */
     bool is_silent;                    /* no answer is better than an error */
+    bool is_settled;                   /* jetstream_limits_settle() has ended, */
+    enum err settle_err;               /* with this result */
     bool is_done;                      /* what it asks for is made; the answer is due */
     struct text out;                   /* the response */
     struct arena arena;
@@ -240,6 +242,7 @@ struct jetstream_stream {
     struct jetstream_schedules schedules;
     struct map special;       /* sequence << 2 | enum jetstream_special, by sequence */
     struct core_timer expiry; /* of the oldest message, or the next one with a time to live */
+    int64_t expiry_ms;        /* wall clock: when expiry is due, while it is set */
 
     struct tree outlets;
     struct list hungry;         /* of outlets that wait for messages */

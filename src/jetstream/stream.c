@@ -32,7 +32,6 @@
 #include "jetstream/schedules.h"
 
 #define KEEP_RETRY_NS UINT64_C(50000000)
-#define MS_PER_S      1000
 
 static struct jetstream_stream *stream_at(struct tree_node *node)
 {
@@ -98,7 +97,8 @@ static enum err add_special(struct jetstream_stream *stream, const struct jetstr
     if (asked->is_marker)
         err = jetstream_limits_set_special(stream, news->seq, JETSTREAM_SPECIAL_MARKER);
     if (!err && asked->ttl_s > 0)
-        err = jetstream_limits_add_ttl(stream, news->seq, news->time_ms + asked->ttl_s * MS_PER_S);
+        err = jetstream_limits_add_ttl(stream, news->seq,
+                                       jetstream_limits_ttl_end(news->time_ms, asked->ttl_s));
     return err;
 }
 
@@ -156,9 +156,9 @@ enum err jetstream_stream_add(struct jetstream_stream *stream, const struct jets
         jetstream_limits_apply(stream, news->subject);
     if (news->asked->rollup.size > 0 && stream->config->allow_rollup)
         roll_up(stream, news);
-    if (stream->stage == JETSTREAM_STAGE_OPEN && !core_timer_is_set(&stream->expiry) &&
+    if (stream->stage == JETSTREAM_STAGE_OPEN &&
         (stream->config->max_age_ns > 0 || news->asked->ttl_s > 0))
-        jetstream_limits_watch(stream);
+        jetstream_limits_watch_new(stream, news->time_ms, news->asked->ttl_s);
     return ERR_OK;
 }
 
