@@ -8,6 +8,7 @@
 #include "jetstream/api.h"
 #include "jetstream/info.h"
 #include "jetstream/json.h"
+#include "jetstream/limits.h"
 #include "jetstream/memo.h"
 #include "jetstream/overlap.h"
 #include "jetstream/release.h"
@@ -57,10 +58,7 @@ static void answer_made(struct jetstream_request *request, struct jetstream_outl
     text_add_text(&request->out, ",");
     jetstream_info_consumer(outlet, JETSTREAM_INFO_CREATED, &request->out);
     text_add_text(&request->out, "}");
-    if (jetstream_consumer_config_of(outlet->consumer)->is_durable)
-        jetstream_memo_write(outlet, made_durable, request);
-    else
-        jetstream_api_send(request);
+    jetstream_memo_write(outlet, made_durable, request);
 }
 
 static bool filters_collide(const struct jetstream_consumer_config *a,
@@ -181,12 +179,21 @@ static void make(struct jetstream_request *request, struct jetstream_stream *str
     answer_made(request, outlet);
 }
 
+/* A start removes the messages that the stored consumers no longer need. Before the consumers
+ * change, the removals that followed from them must therefore be durable. */
+static bool settle(struct jetstream_stream *stream, struct jetstream_request *request)
+{
+    return stream->config->retention == JETSTREAM_RETENTION_LIMITS ||
+           stream->config->storage == JETSTREAM_STORAGE_MEMORY ||
+           jetstream_limits_settle(stream, request, JETSTREAM_ERROR_CONSUMER_STORE_FAILED);
+}
+
 static void create(struct jetstream_request *request, struct jetstream_consumer_subject *subject)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, subject->stream);
     enum jetstream_consumer_action action;
     struct jetstream_fault fault;
-    if (stream && !jetstream_stream_enter(stream, request))
+    if (stream && (!jetstream_stream_enter(stream, request) || !settle(stream, request)))
         return;
     struct jetstream_outlet *made =
         stream && request->made.data ? jetstream_outlet_find(stream, request->made) : NULL;
@@ -362,10 +369,12 @@ void jetstream_api_consumer_why(struct jetstream_request *request, struct slice 
 void jetstream_api_consumer_delete(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_outlet *outlet = outlet_of(request, rest);
-    if (!outlet)
+    if (!outlet || !settle(outlet->stream, request))
         return;
+    jetstream_api_begin(request);
+    text_add_text(&request->out, ",\"success\":true}");
+    jetstream_memo_write(outlet, made_durable, request);
     jetstream_outlet_delete(outlet);
-    jetstream_api_succeed(request);
 }
 
 void jetstream_api_consumer_next(struct jetstream_request *request, struct slice rest)
@@ -402,10 +411,7 @@ void jetstream_api_consumer_pause(struct jetstream_request *request, struct slic
         text_add_format(&request->out, ",\"pause_remaining\":%" PRId64, until_ns - now_ns);
     text_add_text(&request->out, "}");
     jetstream_outlet_wake(outlet);
-    if (jetstream_consumer_config_of(outlet->consumer)->is_durable)
-        jetstream_memo_write(outlet, made_durable, request);
-    else
-        jetstream_api_send(request);
+    jetstream_memo_write(outlet, made_durable, request);
 }
 
 void jetstream_api_consumer_unpin(struct jetstream_request *request, struct slice rest)
@@ -455,8 +461,5 @@ void jetstream_api_consumer_reset(struct jetstream_request *request, struct slic
         seq <= outlet->stream->next_seq)
         jetstream_release_start(outlet->stream);
     text_add_format(&request->out, ",\"reset_seq\":%" PRIu64 "}", seq);
-    if (jetstream_consumer_config_of(outlet->consumer)->is_durable)
-        jetstream_memo_write(outlet, made_durable, request);
-    else
-        jetstream_api_send(request);
+    jetstream_memo_write(outlet, made_durable, request);
 }

@@ -271,6 +271,12 @@ jetstream_consumer_config_read(struct slice json, const struct jetstream_consume
 
 struct jetstream_consumer_config *jetstream_consumer_config_restore(struct slice json)
 {
+    return jetstream_consumer_config_import(json, SLICE_NULL);
+}
+
+struct jetstream_consumer_config *jetstream_consumer_config_import(struct slice json,
+                                                                   struct slice name)
+{
     struct jetstream_fault fault;
     struct jetstream_consumer_form *form = read_form(json, &stored, &fault);
     if (!form)
@@ -279,6 +285,8 @@ struct jetstream_consumer_config *jetstream_consumer_config_restore(struct slice
     config->has_name = config->name.size > 0;
     if (!config->has_name)
         config->name = form->made_up_name;
+    if (config->name.size == 0 && name.size > 0)
+        config->name = arena_copy(&config->arena, name);
     if (config->name.size > 0 && finish(form) &&
         jetstream_consumer_config_read_sample(config, &fault))
         return config;

@@ -98,6 +98,9 @@ jetstream_consumer_config_read(struct slice json, const struct jetstream_consume
                                struct jetstream_fault *fault);
 /* As jetstream_stream_config_restore(). */
 struct jetstream_consumer_config *jetstream_consumer_config_restore(struct slice json);
+/* The same for a backup, whose JSON may lack a name that the server generated. */
+struct jetstream_consumer_config *jetstream_consumer_config_import(struct slice json,
+                                                                   struct slice name);
 void jetstream_consumer_config_free(struct jetstream_consumer_config *config);
 bool jetstream_consumer_config_filters_equal(const struct jetstream_consumer_config *a,
                                              const struct jetstream_consumer_config *b);

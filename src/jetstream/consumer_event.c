@@ -194,9 +194,12 @@ bool jetstream_consumer_event_next(struct jetstream_consumer *consumer, struct j
 {
     event_free(consumer, consumer->shown);
     consumer->shown = NULL;
-    struct list *node = list_pop_front(&consumer->events);
-    if (node) {
-        struct jetstream_event *event = LIST_ENTRY(node, struct jetstream_event, node);
+    struct jetstream_finished *finished = &consumer->finished;
+    struct list *node = list_first(&consumer->events);
+    struct jetstream_event *event = node ? LIST_ENTRY(node, struct jetstream_event, node) : NULL;
+    /* The answer to a double acknowledgement may wait for the removal of its message. */
+    if (event && (event->kind != JETSTREAM_STEP_ACKED || finished->at == finished->count)) {
+        list_remove(node);
         consumer->shown = event;
         *out = (struct jetstream_step){.kind = event->kind,
                                        .to = event->to,
@@ -205,7 +208,6 @@ bool jetstream_consumer_event_next(struct jetstream_consumer *consumer, struct j
                                        .type = event->type};
         return true;
     }
-    struct jetstream_finished *finished = &consumer->finished;
     if (finished->at == finished->count)
         return false;
     const struct jetstream_finished_range *range = &finished->ranges[finished->at++];

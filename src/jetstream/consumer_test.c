@@ -188,7 +188,7 @@ static void one_acknowledgement_is_for_all_before(void **state)
     fixture_pull(&f, "a", "5");
     fixture_run(&f);
     fixture_ack(&f, 3, "", "r");
-    assert_string_equal(fixture_run(&f), "r acked\nfinished 1-3");
+    assert_string_equal(fixture_run(&f), "finished 1-3\nr acked");
     assert_string_equal(fixture_state(&f), "delivered 5/5 floor 3/3 unacked 2 redelivered 0 "
                                            "waiting 0 pending 1");
     fixture_ack(&f, 2, "", "r");

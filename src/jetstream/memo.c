@@ -71,14 +71,21 @@ static void waits_end(struct list *waits, enum err err)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-static bool is_durable(const struct jetstream_outlet *outlet)
+bool jetstream_memo_stores(const struct jetstream_stream *stream,
+                           const struct jetstream_consumer_config *config)
 {
-    return jetstream_consumer_config_of(outlet->consumer)->is_durable;
+    return config->is_durable || (!config->mem_storage && !config->is_direct &&
+                                  stream->config->storage == JETSTREAM_STORAGE_FILE);
+}
+
+static bool is_stored(const struct jetstream_outlet *outlet)
+{
+    return jetstream_memo_stores(outlet->stream, jetstream_consumer_config_of(outlet->consumer));
 }
 
 static bool has_news(const struct jetstream_outlet *outlet)
 {
-    return is_durable(outlet) &&
+    return is_stored(outlet) &&
            jetstream_consumer_version(outlet->consumer) != outlet->version_stored;
 }
 
@@ -221,6 +228,10 @@ static void memo_now(struct core *core, struct core_task *task)
 
 void jetstream_memo_write(struct jetstream_outlet *outlet, jetstream_memo_done_fn done, void *arg)
 {
+    if (!is_stored(outlet)) {
+        done(arg, ERR_OK);
+        return;
+    }
     struct memo_wait *wait = malloc(sizeof(*wait));
     struct core *core = outlet->stream->js->core;
     if (!wait) {
@@ -265,18 +276,22 @@ void jetstream_memo_acked(struct jetstream_outlet *outlet, struct slice reply)
         return;
     *acked = (struct acked){outlet->stream->js, outlet->stream->account->number, reply.size};
     memcpy(acked->reply, reply.data, reply.size);
-    if (is_durable(outlet))
-        jetstream_memo_write(outlet, answer_acked, acked);
+    const struct jetstream_stream_config *config = outlet->stream->config;
+    /* Without a record, only the message's removal tells the next start of the acknowledgement. */
+    if (!is_stored(outlet) && config->retention != JETSTREAM_RETENTION_LIMITS &&
+        config->storage == JETSTREAM_STORAGE_FILE)
+        jetstream_limits_flush(outlet->stream, answer_acked, acked);
     else
-        answer_acked(acked, ERR_OK);
+        jetstream_memo_write(outlet, answer_acked, acked);
 }
 
 void jetstream_memo_erase(struct jetstream_outlet *outlet)
 {
-    struct jetstream_memo *memo = is_durable(outlet) ? memo_new(outlet) : NULL;
+    struct jetstream_memo *memo = is_stored(outlet) ? memo_new(outlet) : NULL;
     if (!memo)
         return;
     memo->is_erased = true;
+    list_splice_back(&memo->waits, &outlet->acked);
     memo_send(memo);
 }
 
@@ -513,7 +528,7 @@ void jetstream_memo_put(struct jetstream_stream *stream, const struct jetstream_
     }
     *wait = (struct memo_wait){.done = done, .arg = arg};
     list_push_back(&memo->waits, &wait->node);
-    memo->is_erased = !record->config.data;
+    memo->is_erased = !record->config.data || record->is_transient;
     add_head(jetstream_state_now_ns(js), record->config.size, &memo->value);
     text_add(&memo->value, record->config);
     text_add(&memo->value, record->state);

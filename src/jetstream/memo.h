@@ -12,8 +12,11 @@
 
 void jetstream_memo_init(struct jetstream_outlet *outlet);
 void jetstream_memo_deinit(struct jetstream_outlet *outlet);
-/* Writes the record; done is called when it is durable. Consumers that are not durable have none:
- * done is called soon. Never inside the call. */
+/* Whether a consumer with this configuration has a record, and so survives a restart. */
+bool jetstream_memo_stores(const struct jetstream_stream *stream,
+                           const struct jetstream_consumer_config *config);
+/* Writes the record; done is called when it is durable, or when the consumer's deletion is. For a
+ * consumer without a record, done is called inside the call. */
 typedef void (*jetstream_memo_done_fn)(void *arg, enum err err);
 void jetstream_memo_write(struct jetstream_outlet *outlet, jetstream_memo_done_fn done, void *arg);
 /* Writes the record in a moment if the state has changed. */
@@ -39,6 +42,7 @@ struct jetstream_memo_record {
     struct slice config; /* JSON; null: erases the record */
     struct slice state;  /* as jetstream_consumer_encode() */
     bool is_for_opening;
+    bool is_transient; /* for the opening only: the next start does not find it */
 };
 void jetstream_memo_put(struct jetstream_stream *stream, const struct jetstream_memo_record *record,
                         jetstream_memo_done_fn done, void *arg);

@@ -39,6 +39,7 @@ struct consumer {
     struct text name;
     struct text config;
     struct text state; /* encoded */
+    bool is_transient;
 };
 
 struct jetstream_restore {
@@ -327,7 +328,6 @@ static enum err add_deleted(struct jetstream_restore *restore, uint64_t seq)
     return ERR_OK;
 }
 
-/* Consumers without a durable name ended with their clients. */
 static enum err add_consumer(struct jetstream_restore *restore,
                              const struct jetstream_backup_item *item)
 {
@@ -336,19 +336,19 @@ static enum err add_consumer(struct jetstream_restore *restore,
     struct slice state =
         item->is_json ? jetstream_json_member(item->payload, "state") : item->payload;
     struct jetstream_consumer_config *known =
-        config.data ? jetstream_consumer_config_restore(config) : NULL;
+        config.data ? jetstream_consumer_config_import(config, item->name) : NULL;
     if (!known)
         return ERR_CORRUPT;
-    bool is_durable = known->is_durable;
-    struct consumer *consumer = is_durable ? calloc(1, sizeof(*consumer)) : NULL;
+    struct consumer *consumer = calloc(1, sizeof(*consumer));
     if (consumer) {
+        consumer->is_transient = !jetstream_memo_stores(restore->stream, known);
         text_add(&consumer->name, item->name);
         jetstream_consumer_config_write(known, JETSTREAM_METADATA_OWN, &consumer->config);
         list_push_back(&restore->consumers, &consumer->node);
     }
     jetstream_consumer_config_free(known);
     if (!consumer)
-        return is_durable ? ERR_NO_MEMORY : ERR_OK;
+        return ERR_NO_MEMORY;
     return jetstream_consumer_foreign_read(state, item->is_json, &consumer->state) ? ERR_OK
                                                                                    : ERR_CORRUPT;
 }
@@ -409,7 +409,8 @@ static void keep_consumer(struct jetstream_restore *restore, struct consumer *co
     struct jetstream_memo_record record = {.name = text_slice(&consumer->name),
                                            .config = text_slice(&consumer->config),
                                            .state = text_slice(&consumer->state),
-                                           .is_for_opening = true};
+                                           .is_for_opening = true,
+                                           .is_transient = consumer->is_transient};
     call_goes_out(restore);
     jetstream_memo_put(restore->stream, &record, consumer_is_kept, restore);
     consumer_free(consumer);
