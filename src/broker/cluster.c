@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/crc32c.h"
 #include "broker/lead_state.h"
 #include "broker/owner.h"
 #include "cluster/cluster.h"
@@ -84,42 +85,6 @@ void broker_cluster_group_settings(const struct core *core, struct slice group_i
 
 /* --- one topic -------------------------------------------------------------------------------- */
 
-/* What the cluster has set, over this node's defaults. Settings that do not concern a log are no
- * matter here. */
-static struct topic_settings *settings_of(struct core *core, const struct cluster_image *image,
-                                          struct slice name)
-{
-    const struct settings_version *base = broker_core(core)->settings;
-    struct topic_settings *settings = broker_topic_config_new(base);
-    const struct cluster_entry *each =
-        cluster_image_setting_first(image, CLUSTER_RESOURCE_TOPIC, name);
-    struct arena arena;
-    if (!settings)
-        return NULL;
-    arena_init(&arena, 0);
-    for (; each; each = cluster_image_setting_next(each)) {
-        struct cluster_record record;
-        struct diag diag;
-        if (cluster_record_decode(each->value, &arena, &record, NULL) != ERR_OK)
-            continue;
-        struct broker_setting_change change = {.name = record.config.name,
-                                               .value = record.config.value};
-        (void)!broker_topic_config_change(settings, &change, &diag);
-    }
-    arena_deinit(&arena);
-    broker_topic_config_resolve(settings, base);
-    settings->log.async = false; /* others count on what this node says to have */
-    return settings;
-}
-
-/* Most topics have no settings of their own, and share plain. NULL: no memory. */
-static struct topic_settings *settings_get(struct core *core, const struct cluster_image *image,
-                                           struct slice name, struct topic_settings *plain)
-{
-    bool has_own = cluster_image_setting_first(image, CLUSTER_RESOURCE_TOPIC, name);
-    return has_own ? settings_of(core, image, name) : broker_topic_config_ref(plain);
-}
-
 static uint32_t partitions_count(const struct cluster_image *image, const struct uuid *id)
 {
     const struct cluster_entry *entry = cluster_image_partition_first(image, id);
@@ -145,13 +110,45 @@ static void led_fill(struct broker *broker, const struct broker_topic *topic)
     }
 }
 
+static bool has_replica(const struct cluster_image *image, const struct uuid *id)
+{
+    const struct cluster_entry *entry = cluster_image_partition_first(image, id);
+    while (entry && list_empty(&entry->here))
+        entry = cluster_image_partition_next(entry);
+    return entry != NULL;
+}
+
+/* Warns once of the settings that a topic with a replica here has in vain. NULL: no memory. */
+static struct topic_settings *settings_get(struct core *core, const struct cluster_image *image,
+                                           const struct uuid *id, struct slice name)
+{
+    struct broker_core *here = broker_core(core);
+    const struct broker_topic *old = broker_topic_view_find_id(&here->cluster, id);
+    struct text ignored;
+    text_init(&ignored);
+    struct topic_settings *settings =
+        broker_cluster_settings_of(here->broker, image, name, &ignored);
+    if (settings && ignored.size > 0 && has_replica(image, id)) {
+        settings->ignored_crc = crc32c(0, ignored.data, ignored.size);
+        if (!old || broker_topic_version_of(old)->settings->ignored_crc != settings->ignored_crc)
+            log_warn(core_logger(core), "broker",
+                     "these settings of topic %.*s have no effect on this node: %s%s",
+                     (int)name.size, (const char *)name.data, ignored.data,
+                     strstr(ignored.data, "remote.storage.enable")
+                         ? ". Leat has no tiered storage: it ignores local.retention.ms and "
+                           "local.retention.bytes, and keeps all retained records on its disk"
+                         : "");
+    }
+    text_deinit(&ignored);
+    return settings;
+}
+
 /* NULL: no memory. */
 static const struct broker_topic *topic_make(struct core *core, const struct cluster_image *image,
-                                             const struct uuid *id, struct slice name,
-                                             struct topic_settings *plain)
+                                             const struct uuid *id, struct slice name)
 {
     struct broker *broker = broker_core(core)->broker;
-    struct topic_settings *settings = settings_get(core, image, name, plain);
+    struct topic_settings *settings = settings_get(core, image, id, name);
     struct topic_version_options options = {
         .broker = broker,
         .id = *id,
@@ -193,8 +190,7 @@ static bool topic_tell(struct core *core, const struct broker_topic *take_topic,
 }
 
 /* image NULL: this node has left the cluster. */
-static bool topic_look(struct core *core, const struct cluster_image *image, const struct uuid *id,
-                       struct topic_settings *plain)
+static bool topic_look(struct core *core, const struct cluster_image *image, const struct uuid *id)
 {
     struct topic_view *view = &broker_core(core)->cluster;
     const struct broker_topic *old = broker_topic_view_find_id(view, id);
@@ -204,7 +200,7 @@ static bool topic_look(struct core *core, const struct cluster_image *image, con
     const struct broker_topic *other = broker_topic_view_find(view, name);
     if (other && other != old && !topic_tell(core, broker_topic_ref(other), true, false))
         return false;
-    return topic_tell(core, topic_make(core, image, id, name, plain), false, !old);
+    return topic_tell(core, topic_make(core, image, id, name), false, !old);
 }
 
 /* --- which topics ----------------------------------------------------------------------------- */
@@ -230,15 +226,14 @@ void broker_cluster_led(struct broker *broker, const struct uuid *topic_id)
     list_push_back(&changes->led, &change->node);
 }
 
-static bool led_look(struct core *core, const struct cluster_image *image,
-                     struct topic_settings *plain)
+static bool led_look(struct core *core, const struct cluster_image *image)
 {
     struct cluster_changes *changes = &broker_core(core)->broker->cluster_changes;
     bool is_fine = true;
     struct list *node;
     while (is_fine && (node = list_first(&changes->led))) {
         struct led_change *change = LIST_ENTRY(node, struct led_change, node);
-        is_fine = topic_look(core, image, &change->topic_id, plain);
+        is_fine = topic_look(core, image, &change->topic_id);
         if (is_fine) {
             list_remove(node);
             free(change);
@@ -247,8 +242,7 @@ static bool led_look(struct core *core, const struct cluster_image *image,
     return is_fine;
 }
 
-static bool all_look(struct core *core, const struct cluster_image *image,
-                     struct topic_settings *plain)
+static bool all_look(struct core *core, const struct cluster_image *image)
 {
     struct topic_view *view = &broker_core(core)->cluster;
     const struct broker_topic *topic = broker_topic_view_after(view, SLICE_NULL);
@@ -258,12 +252,12 @@ static bool all_look(struct core *core, const struct cluster_image *image,
     while (topic && is_fine) {
         const struct broker_topic *next = broker_topic_view_after(view, topic->name);
         if (!image || !cluster_image_topic_name(image, &topic->id, &name))
-            is_fine = topic_look(core, image, &topic->id, plain);
+            is_fine = topic_look(core, image, &topic->id);
         topic = next;
     }
     name = SLICE_NULL;
     while (is_fine && image && cluster_image_topic_after(image, name, &name, &id))
-        is_fine = topic_look(core, image, &id, plain);
+        is_fine = topic_look(core, image, &id);
     return is_fine;
 }
 
@@ -275,26 +269,25 @@ static bool is_followed(const struct cluster_image *image, uint64_t change, uint
            cluster_image_topic_changed(image, change + 1, &next) && uuid_equal(&id, &next);
 }
 
-static bool changed_look(struct core *core, const struct cluster_image *image,
-                         struct topic_settings *plain)
+static bool changed_look(struct core *core, const struct cluster_image *image)
 {
     struct cluster_changes *changes = &broker_core(core)->broker->cluster_changes;
+    uint64_t defaults = broker_core(core)->broker->cluster_defaults.serial;
     uint64_t last = image ? cluster_image_topic_changes(image) : 0;
     struct uuid id;
     bool is_fine = true;
-    if (!image || changes->has_missed ||
-        changes->generation != broker_core(core)->settings->generation ||
+    if (!image || changes->has_missed || changes->defaults != defaults ||
         !cluster_image_topic_changed(image, changes->seen, &id)) {
-        is_fine = all_look(core, image, plain);
+        is_fine = all_look(core, image);
     } else {
         for (uint64_t i = changes->seen; i < last && is_fine; i++)
-            is_fine = is_followed(image, i, last) || (cluster_image_topic_changed(image, i, &id) &&
-                                                      topic_look(core, image, &id, plain));
+            is_fine = is_followed(image, i, last) ||
+                      (cluster_image_topic_changed(image, i, &id) && topic_look(core, image, &id));
     }
     if (!is_fine)
         return false;
     changes->seen = last;
-    changes->generation = broker_core(core)->settings->generation;
+    changes->defaults = defaults;
     changes->has_missed = false;
     return true;
 }
@@ -323,13 +316,18 @@ bool broker_cluster_told(void *arg, const struct cluster_image *image)
 {
     struct broker *broker = arg;
     struct core *core = reactor_core(broker->reactor, 0);
-    struct topic_settings *plain = broker_topic_config_new(broker_core(core)->settings);
     broker->cluster_changes.is_beginning = !broker_core(core)->is_cluster_known;
-    bool is_fine = plain && changed_look(core, image, plain) && led_look(core, image, plain) &&
+    bool is_fine = (!image || broker_cluster_settings_update(broker, image)) &&
+                   changed_look(core, image) && led_look(core, image) &&
                    known_tell(core, image != NULL);
     broker->cluster_changes.is_beginning = false;
-    broker_topic_config_unref(plain);
     return is_fine;
+}
+
+void broker_cluster_settings_changed(struct broker *broker)
+{
+    if (broker->cluster)
+        cluster_replicas_again(cluster_replicas_of(broker->cluster));
 }
 
 void broker_cluster_close(struct broker *broker)
@@ -337,6 +335,7 @@ void broker_cluster_close(struct broker *broker)
     struct list *node;
     if (broker->cluster)
         broker_cluster_append_close(broker);
+    broker_cluster_settings_close(broker);
     while ((node = list_pop_front(&broker->cluster_changes.led)))
         free(LIST_ENTRY(node, struct led_change, node));
 }

@@ -8,6 +8,7 @@
 #include "broker/broker.h"
 
 struct cluster;
+struct cluster_image;
 struct cluster_work;
 
 /* Before the reactor runs: this node holds partitions of the cluster. */
@@ -17,6 +18,10 @@ bool broker_cluster_is_on(const struct core *core);
 /* Whether the topics of the cluster are known, or there is none: after a start it takes a moment.
  */
 bool broker_cluster_is_known(const struct core *core);
+
+/* cluster_options.log_config; arg is the broker. Also works at a member that leads nothing. */
+bool broker_cluster_log_config(void *arg, const struct cluster_image *image, struct slice topic,
+                               struct store_log_config *out);
 
 /* As broker_topic_find() and its like. */
 const struct broker_topic *broker_cluster_topic(struct core *core, struct slice name);

@@ -152,6 +152,8 @@ static void *lead_begin(void *arg, struct cluster_replica *replica)
     struct core *core = reactor_core(broker->reactor, 0);
     struct broker_lead *lead = calloc(1, sizeof(*lead));
     struct topic_settings *settings = broker_topic_config_new(broker_core(core)->settings);
+    if (settings) /* nothing is deleted before broker_cluster_told() brings the topic's settings */
+        settings->log.retain = settings->log.compact = settings->log.async = false;
     if (lead && settings)
         lead->partition = broker_partition_lend(broker, &replica->key, settings, replica->log);
     broker_topic_config_unref(settings);

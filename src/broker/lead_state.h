@@ -33,8 +33,21 @@ void broker_lead_close(struct broker *broker);
 void broker_cluster_led(struct broker *broker, const struct uuid *topic_id);
 /* cluster_leads_ops.told */
 bool broker_cluster_told(void *arg, const struct cluster_image *image);
+/* This node's own settings have changed: the cluster's topics follow soon. */
+void broker_cluster_settings_changed(struct broker *broker);
 /* After the reactor has stopped. */
 void broker_cluster_close(struct broker *broker);
+
+/* --- cluster_settings.c, on core 0 --- */
+/* Brings broker.cluster_defaults up to date. False: no memory. */
+NODISCARD bool broker_cluster_settings_update(struct broker *broker,
+                                              const struct cluster_image *image);
+/* The effective settings of a topic, after broker_cluster_settings_update(); one reference. Appends
+ * the names of settings without effect to ignored, which may be NULL. NULL: no memory. */
+struct topic_settings *broker_cluster_settings_of(struct broker *broker,
+                                                  const struct cluster_image *image,
+                                                  struct slice name, struct text *ignored);
+void broker_cluster_settings_close(struct broker *broker);
 
 /* --- cluster_read.c --- */
 struct cluster_read;

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "broker/binding.h"
 #include "broker/idle.h"
+#include "broker/lead_state.h"
 #include "broker/note.h"
 #include "broker/owner.h"
 
@@ -113,6 +114,7 @@ static void alter_broker_spread(struct core *core, void *arg)
     alter_broker_free(work);
     list_push_back(&owner->refresh_next, &call->node);
     broker_owner_unlock(core, SLICE_LITERAL(""));
+    broker_cluster_settings_changed(broker_core(core)->broker);
     broker_settings_refresh(core);
 }
 

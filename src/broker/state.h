@@ -37,6 +37,8 @@ struct topic_settings {
     config_set set;                    /* values given by the topic itself */
     uint64_t generation; /* of the broker's settings they were resolved with; core 0 only */
     struct store_log_config log;
+    uint32_t
+        ignored_crc; /* of a cluster's topic: of the names that a warning listed; core 0 only */
     bool append_time;
     bool recode; /* batches must use codec */
     enum batch_codec codec;
@@ -354,11 +356,20 @@ struct broker_core {
 
 /* How far the topics of the cluster are known to all cores. */
 struct cluster_changes {
-    uint64_t seen;       /* cluster_image_topic_changes() */
-    uint64_t generation; /* of this node's settings */
-    struct list led;     /* topics of partitions that this node leads, or does not any more */
-    bool has_missed;     /* one of them, for want of memory: all are looked at */
-    bool is_beginning;   /* the first ones are being made known */
+    uint64_t seen;     /* cluster_image_topic_changes() */
+    uint64_t defaults; /* cluster_defaults.serial */
+    struct list led;   /* topics of partitions that this node leads, or does not any more */
+    bool has_missed;   /* one of them, for want of memory: all are looked at */
+    bool is_beginning; /* the first ones are being made known */
+};
+
+/* The defaults of a cluster's topics; on core 0. */
+struct cluster_defaults {
+    struct settings_version *version; /* this node's settings with the cluster's; NULL: not yet */
+    struct topic_settings *plain;     /* of topics without settings of their own */
+    uint64_t changes;                 /* cluster_image_default_changes() */
+    uint64_t generation;              /* of this node's settings */
+    uint64_t serial;                  /* grows with each version */
 };
 
 struct broker {
@@ -384,8 +395,9 @@ struct broker {
     struct cluster *cluster;      /* cluster.c; NULL: no partitions of a cluster are here */
     const struct cluster_work *cluster_work;
     struct cluster_changes cluster_changes; /* core 0: cluster.c */
-    struct map senders;                     /* core 0: cluster_append.c */
-    _Atomic bool is_guard_adopted;          /* the ACLs are the cluster's */
+    struct cluster_defaults cluster_defaults;
+    struct map senders;            /* core 0: cluster_append.c */
+    _Atomic bool is_guard_adopted; /* the ACLs are the cluster's */
     /* space */
     char *data_dir;
     struct core_work space_work;

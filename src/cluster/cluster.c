@@ -342,6 +342,7 @@ static bool leads_open(struct cluster *cluster, const struct cluster_between *be
         .errands = cluster->errands,
         .node_id = options->node_id,
         .lag_ms = options->lag_ms,
+        .in_sync_min = options->in_sync_min,
         .ops = options->leads,
         .arg = options->leads_arg,
         .on_offline = on_offline,

@@ -46,6 +46,12 @@ struct cluster_options {
     /* Called when the metadata is there, and after each change of its ACLs. False: again, soon. */
     bool (*adopt_acls)(void *arg, const struct cluster_image *image);
     void *adopt_arg;
+    /* The effective settings of a topic's logs: the topic's own, then this broker's, then those of
+     * all brokers, then the file's. On core 0. False: no memory. */
+    bool (*log_config)(void *arg, const struct cluster_image *image, struct slice topic,
+                       struct store_log_config *out);
+    void *log_config_arg;
+    int32_t in_sync_min; /* min.insync.replicas of the file; 0: not set */
     uint64_t lag_ms;     /* replica.lag.time.max.ms */
     uint64_t session_ms; /* broker.session.timeout.ms of the controllers */
     bool stays_fenced;   /* no client and no broker is sent here */

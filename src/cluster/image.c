@@ -11,6 +11,7 @@
 // Numbers are big-endian; a text that is not last has its size u32 before it.
 #include "cluster/image_state.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 static int entry_compare(const struct tree_node *a, const struct tree_node *b)
@@ -60,6 +61,7 @@ void cluster_image_watch(struct cluster_image *image, int32_t node_id, uint32_t 
 {
     image->node_id = node_id;
     image->topic_changes = image->here_changes = image->acl_changes = (uint64_t)serial << 32;
+    image->default_changes = image->acl_changes;
 }
 
 size_t cluster_image_here(const struct cluster_image *image)
@@ -359,6 +361,20 @@ const struct cluster_entry *cluster_image_setting_next(const struct cluster_entr
     const struct cluster_entry *next = entry_of(tree_next(&entry->node));
     size_t size = SETTING_RESOURCE_AT + be32_get(entry->key.data + 2);
     return has_prefix(next, slice_make(entry->key.data, size)) ? next : NULL;
+}
+
+const struct cluster_entry *cluster_image_default_first(const struct cluster_image *image,
+                                                        bool is_own)
+{
+    char name[16] = "";
+    if (is_own)
+        (void)snprintf(name, sizeof(name), "%d", image->node_id);
+    return cluster_image_setting_first(image, CLUSTER_RESOURCE_BROKER, slice_text(name));
+}
+
+uint64_t cluster_image_default_changes(const struct cluster_image *image)
+{
+    return image->default_changes;
 }
 
 bool cluster_image_topic_has(const struct cluster_image *image, struct slice topic,

@@ -103,6 +103,11 @@ const struct cluster_entry *cluster_image_setting_first(const struct cluster_ima
                                                         enum cluster_resource type,
                                                         struct slice resource);
 const struct cluster_entry *cluster_image_setting_next(const struct cluster_entry *entry);
+/* The settings of all brokers, or with is_own those of the node of cluster_image_watch(). */
+const struct cluster_entry *cluster_image_default_first(const struct cluster_image *image,
+                                                        bool is_own);
+/* Another number after each change of these settings. */
+uint64_t cluster_image_default_changes(const struct cluster_image *image);
 /* Another number after each change of a partition that has a replica here, of a setting, and of a
  * broker, and when topics or partitions come or go. */
 uint64_t cluster_image_here_changes(const struct cluster_image *image);

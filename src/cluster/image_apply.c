@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "cluster/image_state.h"
 
 /* The folder of a replica for which no broker has named one (KIP-858). */
@@ -378,6 +379,10 @@ static enum err config(struct cluster_image *image, struct cluster_record *recor
                        struct diag *diag)
 {
     const struct kafka_config_record *setting = &record->config;
+    int64_t id;
+    if (setting->resource_type == CLUSTER_RESOURCE_BROKER &&
+        (!text_parse_i64(setting->resource_name, &id) || id == image->node_id))
+        image->default_changes++;
     cluster_image_key(image, CLUSTER_RECORD_CONFIG);
     wire_writer_int8(&image->key, setting->resource_type);
     cluster_image_key_text(image, setting->resource_name);

@@ -277,17 +277,19 @@ void cluster_leads_grown(struct cluster_replica *replica)
 
 /* --- begins and ends -------------------------------------------------------------------------- */
 
-int32_t cluster_leads_in_sync_min(const struct cluster_image *image, struct slice topic)
+int32_t cluster_leads_in_sync_min(const struct cluster_image *image, struct slice topic,
+                                  int32_t of_file)
 {
-    const struct cluster_entry *of_all =
-        cluster_image_setting_first(image, CLUSTER_RESOURCE_BROKER, SLICE_LITERAL(""));
-    const struct cluster_entry *own =
-        cluster_image_setting_first(image, CLUSTER_RESOURCE_TOPIC, topic);
-    int64_t found = 1;
+    const struct cluster_entry *layers[] = {
+        cluster_image_default_first(image, false),
+        cluster_image_default_first(image, true),
+        cluster_image_setting_first(image, CLUSTER_RESOURCE_TOPIC, topic),
+    };
+    int64_t found = MAX(of_file, 1);
     struct arena arena;
     arena_init(&arena, 0);
-    for (int i = 0; i < 2; i++)
-        for (const struct cluster_entry *each = i ? own : of_all; each;
+    for (size_t i = 0; i < COUNT_OF(layers); i++)
+        for (const struct cluster_entry *each = layers[i]; each;
              each = cluster_image_setting_next(each)) {
             struct cluster_record record;
             int64_t value;
@@ -305,7 +307,8 @@ static void lead_refresh(struct cluster_leads *leads, struct cluster_replica *re
 {
     struct slice name;
     if (cluster_image_topic_name(image, &replica->key.topic, &name))
-        replica->lead->in_sync_min = cluster_leads_in_sync_min(image, name);
+        replica->lead->in_sync_min =
+            cluster_leads_in_sync_min(image, name, leads->options.in_sync_min);
     for (size_t i = 0; i < replica->lead->peer_count; i++)
         replica->lead->peers[i].may_join = may_join(image, &replica->lead->peers[i]);
     judge(leads, replica);

@@ -30,7 +30,8 @@ struct cluster_leads_options {
     const struct cluster_membership *membership;
     struct cluster_errands *errands;
     int32_t node_id;
-    uint64_t lag_ms; /* replica.lag.time.max.ms */
+    uint64_t lag_ms;     /* replica.lag.time.max.ms */
+    int32_t in_sync_min; /* min.insync.replicas of the file; 0: not set */
     const struct cluster_leads_ops *ops;
     void *arg;
     /* The log of a partition that this node leads takes nothing any more. */
@@ -46,8 +47,9 @@ void cluster_leads_end(struct cluster_leads *leads);
 void cluster_leads_free(struct cluster_leads *leads);
 /* The metadata has changed. */
 void cluster_leads_update(struct cluster_leads *leads, const struct cluster_image *image);
-/* min.insync.replicas of the topic, of all brokers, or 1. */
-int32_t cluster_leads_in_sync_min(const struct cluster_image *image, struct slice topic);
+/* min.insync.replicas of the topic, else of this broker, of all brokers, of the file, or 1. */
+int32_t cluster_leads_in_sync_min(const struct cluster_image *image, struct slice topic,
+                                  int32_t of_file);
 
 /* --- For who has the log, on core 0, between begin and end --- */
 

@@ -117,7 +117,7 @@ static void add_stop(const struct cluster *cluster, const struct cluster_image *
                      struct text *out)
 {
     struct cluster_stop stop;
-    cluster_stop_judge(image, cluster->options.node_id, &stop);
+    cluster_stop_judge(image, cluster->options.node_id, cluster->options.in_sync_min, &stop);
     text_add_format(out, ",\"stop\":{\"safe\":%s,\"why\":", stop.why.text[0] ? "false" : "true");
     text_add_json(out, slice_text(stop.why.text));
     text_add_format(out, ",\"without_leader\":%zu,\"without_replicas\":%zu}", stop.unread,

@@ -4,7 +4,7 @@
 
 #include "cluster/leads.h"
 
-static void partition_judge(const struct cluster_image *image, int32_t node_id,
+static void partition_judge(const struct cluster_image *image, int32_t node_id, int32_t of_file,
                             const struct kafka_partition_record *partition,
                             struct cluster_stop *out)
 {
@@ -15,7 +15,8 @@ static void partition_judge(const struct cluster_image *image, int32_t node_id,
     if (!cluster_image_topic_name(image, &partition->topic_id, &name) ||
         (others == partition->isr_count && partition->leader != node_id))
         return; /* it goes on without this node already */
-    size_t wanted = MIN((size_t)cluster_leads_in_sync_min(image, name), partition->replicas_count);
+    int32_t in_sync_min = cluster_leads_in_sync_min(image, name, of_file);
+    size_t wanted = MIN((size_t)in_sync_min, partition->replicas_count);
     if (others > 0 && others >= wanted)
         return;
     out->unread += others == 0;
@@ -29,10 +30,10 @@ static void partition_judge(const struct cluster_image *image, int32_t node_id,
     else
         diag_set(&out->why, "%.*s-%d would have %zu in sync, and min.insync.replicas is %d",
                  (int)name.size, (const char *)name.data, partition->partition_id, others,
-                 cluster_leads_in_sync_min(image, name));
+                 in_sync_min);
 }
 
-void cluster_stop_judge(const struct cluster_image *image, int32_t node_id,
+void cluster_stop_judge(const struct cluster_image *image, int32_t node_id, int32_t in_sync_min,
                         struct cluster_stop *out)
 {
     struct cluster_image_walk walk;
@@ -44,5 +45,5 @@ void cluster_stop_judge(const struct cluster_image *image, int32_t node_id,
     }
     cluster_image_walk_begin(image, &walk);
     while ((partition = cluster_image_walk_next(&walk)))
-        partition_judge(image, node_id, partition, out);
+        partition_judge(image, node_id, in_sync_min, partition, out);
 }

@@ -11,5 +11,5 @@ struct cluster_stop {
     struct diag why;  /* names one of them; empty: a stop is safe */
 };
 
-void cluster_stop_judge(const struct cluster_image *image, int32_t node_id,
+void cluster_stop_judge(const struct cluster_image *image, int32_t node_id, int32_t in_sync_min,
                         struct cluster_stop *out);

@@ -118,6 +118,8 @@ static inline bool node_cluster_open(struct node *node)
         .leads_arg = node->broker,
         .adopt_acls = broker_guard_adopt,
         .adopt_arg = node->broker,
+        .log_config = broker_cluster_log_config,
+        .log_config_arg = node->broker,
         .lag_ms = LAG_MS,
         .session_ms = SESSION_MS,
     };

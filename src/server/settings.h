@@ -87,8 +87,9 @@ struct server_settings_cluster {
     int transactions_in_sync_min;
     int shares_replicas;
     int shares_in_sync_min;
-    int lag_ms;     /* of a replica in sync; 0: Kafka's default */
-    int session_ms; /* after which the controllers take a broker for dead; likewise */
+    int in_sync_min; /* of topics for which the cluster sets none; 0: one */
+    int lag_ms;      /* of a replica in sync; 0: Kafka's default */
+    int session_ms;  /* after which the controllers take a broker for dead; likewise */
     const struct server_tls *controller_tls; /* NULL: bytes are plain */
     const struct server_tls *between_tls;
     const struct cluster_login *controller_login; /* NULL: none */

@@ -113,19 +113,6 @@ static enum err text_apply(const char **out, const struct server_conf_pair *pair
     return ERR_OK;
 }
 
-/* How many copies topics have is the cluster's matter. */
-static bool is_of_controllers(struct slice key)
-{
-    static const char *const names[] = {
-        "default.replication.factor",
-        "min.insync.replicas",
-    };
-    for (size_t i = 0; i < COUNT_OF(names); i++)
-        if (server_conf_key_equal(key, names[i]))
-            return true;
-    return false;
-}
-
 /* ERR_NOT_FOUND: the setting is none of these. */
 static enum err number_apply(struct server_settings_cluster *cluster,
                              const struct server_conf_pair *pair, struct diag *diag)
@@ -140,6 +127,7 @@ static enum err number_apply(struct server_settings_cluster *cluster,
         {"transaction.state.log.min.isr", &cluster->transactions_in_sync_min, INT16_MAX},
         {"share.coordinator.state.topic.replication.factor", &cluster->shares_replicas, INT16_MAX},
         {"share.coordinator.state.topic.min.isr", &cluster->shares_in_sync_min, INT16_MAX},
+        {"min.insync.replicas", &cluster->in_sync_min, INT32_MAX},
         {"replica.lag.time.max.ms", &cluster->lag_ms, INT32_MAX},
         {"broker.session.timeout.ms", &cluster->session_ms, INT32_MAX},
     };
@@ -183,7 +171,9 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
         return text_apply(&cluster->cordoned, pair, diag);
     if (server_conf_key_equal(pair->key, "inter.broker.listener.name"))
         return text_apply(&cluster->between, pair, diag);
-    return is_of_controllers(pair->key) ? ERR_OK : number_apply(cluster, pair, diag);
+    if (server_conf_key_equal(pair->key, "default.replication.factor"))
+        return ERR_OK; /* the controllers apply their own */
+    return number_apply(cluster, pair, diag);
 }
 
 /* --- all together ----------------------------------------------------------------------------- */

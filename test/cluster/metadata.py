@@ -130,5 +130,70 @@ class StrayTest(MetadataCase):
         self.assertEqual(self.strays(), [])
 
 
+class SettingsTest(MetadataCase):
+    def test_the_order_of_topic_broker_cluster_and_file(self):
+        self.start("message.max.bytes=1000")
+        self.lead()
+
+        def wait_limit(size):
+            self.wait(lambda: self.produce(bytes(size - 200)) == 0
+                      and self.produce(bytes(size)) == 10)  # MESSAGE_TOO_LARGE
+        wait_limit(1000)
+        self.controller.set("message.max.bytes", 2000)
+        wait_limit(2000)
+        self.controller.set("message.max.bytes", 9000, broker=1)
+        self.controller.set("message.max.bytes", 3000, broker=7)
+        wait_limit(3000)
+        self.controller.set("max.message.bytes", 4000, topic="assigned")
+        wait_limit(4000)
+        self.controller.set("max.message.bytes", None, topic="assigned")
+        self.controller.set("message.max.bytes", None, broker=7)
+        wait_limit(2000)
+        answer = self.ask("IncrementalAlterConfigs", resources=[
+            {"resource_type": 4, "resource_name": "7", "configs": [
+                {"name": "message.max.bytes", "config_operation": 0, "value": "5000"}]}])
+        self.assertEqual(answer["responses"][0]["error_code"], 0)
+        wait_limit(5000)
+
+    def test_the_retention_of_all_brokers_holds(self):
+        self.controller.set("log.retention.ms", -1)
+        self.controller.set("log.retention.bytes", 1)
+        self.controller.set("retention.bytes", -2, topic="assigned")  # no limit, for Kafka
+        self.controller.set("segment.ms", 1, topic="assigned")
+        self.start("log.retention.check.interval.ms=10")
+        self.lead()
+        self.assertEqual(self.produce(age_ms=20 * DAY_MS), 0)
+        self.assertEqual(self.produce(age_ms=10 * DAY_MS), 0)
+        self.assertEqual(self.produce(), 0)
+        self.member.restart()
+        self.wait(self.offsets)
+        self.assertEqual(self.offsets(), (0, 3))
+        self.controller.set("log.retention.ms", 15 * DAY_MS)
+        self.wait(lambda: self.offsets() != (0, 3))
+        self.assertEqual(self.member.report("?topics=1")["copies"][0]["start"], 1)
+
+    def test_min_insync_replicas_of_the_file(self):
+        self.start("min.insync.replicas=2")
+        self.controller.set("min.insync.replicas", None)
+        self.controller.assign(7, 1)
+        self.wait(self.offsets)
+        self.assertEqual(self.produce(), 19)  # NOT_ENOUGH_REPLICAS
+        self.controller.set("min.insync.replicas", 1)
+        self.wait(lambda: self.produce() == 0)
+
+    def test_settings_without_effect_are_named_once(self):
+        self.controller.set("max.connections", 5)
+        self.controller.set("remote.storage.enable", "true", topic="assigned")
+        self.controller.set("min.insync.replicas", 1, topic="assigned")
+        self.start()
+        self.lead(b"a")
+        self.wait(lambda: any("no tiered storage" in line for line in self.member.lines))
+        self.assertEqual(self.member.stop(), 0)
+        warnings = [line for line in self.member.lines if "no effect on this node" in line]
+        self.assertEqual(len(warnings), 2, warnings)
+        self.assertRegex(warnings[0], "broker settings .*max.connections")
+        self.assertRegex(warnings[1], "topic assigned .*: remote.storage.enable\\. ")
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -1,0 +1,187 @@
+// Resolves the settings of a cluster's topics from their own, the cluster's and this node's.
+// SPDX-License-Identifier: Apache-2.0
+//
+// The cluster's defaults are a layer for the cluster's topics alone. Topics that only this node
+// has, such as streams, keep the node's own defaults.
+#include <stdio.h>
+
+#include "broker/cluster.h"
+#include "broker/lead_state.h"
+#include "cluster/image.h"
+
+/* The controllers accept some numbers that Leat does not, such as retention.bytes=-2 for "no
+ * limit". The nearest valid number is closer to their meaning than a default is. */
+static struct slice value_fit(const struct config_rule *rule, struct slice value,
+                              char buffer[CONFIG_VALUE_SIZE])
+{
+    int64_t number;
+    if (!rule || (rule->type != CONFIG_TYPE_INT && rule->type != CONFIG_TYPE_LONG) ||
+        !text_parse_i64(value, &number))
+        return value;
+    (void)snprintf(buffer, CONFIG_VALUE_SIZE, "%lld",
+                   (long long)MIN(MAX(number, rule->min), rule->max));
+    return slice_text(buffer);
+}
+
+static void name_add(struct text *names, struct slice name)
+{
+    text_add_text(names, names->size > 0 ? ", " : "");
+    text_add(names, name);
+}
+
+/* --- the defaults ----------------------------------------------------------------------------- */
+
+static bool is_topic_default(const struct config_rule *rule)
+{
+    struct config_rules topic = broker_topic_config_rules();
+    for (unsigned i = 0; i < topic.count; i++)
+        if (topic.rules[i].synonym == rule->offset)
+            return true;
+    return rule->offset == offsetof(struct broker_settings, producer_id_expiration_ms);
+}
+
+/* Lays the settings of one broker resource over the cluster layer. False: no memory. */
+static bool defaults_add(struct settings_version *version, const struct cluster_entry *each,
+                         struct text *ignored)
+{
+    struct config_rules rules = broker_settings_rules();
+    enum err err = ERR_OK;
+    struct arena arena;
+    arena_init(&arena, 0);
+    for (; each && err != ERR_NO_MEMORY; each = cluster_image_setting_next(each)) {
+        struct cluster_record record;
+        char buffer[CONFIG_VALUE_SIZE];
+        struct diag diag;
+        err = cluster_record_decode(each->value, &arena, &record, NULL);
+        if (err)
+            continue;
+        const struct config_rule *rule = broker_config_find(rules, record.config.name);
+        err = rule && is_topic_default(rule)
+                  ? broker_config_parse(rule, value_fit(rule, record.config.value, buffer),
+                                        &version->cluster, &diag)
+                  : ERR_UNSUPPORTED;
+        if (!err)
+            version->cluster_set |= (config_set)1 << (rule - rules.rules);
+        else if (!slice_equal_text(record.config.name, "unclean.leader.election.enable"))
+            name_add(ignored, record.config.name); /* the controllers apply that one */
+    }
+    arena_deinit(&arena);
+    return err != ERR_NO_MEMORY;
+}
+
+/* NULL: no memory. */
+static struct settings_version *defaults_make(struct broker *broker,
+                                              const struct cluster_image *image, bool must_warn)
+{
+    struct settings_version *version = broker_settings_version_copy(broker->cores[0].settings);
+    struct text ignored;
+    if (!version)
+        return NULL;
+    text_init(&ignored);
+    bool is_made = defaults_add(version, cluster_image_default_first(image, false), &ignored) &&
+                   defaults_add(version, cluster_image_default_first(image, true), &ignored);
+    if (must_warn && ignored.size > 0)
+        log_warn(broker->logger, "broker",
+                 "these broker settings of the cluster have no effect on this node: %s",
+                 ignored.data);
+    text_deinit(&ignored);
+    broker_settings_version_resolve(version);
+    if (is_made)
+        return version;
+    broker_settings_version_unref(version);
+    return NULL;
+}
+
+bool broker_cluster_settings_update(struct broker *broker, const struct cluster_image *image)
+{
+    struct cluster_defaults *defaults = &broker->cluster_defaults;
+    uint64_t changes = cluster_image_default_changes(image);
+    uint64_t generation = broker->cores[0].settings->generation;
+    if (defaults->plain && defaults->changes == changes && defaults->generation == generation)
+        return true;
+    struct settings_version *version = defaults_make(broker, image, defaults->changes != changes);
+    struct topic_settings *plain = version ? broker_topic_config_new(version) : NULL;
+    if (!plain) {
+        broker_settings_version_unref(version);
+        return false;
+    }
+    plain->log.async = false; /* others count on what this node says to have */
+    broker_cluster_settings_close(broker);
+    *defaults =
+        (struct cluster_defaults){version, plain, changes, generation, defaults->serial + 1};
+    return true;
+}
+
+void broker_cluster_settings_close(struct broker *broker)
+{
+    broker_settings_version_unref(broker->cluster_defaults.version);
+    broker_topic_config_unref(broker->cluster_defaults.plain);
+}
+
+/* --- one topic -------------------------------------------------------------------------------- */
+
+/* A single node accepts these settings, since it has no replicas to throttle. */
+static bool is_throttle(const struct kafka_config_record *setting)
+{
+    return setting->value.size > 0 &&
+           (slice_equal_text(setting->name, "leader.replication.throttled.replicas") ||
+            slice_equal_text(setting->name, "follower.replication.throttled.replicas"));
+}
+
+static enum err setting_add(struct topic_settings *settings,
+                            const struct kafka_config_record *setting)
+{
+    const struct config_rule *rule = broker_config_find(broker_topic_config_rules(), setting->name);
+    char buffer[CONFIG_VALUE_SIZE];
+    struct diag diag;
+    struct broker_setting_change change = {.name = setting->name,
+                                           .value = value_fit(rule, setting->value, buffer)};
+    return is_throttle(setting) ? ERR_UNSUPPORTED
+                                : broker_topic_config_change(settings, &change, &diag);
+}
+
+struct topic_settings *broker_cluster_settings_of(struct broker *broker,
+                                                  const struct cluster_image *image,
+                                                  struct slice name, struct text *ignored)
+{
+    const struct cluster_defaults *defaults = &broker->cluster_defaults;
+    const struct cluster_entry *each =
+        cluster_image_setting_first(image, CLUSTER_RESOURCE_TOPIC, name);
+    if (!each) /* as most topics */
+        return broker_topic_config_ref(defaults->plain);
+    struct topic_settings *settings = broker_topic_config_new(defaults->version);
+    enum err err = settings ? ERR_OK : ERR_NO_MEMORY;
+    struct arena arena;
+    arena_init(&arena, 0);
+    for (; each && err != ERR_NO_MEMORY; each = cluster_image_setting_next(each)) {
+        struct cluster_record record;
+        err = cluster_record_decode(each->value, &arena, &record, NULL);
+        if (err)
+            continue;
+        err = setting_add(settings, &record.config);
+        if (err && ignored)
+            name_add(ignored, record.config.name);
+    }
+    arena_deinit(&arena);
+    if (err == ERR_NO_MEMORY) {
+        broker_topic_config_unref(settings);
+        return NULL;
+    }
+    broker_topic_config_resolve(settings, defaults->version);
+    settings->log.async = false;
+    return settings;
+}
+
+bool broker_cluster_log_config(void *arg, const struct cluster_image *image, struct slice topic,
+                               struct store_log_config *out)
+{
+    struct broker *broker = arg;
+    struct topic_settings *settings = broker_cluster_settings_update(broker, image)
+                                          ? broker_cluster_settings_of(broker, image, topic, NULL)
+                                          : NULL;
+    if (!settings)
+        return false;
+    *out = settings->log;
+    broker_topic_config_unref(settings);
+    return true;
+}
