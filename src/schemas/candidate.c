@@ -245,6 +245,16 @@ bool schemas_candidate_read(struct schemas_call *call, struct slice subject,
     return true;
 }
 
+bool schemas_candidate_fold(struct schemas_call *call, struct schemas_candidate *candidate)
+{
+    candidate->source.folds_maps = true;
+    if (!parse(call, candidate))
+        return false;
+    digests_make(call, candidate->parsed, &candidate->content, candidate->equal,
+                 candidate->normalized);
+    return true;
+}
+
 /* --- comparing -------------------------------------------------------------------------------- */
 
 static void stored_digests_make(struct schemas_call *call, struct schemas_schema *schema)

@@ -28,6 +28,11 @@ const struct schemas_version *schemas_candidate_find(struct schemas_call *call,
                                                      const struct schemas_subject *subject,
                                                      bool with_deleted);
 
+/* Reads a Protobuf descriptor again with all its maps in the form map<K, V>, in which the schema
+ * may have been registered. False: the call has failed. */
+NODISCARD bool schemas_candidate_fold(struct schemas_call *call,
+                                      struct schemas_candidate *candidate);
+
 /* Collects what a stored schema or a request refers to. references: a JSON array, or null. Missing
  * ones are named in missing, unless that is NULL: then they are left out. */
 NODISCARD enum err schemas_candidate_imports(const struct schemas_state *state,

@@ -7,11 +7,15 @@
     "{\"name\":\"u\",\"type\":[\"null\",\"string\",\"O\"]},{\"name\":\"l\",\"type\":{\"type\":"    \
     "\"array\",\"items\":[\"null\",\"double\"]}},{\"name\":\"m\",\"type\":{\"type\":\"map\","      \
     "\"values\":{\"type\":\"fixed\",\"name\":\"F\",\"size\":3}}},{\"name\":\"e\",\"type\":{"       \
-    "\"type\":\"enum\",\"name\":\"E\",\"symbols\":[\"A\",\"B\"]}}]}"
+    "\"type\":\"enum\",\"name\":\"E\",\"symbols\":[\"A\",\"B\"]}},{\"name\":\"d\",\"type\":"       \
+    "{\"type\":\"bytes\",\"logicalType\":\"big-decimal\"}}]}"
 #define PROTOBUF                                                                                   \
     "syntax=\"proto3\";import \"google/protobuf/timestamp.proto\";message M{int32 a=1;"            \
     "google.protobuf.Timestamp t=2;map<string,M> kv=3;optional string o=4;repeated int32 r=5;"     \
-    "repeated double d=8;E e=6;optional M m=7;message Q{sint64 x=1;}}enum E{Z=0;Y=1;}"
+    "repeated double d=8;E e=6;optional M m=7;message Q{sint64 x=1;}message R{string y=1;}"        \
+    "google.protobuf.Any any=9;google.protobuf.Struct s=10;google.protobuf.Duration u=11;"         \
+    "google.protobuf.FieldMask f=12;google.type.Decimal g=13;confluent.type.Decimal c=14;"         \
+    "}enum E{Z=0;Y=1;}"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -22,6 +22,10 @@
 #define DECIMAL(scale) "{\"type\":\"bytes\",\"logicalType\":\"decimal\",\"scale\":" #scale "}"
 #define FIXED(size, logical)                                                                       \
     "{\"type\":\"fixed\",\"name\":\"F\",\"size\":" #size ",\"logicalType\":\"" logical "\"}"
+#define KNOWN(type) "syntax=\"proto3\";message M{" type " v=1;}message N{int32 n=1;}"
+#define NESTED                                                                                     \
+    "syntax=\"proto3\";message O{map<string,string> t=1;message A{int32 a=1;}message B{string "    \
+    "b=1;}}"
 
 static const struct {
     enum schemas_type type;
@@ -73,6 +77,32 @@ static const struct {
     {SCHEMAS_AVRO, "\"float\"", SLICE_LITERAL("\xff\xff\x7f\x7f"), "3.4028235E38"},
     {SCHEMAS_AVRO, "\"float\"", SLICE_LITERAL("\x00\x00\x80\xff"), "-9e999"},
     {SCHEMAS_AVRO, "\"float\"", SLICE_LITERAL("\x00\x00\xc0\x7f"), "null"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.protobuf.Int64Value"), SLICE_LITERAL("\0\n\2\x08*"),
+     "{\"v\":42}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.protobuf.StringValue"), SLICE_LITERAL("\0\n\0"),
+     "{\"v\":\"\"}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.protobuf.Duration"), SLICE_LITERAL("\0\n\0"),
+     "{\"v\":\"0s\"}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.protobuf.Duration"),
+     SLICE_LITERAL("\0\n\x0b\x10\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"),
+     "{\"v\":\"-0.000000001s\"}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.protobuf.Any"), SLICE_LITERAL("\0\n\x09\n\3x/N\x12\2\x08\5"),
+     "{\"v\":{\"@type\":\"x/N\",\"n\":5}}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.protobuf.Any"), SLICE_LITERAL("\0\n\x08\n\3x/Q\x12\1\xff"),
+     "{\"v\":{\"@type\":\"x/Q\",\"value\":{\"base64\":\"/w==\"}}}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.type.Decimal"), SLICE_LITERAL("\0\n\7\n\5+.5e1"),
+     "{\"v\":0.5e1}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.type.Decimal"), SLICE_LITERAL("\0\n\6\n\4-01."), "{\"v\":-1}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.type.Decimal"), SLICE_LITERAL("\0\n\0"), "{\"v\":0}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.type.Decimal"), SLICE_LITERAL("\0\n\4\n\0021e"),
+     "{\"v\":\"1e\"}"},
+    {SCHEMAS_PROTOBUF, KNOWN("google.protobuf.Field.Kind"), SLICE_LITERAL("\0\x08\1"),
+     "{\"v\":\"TYPE_DOUBLE\"}"},
+    {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\0\x08\3"), "{\"a\":3}"},
+    {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\2\n\1x"), "{\"b\":\"x\"}"},
+    {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\2\x08\3"), "{\"a\":3}"},
+    {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\4\n\1x"), "{\"b\":\"x\"}"},
+    {SCHEMAS_PROTOBUF, NESTED, SLICE_LITERAL("\4\0\6"), NULL},
     {SCHEMAS_JSON, "true", SLICE_LITERAL("{\"a\": 1}"), "{\"a\": 1}"},
 };
 

@@ -45,6 +45,9 @@ NODISCARD enum err schemas_parsed_make(const struct schemas_source *source, bool
 void schemas_parsed_write(const struct schemas_parsed *parsed, enum schemas_form form,
                           struct arena *arena, struct text *out);
 
+/* Without the byte order mark that some editors put at the start of a file. */
+struct slice schemas_parsed_without_mark(struct slice text);
+
 /* ERR_INVALID, with words in which '%' stands for the name. */
 enum err schemas_parsed_refuse(struct diag *diag, const char *words, struct slice name);
 

@@ -6,6 +6,30 @@
 
 #include "base/base64.h"
 
+bool schemas_protobuf_is_entry(const struct schemas_protobuf_block *block)
+{
+    if (!block->fields || !block->fields->next)
+        return false;
+    for (const struct schemas_protobuf_option *one = block->options; one; one = one->next)
+        if (slice_equal_text(one->name, "map_entry") && slice_equal_text(one->value, "true"))
+            return !block->is_enum;
+    return false;
+}
+
+const struct schemas_protobuf_field *
+schemas_protobuf_fold(const struct schemas_protobuf_field *field,
+                      struct schemas_protobuf_field *memory)
+{
+    const struct schemas_protobuf_block *entry = field->type.block;
+    if (field->label != SCHEMAS_PROTOBUF_REPEATED || !entry || !schemas_protobuf_is_entry(entry))
+        return field;
+    *memory = *field;
+    memory->label = SCHEMAS_PROTOBUF_PLAIN;
+    memory->key = entry->fields->type;
+    memory->type = entry->fields->next->type;
+    return memory;
+}
+
 static int compare(const void *a, const void *b)
 {
     const int64_t *one = a;
@@ -54,15 +78,18 @@ static enum err block_check(const struct schemas_protobuf *file,
 }
 
 /* A descriptor in base64, as Python's client sends it; false: it is none. */
-static bool descriptor_parse(struct slice text, struct arena *arena, struct schemas_protobuf *out)
+static bool descriptor_parse(const struct schemas_source *source, struct arena *arena,
+                             struct schemas_protobuf *out)
 {
+    struct slice text = source->text;
     size_t size;
     uint8_t *bytes = arena_alloc(arena, text.size / 4 * 3 + 2);
     for (size_t i = 0; i < text.size; i++)
         if (text.data[i] <= ' ' || text.data[i] == '{')
             return false;
     return bytes && text.size > 0 && base64_read(text, BASE64_PADDED, bytes, &size) &&
-           schemas_protobuf_descriptor_read(slice_make(bytes, size), arena, out) == ERR_OK;
+           schemas_protobuf_descriptor_read(slice_make(bytes, size), source->folds_maps, arena,
+                                            out) == ERR_OK;
 }
 
 enum err schemas_protobuf_parse(const struct schemas_source *source, bool is_lenient,
@@ -71,9 +98,9 @@ enum err schemas_protobuf_parse(const struct schemas_source *source, bool is_len
 {
     struct schemas_protobuf file = {0};
     enum err err = ERR_OK;
-    if (!descriptor_parse(source->text, arena, &file)) {
+    if (!descriptor_parse(source, arena, &file)) {
         file = (struct schemas_protobuf){0};
-        err = schemas_protobuf_read(source->text, arena, &file, diag);
+        err = schemas_protobuf_read(schemas_parsed_without_mark(source->text), arena, &file, diag);
     }
     if (!err)
         err = schemas_protobuf_resolve(&file, source, is_lenient, arena, diag);

@@ -57,6 +57,7 @@ struct schemas_protobuf_type {
     struct slice name; /* as written; null: none */
     enum schemas_protobuf_kind kind;
     struct slice full; /* of messages and enums: the full name, without a leading dot */
+    const struct schemas_protobuf_block *block; /* their definition; NULL: unknown */
 };
 
 struct schemas_protobuf_field {
@@ -84,6 +85,7 @@ struct schemas_protobuf_block {
     struct slice name;
     struct slice full; /* with package and enclosing messages */
     bool is_enum;
+    bool is_proto3; /* the syntax of its own file */
     struct schemas_protobuf_block *parent;
     struct schemas_protobuf_option *options;
     struct schemas_protobuf_field *fields;
@@ -128,7 +130,8 @@ struct schemas_protobuf {
     struct schemas_protobuf_option *options;
     struct schemas_protobuf_block root; /* its messages, enums and extends */
     struct schemas_protobuf_service *services;
-    struct schemas_names names; /* blocks of the schema and its imports, by full name */
+    struct schemas_names names;            /* blocks of the schema and its imports, by full name */
+    struct schemas_protobuf_block **known; /* by row of protobuf_known.def; NULL where unused */
 };
 
 /* Text of a .proto file, or base64 of a FileDescriptorProto. ERR_INVALID: diag says what is wrong,
@@ -136,6 +139,13 @@ struct schemas_protobuf {
 NODISCARD enum err schemas_protobuf_parse(const struct schemas_source *source, bool is_lenient,
                                           struct arena *arena, struct schemas_protobuf *out,
                                           struct diag *diag);
+
+/* Whether the message is the type that protoc makes for the entries of a map. */
+bool schemas_protobuf_is_entry(const struct schemas_protobuf_block *block);
+/* A repeated field of such entries as the map that it stands for, in memory; else the field. */
+const struct schemas_protobuf_field *
+schemas_protobuf_fold(const struct schemas_protobuf_field *field,
+                      struct schemas_protobuf_field *memory);
 
 /* --- protobuf_read.c: syntax alone --- */
 NODISCARD enum err schemas_protobuf_read(struct slice text, struct arena *arena,
@@ -146,12 +156,19 @@ NODISCARD enum err schemas_protobuf_resolve(struct schemas_protobuf *file,
                                             const struct schemas_source *source, bool is_lenient,
                                             struct arena *arena, struct diag *diag);
 
+/* A message or enum of a resolved schema, of its imports, or a well-known one. NULL: none. */
+const struct schemas_protobuf_block *schemas_protobuf_find(const struct schemas_protobuf *file,
+                                                           struct slice full);
+
 /* --- protobuf_text.c --- */
 void schemas_protobuf_write(const struct schemas_protobuf *file, enum schemas_form form,
                             struct arena *arena, struct text *out);
 
 /* --- protobuf_descriptor.c: FileDescriptorProto, the form that Python's client speaks --- */
-NODISCARD enum err schemas_protobuf_descriptor_read(struct slice bytes, struct arena *arena,
+/* Records name a nested message by its index among the nested types, map entries included. So a
+ * message with both keeps its entry types, unless folds_maps is set. */
+NODISCARD enum err schemas_protobuf_descriptor_read(struct slice bytes, bool folds_maps,
+                                                    struct arena *arena,
                                                     struct schemas_protobuf *out);
 
 /* --- protobuf_encode.c --- */

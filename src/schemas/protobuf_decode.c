@@ -23,7 +23,6 @@ struct reader {
     struct arena arena;
     struct text *out;
     unsigned depth;
-    bool is_proto3;
 };
 
 struct entries {
@@ -31,8 +30,8 @@ struct entries {
     size_t count;
 };
 
-static bool message_read(struct reader *reader, const struct schemas_protobuf_block *block,
-                         struct slice in);
+static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                          struct slice in);
 
 /* --- the wire --------------------------------------------------------------------------------- */
 
@@ -115,6 +114,20 @@ static size_t first_of(const struct entries *entries, int64_t number)
     return low;
 }
 
+/* The entries with one number. */
+static struct entries entries_of(const struct entries *entries, int64_t number)
+{
+    size_t first = first_of(entries, number);
+    return (struct entries){entries->list + first, first_of(entries, number + 1) - first};
+}
+
+/* The entry that counts for a field that is not repeated; all zero if there is none. */
+static struct entry last_of(const struct entries *entries, int64_t number)
+{
+    struct entries found = entries_of(entries, number);
+    return found.count > 0 ? found.list[found.count - 1] : (struct entry){0};
+}
+
 /* --- values ----------------------------------------------------------------------------------- */
 
 static void number_write(struct reader *reader, enum schemas_protobuf_kind kind, uint64_t value)
@@ -158,38 +171,20 @@ static void number_write(struct reader *reader, enum schemas_protobuf_kind kind,
 static void enum_write(struct reader *reader, const struct schemas_protobuf_type *type,
                        uint64_t value)
 {
-    const struct schemas_protobuf_block *block =
-        schemas_names_find(&reader->file->names, type->full);
-    const struct schemas_protobuf_field *symbol = block ? block->fields : NULL;
+    const struct schemas_protobuf_field *symbol = type->block ? type->block->fields : NULL;
     while (symbol && symbol->number != (int32_t)value)
         symbol = symbol->next;
-    if (symbol)
+    if (slice_equal_text(type->full, "google.protobuf.NullValue"))
+        text_add_text(reader->out, "null");
+    else if (symbol)
         text_add_json(reader->out, symbol->name);
     else
         text_add_format(reader->out, "%d", (int32_t)value);
 }
 
-/* Milliseconds since 1970, as the times of records. */
-static bool time_write(struct reader *reader, struct slice bytes)
-{
-    struct entries entries;
-    uint64_t seconds = 0;
-    uint64_t nanoseconds = 0;
-    if (!entries_read(reader, bytes, &entries))
-        return false;
-    for (size_t i = 0; i < entries.count; i++) {
-        seconds = entries.list[i].number == 1 ? entries.list[i].value : seconds;
-        nanoseconds = entries.list[i].number == 2 ? entries.list[i].value : nanoseconds;
-    }
-    uint64_t milliseconds = seconds * 1000 + nanoseconds / 1000000; /* seconds may be negative */
-    text_add_format(reader->out, "%" PRId64, (int64_t)milliseconds);
-    return true;
-}
-
 static bool value_write(struct reader *reader, const struct schemas_protobuf_type *type,
                         const struct entry *entry)
 {
-    const struct schemas_protobuf_block *block;
     bool is_number = !entry->bytes.data;
     switch (type->kind) {
     case SCHEMAS_PROTOBUF_STRING:
@@ -199,11 +194,8 @@ static bool value_write(struct reader *reader, const struct schemas_protobuf_typ
     case SCHEMAS_PROTOBUF_MESSAGE:
         if (is_number)
             return false;
-        if (slice_equal_text(type->full, "google.protobuf.Timestamp"))
-            return time_write(reader, entry->bytes);
-        block = schemas_names_find(&reader->file->names, type->full);
-        if (block)
-            return message_read(reader, block, entry->bytes);
+        if (type->block)
+            return message_write(reader, type->block, entry->bytes);
         schemas_decode_bytes_write(reader->out, entry->bytes);
         return true;
     case SCHEMAS_PROTOBUF_ENUM:
@@ -311,91 +303,347 @@ static bool map_write(struct reader *reader, const struct schemas_protobuf_field
     return true;
 }
 
+/* The field's value, from all entries of its message. */
 static bool field_write(struct reader *reader, const struct schemas_protobuf_field *field,
-                        const struct entry *entries, size_t count)
+                        const struct entries *entries)
 {
-    text_add_json(reader->out, field->name);
-    text_add_text(reader->out, ":");
+    struct entries own = entries_of(entries, field->number);
     if (field->key.name.data)
-        return map_write(reader, field, entries, count);
+        return map_write(reader, field, own.list, own.count);
     if (field->label == SCHEMAS_PROTOBUF_REPEATED)
-        return list_write(reader, field, entries, count);
-    if (count > 0)
-        return value_write(reader, &field->type, &entries[count - 1]);
+        return list_write(reader, field, own.list, own.count);
+    if (own.count > 0)
+        return value_write(reader, &field->type, &own.list[own.count - 1]);
     default_write(reader, &field->type);
     return true;
 }
 
-/* Fields of proto3 that were not written have their default. */
-static bool message_read(struct reader *reader, const struct schemas_protobuf_block *block,
-                         struct slice in)
+/* The members of an object. Fields of proto3 that were not written have their default. */
+static bool fields_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                         const struct entries *entries, bool is_first)
 {
-    struct entries entries;
-    bool is_first = true;
-    if (reader->depth >= DEPTH_MAX || reader->out->failed ||
-        reader->out->size > SCHEMAS_DECODE_SIZE_MAX || !entries_read(reader, in, &entries))
-        return false;
-    reader->depth++;
-    text_add_text(reader->out, "{");
-    for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next) {
-        size_t first = first_of(&entries, field->number);
-        size_t count = 0;
-        while (first + count < entries.count && entries.list[first + count].number == field->number)
-            count++;
-        bool has_default = reader->is_proto3 && !field->oneof &&
+    for (const struct schemas_protobuf_field *one = block->fields; one; one = one->next) {
+        struct schemas_protobuf_field memory;
+        const struct schemas_protobuf_field *field = schemas_protobuf_fold(one, &memory);
+        bool has_default = block->is_proto3 && !field->oneof &&
                            field->label != SCHEMAS_PROTOBUF_OPTIONAL &&
                            field->type.kind != SCHEMAS_PROTOBUF_MESSAGE;
-        if (count == 0 && !has_default)
+        if (!has_default && entries_of(entries, field->number).count == 0)
             continue;
         text_add_text(reader->out, is_first ? "" : ",");
         is_first = false;
-        if (!field_write(reader, field, entries.list + first, count))
+        text_add_json(reader->out, field->name);
+        text_add_text(reader->out, ":");
+        if (!field_write(reader, field, entries))
             return false;
     }
-    text_add_text(reader->out, "}");
-    reader->depth--;
     return true;
 }
 
-/* The path to the message leads the payload: how many steps, and the place at each level. */
+/* --- well-known types, after Protobuf's JSON mapping ------------------------------------------ */
+
+typedef bool (*mapping_fn)(struct reader *reader, const struct schemas_protobuf_block *block,
+                           const struct entries *entries);
+static mapping_fn mapping_of(const struct schemas_protobuf_block *block);
+
+/* Wrappers, Struct and ListValue stand for their only field. */
+static bool wrapper_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                          const struct entries *entries)
+{
+    struct schemas_protobuf_field memory;
+    return block->fields &&
+           field_write(reader, schemas_protobuf_fold(block->fields, &memory), entries);
+}
+
+/* A Value stands for the field that was written last. */
+static bool choice_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                         const struct entries *entries)
+{
+    const struct schemas_protobuf_field *chosen = NULL;
+    size_t place = 0;
+    for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next) {
+        struct entry entry = last_of(entries, field->number);
+        if (entry.number > 0 && entry.place >= place) {
+            chosen = field;
+            place = entry.place;
+        }
+    }
+    if (!chosen)
+        text_add_text(reader->out, "null");
+    return !chosen || field_write(reader, chosen, entries);
+}
+
+/* Milliseconds since 1970, as the times of records. */
+static bool time_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                       const struct entries *entries)
+{
+    /* Unsigned arithmetic is also right for negative seconds. */
+    uint64_t milliseconds = last_of(entries, 1).value * 1000 + last_of(entries, 2).value / 1000000;
+    text_add_format(reader->out, "%" PRId64, (int64_t)milliseconds);
+    return true;
+}
+
+/* "-1.500s", with 0, 3, 6 or 9 decimal places. */
+static bool duration_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                           const struct entries *entries)
+{
+    int64_t seconds = (int64_t)last_of(entries, 1).value;
+    int64_t nanoseconds = (int32_t)last_of(entries, 2).value;
+    int64_t fraction = nanoseconds < 0 ? -nanoseconds : nanoseconds;
+    int places = 9;
+    if (fraction >= 1000000000)
+        return false;
+    for (; places > 0 && fraction % 1000 == 0; places -= 3)
+        fraction /= 1000;
+    text_add_format(reader->out, "\"%s%" PRIu64, seconds < 0 || nanoseconds < 0 ? "-" : "",
+                    seconds < 0 ? -(uint64_t)seconds : (uint64_t)seconds);
+    if (places > 0)
+        text_add_format(reader->out, ".%0*" PRId64, places, fraction);
+    text_add_text(reader->out, "s\"");
+    return true;
+}
+
+/* The paths in lower camel case, with commas between them. */
+static bool mask_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                       const struct entries *entries)
+{
+    struct entries paths = entries_of(entries, 1);
+    struct text text;
+    text_init(&text);
+    for (size_t i = 0; i < paths.count; i++) {
+        struct slice path = paths.list[i].bytes;
+        text_add_text(&text, i > 0 ? "," : "");
+        for (size_t at = 0; at < path.size; at++) {
+            uint8_t c = path.data[at];
+            if (c == '_' && at + 1 < path.size && path.data[at + 1] >= 'a' &&
+                path.data[at + 1] <= 'z')
+                c = (uint8_t)(path.data[++at] - 'a' + 'A');
+            text_add(&text, slice_make(&c, 1));
+        }
+    }
+    text_add_json(reader->out, slice_or_empty(text_slice(&text)));
+    reader->out->failed |= text.failed;
+    text_deinit(&text);
+    return true;
+}
+
+/* "@type" and the message's fields. A well-known type with a mapping stands under "value", and so
+ * do the bytes of a type that the schema does not define. */
+static bool any_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                      const struct entries *entries)
+{
+    struct slice url = slice_or_empty(last_of(entries, 1).bytes);
+    struct slice bytes = slice_or_empty(last_of(entries, 2).bytes);
+    const uint8_t *slash = memrchr(url.data, '/', url.size);
+    size_t start = slash ? (size_t)(slash + 1 - url.data) : 0;
+    const struct schemas_protobuf_block *inner =
+        schemas_protobuf_find(reader->file, slice_make(url.data + start, url.size - start));
+    struct entries fields;
+    bool is_read = true;
+    text_add_text(reader->out, "{\"@type\":");
+    text_add_json(reader->out, url);
+    if (!inner || inner->is_enum) {
+        text_add_text(reader->out, ",\"value\":");
+        schemas_decode_bytes_write(reader->out, bytes);
+    } else if (mapping_of(inner)) {
+        text_add_text(reader->out, ",\"value\":");
+        is_read = message_write(reader, inner, bytes);
+    } else {
+        is_read =
+            entries_read(reader, bytes, &fields) && fields_write(reader, inner, &fields, false);
+    }
+    text_add_text(reader->out, "}");
+    return is_read;
+}
+
+static bool decimal_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                          const struct entries *entries)
+{
+    schemas_decode_decimal_write(reader->out, slice_or_empty(last_of(entries, 1).bytes),
+                                 (int32_t)last_of(entries, 3).value);
+    return true;
+}
+
+static struct slice digits_take(struct slice *text)
+{
+    size_t size = 0;
+    while (size < text->size && text->data[size] >= '0' && text->data[size] <= '9')
+        size++;
+    *text = slice_make(text->data + size, text->size - size);
+    return slice_make(text->data - size, size);
+}
+
+static bool byte_take(struct slice *text, const char *choices)
+{
+    if (text->size == 0 || text->data[0] == 0 || !strchr(choices, text->data[0]))
+        return false;
+    *text = slice_make(text->data + 1, text->size - 1);
+    return true;
+}
+
+/* Google's decimal is a string that may be empty or have forms that JSON lacks: +1, 01, .5, 1. */
+static bool decimal_text_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                               const struct entries *entries)
+{
+    struct slice text = slice_or_empty(last_of(entries, 1).bytes);
+    struct slice rest = text;
+    bool is_negative = byte_take(&rest, "+-") && text.data[0] == '-';
+    struct slice whole = digits_take(&rest);
+    struct slice fraction = byte_take(&rest, ".") ? digits_take(&rest) : SLICE_LITERAL("");
+    struct slice exponent = rest;
+    bool is_number = text.size == 0 || whole.size + fraction.size > 0;
+    if (byte_take(&rest, "eE")) {
+        (void)byte_take(&rest, "+-");
+        is_number &= digits_take(&rest).size > 0;
+    }
+    if (!is_number || rest.size > 0) {
+        schemas_decode_bytes_write(reader->out, text);
+        return true;
+    }
+    while (whole.size > 0 && whole.data[0] == '0')
+        whole = slice_make(whole.data + 1, whole.size - 1);
+    text_add_text(reader->out, is_negative ? "-" : "");
+    text_add(reader->out, whole.size > 0 ? whole : SLICE_LITERAL("0"));
+    text_add_text(reader->out, fraction.size > 0 ? "." : "");
+    text_add(reader->out, fraction);
+    text_add(reader->out, exponent);
+    return true;
+}
+
+/* NULL: the message is an object of its fields. */
+static mapping_fn mapping_of(const struct schemas_protobuf_block *block)
+{
+    static const struct {
+        struct slice name;
+        mapping_fn write;
+    } mappings[] = {
+        {SLICE_LITERAL("google.protobuf.Timestamp"), time_write},
+        {SLICE_LITERAL("google.protobuf.Duration"), duration_write},
+        {SLICE_LITERAL("google.protobuf.DoubleValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.FloatValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.Int64Value"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.UInt64Value"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.Int32Value"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.UInt32Value"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.BoolValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.StringValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.BytesValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.Struct"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.ListValue"), wrapper_write},
+        {SLICE_LITERAL("google.protobuf.Value"), choice_write},
+        {SLICE_LITERAL("google.protobuf.FieldMask"), mask_write},
+        {SLICE_LITERAL("google.protobuf.Any"), any_write},
+        {SLICE_LITERAL("google.type.Decimal"), decimal_text_write},
+        {SLICE_LITERAL("confluent.type.Decimal"), decimal_write},
+    };
+    for (size_t i = 0; i < COUNT_OF(mappings); i++)
+        if (slice_equal(block->full, mappings[i].name))
+            return mappings[i].write;
+    return NULL;
+}
+
+/* --- messages --------------------------------------------------------------------------------- */
+
+static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
+                          struct slice in)
+{
+    struct entries entries;
+    if (reader->depth >= DEPTH_MAX || reader->out->failed ||
+        reader->out->size > SCHEMAS_DECODE_SIZE_MAX || !entries_read(reader, in, &entries))
+        return false;
+    mapping_fn mapping = mapping_of(block);
+    reader->depth++;
+    text_add_text(reader->out, mapping ? "" : "{");
+    bool is_read =
+        mapping ? mapping(reader, block, &entries) : fields_write(reader, block, &entries, true);
+    text_add_text(reader->out, mapping ? "" : "}");
+    reader->depth--;
+    return is_read;
+}
+
+/* The indexes that lead from the file to a message. */
+struct path {
+    int64_t indexes[DEPTH_MAX];
+    size_t count;
+};
+
+/* Their number comes first; zero stands for the first message of the file. */
+static bool path_take(struct slice *bytes, struct path *out)
+{
+    int64_t count = 0;
+    out->indexes[0] = 0;
+    for (int64_t i = -1; i < count; i++) {
+        int64_t *number = i < 0 ? &count : &out->indexes[i];
+        size_t used = varint_i64_get(bytes->data, bytes->size, number);
+        if (used == 0 || *number < 0 || count > DEPTH_MAX)
+            return false;
+        *bytes = slice_make(bytes->data + used, bytes->size - used);
+    }
+    out->count = count > 0 ? (size_t)count : 1;
+    return true;
+}
+
+/* counts_maps: each map<K, V> has an entry type before the nested messages, as in a descriptor. */
 static const struct schemas_protobuf_block *block_find(const struct schemas_protobuf *file,
-                                                       struct slice *payload)
+                                                       const struct path *path, bool counts_maps)
 {
     const struct schemas_protobuf_block *block = &file->root;
-    int64_t count;
-    size_t used = varint_i64_get(payload->data, payload->size, &count);
-    if (used == 0 || count < 0 || count > DEPTH_MAX)
-        return NULL;
-    *payload = slice_make(payload->data + used, payload->size - used);
-    for (int64_t i = 0; i < (count > 0 ? count : 1) && block; i++) {
-        int64_t place = 0;
-        used = count > 0 ? varint_i64_get(payload->data, payload->size, &place) : 0;
-        if (place < 0 || (count > 0 && used == 0))
-            return NULL;
-        *payload = slice_make(payload->data + used, payload->size - used);
-        block = block->messages;
-        while (block && place-- > 0)
+    for (size_t i = 0; i < path->count && block; i++) {
+        int64_t index = path->indexes[i];
+        const struct schemas_protobuf_field *field = counts_maps ? block->fields : NULL;
+        for (; field; field = field->next)
+            index -= field->key.name.data != NULL;
+        block = index < 0 ? NULL : block->messages;
+        while (block && index-- > 0)
             block = block->next;
     }
     return block;
 }
 
+/* Whether the message declares each field of the payload, with a suitable wire type. */
+static bool block_fits(struct reader *reader, const struct schemas_protobuf_block *block,
+                       struct slice payload)
+{
+    struct entries entries;
+    size_t count = 0;
+    if (!entries_read(reader, payload, &entries))
+        return false;
+    for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next) {
+        struct entries own = entries_of(&entries, field->number);
+        bool is_number = !field->key.name.data && is_number_kind(field->type.kind);
+        bool may_be_bytes = !is_number || field->label == SCHEMAS_PROTOBUF_REPEATED;
+        for (size_t i = 0; i < own.count; i++)
+            count += own.list[i].bytes.data ? may_be_bytes : is_number;
+    }
+    return count == entries.count;
+}
+
+/* Java's serializer counts the nested messages of the registered text. The others count those of
+ * their descriptor, which differs only if the text has map<K, V>; then the payload decides. */
+static const struct schemas_protobuf_block *
+block_choose(struct reader *reader, const struct path *path, struct slice payload)
+{
+    const struct schemas_protobuf_block *first = block_find(reader->file, path, false);
+    const struct schemas_protobuf_block *second =
+        path->count > 1 ? block_find(reader->file, path, true) : NULL;
+    if (!first || !second || first == second)
+        return first ? first : second;
+    return !block_fits(reader, first, payload) && block_fits(reader, second, payload) ? second
+                                                                                      : first;
+}
+
 bool schemas_protobuf_decode(const struct schemas_protobuf *file,
                              const struct schemas_decode_input *input, struct text *out)
 {
+    struct reader reader = {.file = file, .out = out};
     struct slice payload = input->payload;
     struct slice indexes = input->indexes;
-    struct reader reader = {
-        .file = file,
-        .out = out,
-        .is_proto3 = file->syntax.data && slice_equal_text(file->syntax, "proto3"),
-    };
-    const struct schemas_protobuf_block *block =
-        block_find(file, indexes.data ? &indexes : &payload);
-    if (!block)
+    struct path path;
+    if (!path_take(indexes.data ? &indexes : &payload, &path))
         return false;
     arena_init(&reader.arena, 0);
-    bool is_read = message_read(&reader, block, payload);
+    const struct schemas_protobuf_block *block = block_choose(&reader, &path, payload);
+    bool is_read = block && message_write(&reader, block, payload);
     arena_deinit(&reader.arena);
     return is_read;
 }

@@ -18,6 +18,7 @@ struct reader {
     bool is_wrong;
     bool has_no_memory;
     bool is_proto3;
+    bool folds_maps;
     unsigned depth;
 };
 
@@ -335,12 +336,12 @@ static void oneofs_prune(struct schemas_protobuf_block *block)
     }
 }
 
-static bool is_map_entry(const struct schemas_protobuf_block *block)
+static bool has_only_entries(const struct schemas_protobuf_block *block)
 {
-    for (const struct schemas_protobuf_option *one = block->options; one; one = one->next)
-        if (slice_equal_text(one->name, "map_entry") && slice_equal_text(one->value, "true"))
-            return true;
-    return false;
+    const struct schemas_protobuf_block *inner = block->messages;
+    while (inner && schemas_protobuf_is_entry(inner))
+        inner = inner->next;
+    return !inner;
 }
 
 /* Repeated entries become a map. */
@@ -349,7 +350,7 @@ static void maps_restore(struct schemas_protobuf_block *block)
     struct schemas_protobuf_block **at = &block->messages;
     while (*at) {
         const struct schemas_protobuf_block *entry = *at;
-        if (!is_map_entry(entry) || !entry->fields || !entry->fields->next) {
+        if (!schemas_protobuf_is_entry(entry)) {
             at = &(*at)->next;
             continue;
         }
@@ -409,7 +410,8 @@ static void message_read(struct reader *reader, struct slice in,
     if (reader->is_wrong || reader->has_no_memory)
         return;
     oneofs_prune(block);
-    maps_restore(block);
+    if (reader->folds_maps || has_only_entries(block))
+        maps_restore(block);
     APPEND(*end, block);
 }
 
@@ -498,10 +500,10 @@ static void head_read(struct reader *reader, struct slice in, struct schemas_pro
     reader->is_proto3 = out->syntax.data && slice_equal_text(out->syntax, "proto3");
 }
 
-enum err schemas_protobuf_descriptor_read(struct slice bytes, struct arena *arena,
+enum err schemas_protobuf_descriptor_read(struct slice bytes, bool folds_maps, struct arena *arena,
                                           struct schemas_protobuf *out)
 {
-    struct reader reader = {.arena = arena};
+    struct reader reader = {.arena = arena, .folds_maps = folds_maps};
     struct schemas_protobuf_block **messages = &out->root.messages;
     struct schemas_protobuf_block **enums = &out->root.enums;
     struct schemas_protobuf_service **services = &out->services;

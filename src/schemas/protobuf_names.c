@@ -2,16 +2,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/protobuf.h"
 
-static const struct {
-    const char *path;
-    const char *name;
-    bool is_enum;
-} KNOWN_TYPES[] = {
-#define KNOWN(path, name)      {path, name, false},
-#define KNOWN_ENUM(path, name) {path, name, true},
+/* A file's row is followed by the rows of its types. */
+static const struct known {
+    const char *kind; /* "message" or "enum"; NULL: a file */
+    const char *name; /* the full name, or the path */
+    const char *body; /* the fields or values, or the syntax */
+} KNOWN[] = {
+#define PATH(path, syntax)    {NULL, path, syntax},
+#define MESSAGE(name, fields) {"message", name, fields},
+#define ENUM(name, values)    {"enum", name, values},
 #include "schemas/protobuf_known.def"
-#undef KNOWN
-#undef KNOWN_ENUM
+#undef PATH
+#undef MESSAGE
+#undef ENUM
 };
 
 struct resolver {
@@ -19,8 +22,12 @@ struct resolver {
     struct diag *diag;
     struct schemas_names names; /* struct schemas_protobuf_block by full name */
     struct schemas_protobuf *imports;
+    struct schemas_protobuf_block **known; /* by row; parsed on first use */
     bool is_lenient;
 };
+
+static enum err fields_resolve(struct resolver *resolver,
+                               const struct schemas_protobuf_block *block);
 
 /* '%' in the words stands for the name. */
 static enum err refuse(struct resolver *resolver, const char *words, struct slice name)
@@ -59,6 +66,7 @@ static void add_blocks(struct resolver *resolver, struct schemas_protobuf_block 
 {
     for (struct schemas_protobuf_block *inner = block->messages; inner; inner = inner->next) {
         inner->full = join(resolver->arena, block->full, inner->name);
+        inner->is_proto3 = block->is_proto3;
         schemas_names_add(&resolver->names, inner->full, inner);
         add_blocks(resolver, inner);
     }
@@ -68,10 +76,17 @@ static void add_blocks(struct resolver *resolver, struct schemas_protobuf_block 
     }
 }
 
+static void add_file(struct resolver *resolver, struct schemas_protobuf *file)
+{
+    file->root.full = file->package;
+    file->root.is_proto3 = file->syntax.data && slice_equal_text(file->syntax, "proto3");
+    add_blocks(resolver, &file->root);
+}
+
 static bool path_is_known(struct slice path)
 {
-    for (size_t i = 0; i < COUNT_OF(KNOWN_TYPES); i++)
-        if (slice_equal_text(path, KNOWN_TYPES[i].path))
+    for (size_t i = 0; i < COUNT_OF(KNOWN); i++)
+        if (!KNOWN[i].kind && slice_equal_text(path, KNOWN[i].name))
             return true;
     return false;
 }
@@ -108,12 +123,9 @@ static enum err names_collect(struct resolver *resolver, struct schemas_protobuf
     }
     if (!schemas_names_init(&resolver->names, resolver->arena, count))
         return ERR_NO_MEMORY;
-    file->root.full = file->package;
-    add_blocks(resolver, &file->root);
-    for (size_t i = 0; i < source->import_count; i++) {
-        imports[i].root.full = imports[i].package;
-        add_blocks(resolver, &imports[i].root);
-    }
+    add_file(resolver, file);
+    for (size_t i = 0; i < source->import_count; i++)
+        add_file(resolver, &imports[i]);
     schemas_names_sort(&resolver->names);
     struct slice doubled = schemas_names_doubled(&resolver->names);
     if (doubled.data && !resolver->is_lenient)
@@ -147,22 +159,71 @@ static enum schemas_protobuf_kind scalar_kind(struct slice name)
     return SCHEMAS_PROTOBUF_UNKNOWN;
 }
 
-static bool full_find(struct resolver *resolver, struct slice full,
-                      struct schemas_protobuf_type *type)
+/* The row of a well-known type; 0, the row of a file, if there is none. */
+static size_t known_find(struct slice full)
+{
+    for (size_t i = 0; i < COUNT_OF(KNOWN); i++)
+        if (KNOWN[i].kind && slice_equal_text(full, KNOWN[i].name))
+            return i;
+    return 0;
+}
+
+static enum err known_parse(struct resolver *resolver, size_t row)
+{
+    struct schemas_protobuf file = {0};
+    struct text text;
+    if (resolver->known[row] || !KNOWN[row].kind)
+        return ERR_OK;
+    text_init(&text);
+    text_add_format(&text, "%s T { %s }", KNOWN[row].kind, KNOWN[row].body);
+    struct slice copy = text.failed ? SLICE_NULL : arena_copy(resolver->arena, text_slice(&text));
+    text_deinit(&text);
+    enum err err = copy.data ? schemas_protobuf_read(copy, resolver->arena, &file, resolver->diag)
+                             : ERR_NO_MEMORY;
+    struct schemas_protobuf_block *block =
+        file.root.messages ? file.root.messages : file.root.enums;
+    if (err || !block)
+        return err ? err : ERR_INVALID;
+    size_t file_row = row;
+    while (file_row > 0 && KNOWN[file_row].kind)
+        file_row--;
+    block->parent = NULL;
+    block->full = slice_text(KNOWN[row].name);
+    block->is_proto3 = strcmp(KNOWN[file_row].body, "proto3") == 0;
+    resolver->known[row] = block; /* before its fields, which may lead back to it */
+    err = block->is_enum ? ERR_OK : fields_resolve(resolver, block);
+    /* An Any may hold each of the others. */
+    bool is_any = slice_equal_text(block->full, "google.protobuf.Any");
+    for (size_t i = 0; is_any && i < COUNT_OF(KNOWN) && !err; i++)
+        err = known_parse(resolver, i);
+    return err;
+}
+
+const struct schemas_protobuf_block *schemas_protobuf_find(const struct schemas_protobuf *file,
+                                                           struct slice full)
+{
+    const struct schemas_protobuf_block *block = schemas_names_find(&file->names, full);
+    return block ? block : file->known[known_find(full)];
+}
+
+/* ERR_NOT_FOUND: no type has this full name. */
+static enum err full_find(struct resolver *resolver, struct slice full,
+                          struct schemas_protobuf_type *type)
 {
     const struct schemas_protobuf_block *block = schemas_names_find(&resolver->names, full);
-    if (block) {
-        type->full = block->full;
-        type->kind = block->is_enum ? SCHEMAS_PROTOBUF_ENUM : SCHEMAS_PROTOBUF_MESSAGE;
-        return true;
+    if (!block) {
+        size_t row = known_find(full);
+        enum err err = known_parse(resolver, row);
+        if (err)
+            return err;
+        block = resolver->known[row];
     }
-    for (size_t i = 0; i < COUNT_OF(KNOWN_TYPES); i++)
-        if (slice_equal_text(full, KNOWN_TYPES[i].name)) {
-            type->full = slice_text(KNOWN_TYPES[i].name);
-            type->kind = KNOWN_TYPES[i].is_enum ? SCHEMAS_PROTOBUF_ENUM : SCHEMAS_PROTOBUF_MESSAGE;
-            return true;
-        }
-    return false;
+    if (!block)
+        return ERR_NOT_FOUND;
+    type->block = block;
+    type->full = block->full;
+    type->kind = block->is_enum ? SCHEMAS_PROTOBUF_ENUM : SCHEMAS_PROTOBUF_MESSAGE;
+    return ERR_OK;
 }
 
 /* From the innermost scope outwards: the name may begin in any of them. */
@@ -172,23 +233,23 @@ static enum err type_find(struct resolver *resolver, struct slice scope,
     type->kind = scalar_kind(type->name);
     if (type->kind)
         return ERR_OK;
-    bool is_found = false;
+    enum err err = ERR_NOT_FOUND;
     if (type->name.data[0] == '.') {
-        is_found = full_find(resolver, slice_make(type->name.data + 1, type->name.size - 1), type);
+        err = full_find(resolver, slice_make(type->name.data + 1, type->name.size - 1), type);
     } else {
-        while (!is_found) {
+        while (err == ERR_NOT_FOUND) {
             struct slice full = join(resolver->arena, scope, type->name);
             if (!full.data)
                 return ERR_NO_MEMORY;
-            is_found = full_find(resolver, full, type);
+            err = full_find(resolver, full, type);
             const uint8_t *dot = scope.size > 0 ? memrchr(scope.data, '.', scope.size) : NULL;
             if (scope.size == 0)
                 break;
             scope.size = dot ? (size_t)(dot - scope.data) : 0;
         }
     }
-    if (is_found)
-        return ERR_OK;
+    if (err != ERR_NOT_FOUND)
+        return err;
     type->kind = SCHEMAS_PROTOBUF_MESSAGE;
     type->full = type->name;
     return resolver->is_lenient ? ERR_OK : refuse(resolver, "unknown type %", type->name);
@@ -229,7 +290,10 @@ enum err schemas_protobuf_resolve(struct schemas_protobuf *file,
                                   struct arena *arena, struct diag *diag)
 {
     struct resolver resolver = {.arena = arena, .diag = diag, .is_lenient = is_lenient};
-    enum err err = imports_check(&resolver, file, source);
+    resolver.known =
+        arena_alloc_array(arena, COUNT_OF(KNOWN), sizeof(struct schemas_protobuf_block *));
+    file->known = resolver.known;
+    enum err err = resolver.known ? imports_check(&resolver, file, source) : ERR_NO_MEMORY;
     if (!err)
         err = names_collect(&resolver, file, source);
     if (!err)

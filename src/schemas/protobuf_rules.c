@@ -115,6 +115,13 @@ static void field_compare(struct comparison *comparison,
                    path);
         return;
     }
+    struct schemas_protobuf_field maps[2];
+    const struct schemas_protobuf_field *read = schemas_protobuf_fold(reader, &maps[0]);
+    const struct schemas_protobuf_field *written = schemas_protobuf_fold(writer, &maps[1]);
+    if (read->key.name.data && written->key.name.data) {
+        reader = read;
+        writer = written;
+    }
     if ((reader->key.name.data != NULL) != (writer->key.name.data != NULL)) {
         refute(comparison, SCHEMAS_FAULT_FIELD_KIND_CHANGED, path);
         return;
@@ -278,6 +285,8 @@ static void messages_compare(struct comparison *comparison,
     for (size_t i = 0; i < written.count; i++) {
         const struct schemas_name *name = &written.list[i];
         const struct schemas_protobuf_block *found = schemas_names_find(&read, name->name);
+        if (schemas_protobuf_is_entry(name->value) && (!found || schemas_protobuf_is_entry(found)))
+            continue; /* it is compared as a part of its map */
         if (!found) {
             refute_name(comparison, SCHEMAS_FAULT_MESSAGE_REMOVED, name->name);
             continue;

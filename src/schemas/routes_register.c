@@ -176,6 +176,11 @@ void schemas_routes_look_up(struct schemas_call *call)
         return;
     const struct schemas_version *version =
         schemas_candidate_find(call, &candidate, subject, with_deleted);
+    if (!version && call->has_descriptor) {
+        if (!schemas_candidate_fold(call, &candidate))
+            return;
+        version = schemas_candidate_find(call, &candidate, subject, with_deleted);
+    }
     if (version)
         schemas_routes_version_write(call, subject, version);
     else
