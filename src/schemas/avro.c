@@ -165,6 +165,15 @@ static bool is_whole_number(const struct schemas_json *value, double min, double
            !memchr(value->text.data, '.', value->text.size);
 }
 
+/* Avro for Java takes numbers in quotes, since JSON has no other form for NaN and infinities. */
+static bool is_number_text(const struct schemas_json *value)
+{
+    static const char *const words[] = {"NaN", "Infinity", "+Infinity", "-Infinity"};
+    double number;
+    return value->kind == SCHEMAS_JSON_STRING && (is_one_of(value->text, words, COUNT_OF(words)) ||
+                                                  text_parse_double(value->text, &number));
+}
+
 static bool default_fits(struct parser *parser, const struct schemas_avro_type *type,
                          const struct schemas_json *value);
 
@@ -214,7 +223,7 @@ static bool default_fits(struct parser *parser, const struct schemas_avro_type *
         return is_whole_number(value, -0x1p63, 0x1p63);
     case SCHEMAS_AVRO_FLOAT:
     case SCHEMAS_AVRO_DOUBLE:
-        return value->kind == SCHEMAS_JSON_NUMBER;
+        return value->kind == SCHEMAS_JSON_NUMBER || is_number_text(value);
     case SCHEMAS_AVRO_STRING:
     case SCHEMAS_AVRO_BYTES:
     case SCHEMAS_AVRO_ENUM:
@@ -450,10 +459,51 @@ static enum err type_parse(struct parser *parser, struct schemas_json *json,
     return err;
 }
 
+/* The size of the comment at the start of text; 0: there is none, or it has no end. */
+static size_t comment_size(const uint8_t *text, size_t size)
+{
+    if (size < 2 || text[0] != '/' || (text[1] != '/' && text[1] != '*'))
+        return 0;
+    size_t end = 2;
+    if (text[1] == '*') {
+        const uint8_t *close = memmem(text + 2, size - 2, "*/", 2);
+        return close ? (size_t)(close + 2 - text) : 0;
+    }
+    while (end < size && text[end] != '\n' && text[end] != '\r')
+        end++;
+    return end;
+}
+
+/* Avro for Java allows the comments of C; they become blanks in a copy. Null: no memory. */
+static struct slice without_comments(struct arena *arena, struct slice text)
+{
+    if (text.size == 0 || !memchr(text.data, '/', text.size))
+        return slice_or_empty(text);
+    uint8_t *copy = arena_alloc(arena, text.size);
+    bool is_quoted = false;
+    if (!copy)
+        return SLICE_NULL;
+    memcpy(copy, text.data, text.size);
+    for (size_t i = 0; i < text.size; i++) {
+        if (is_quoted && copy[i] == '\\') {
+            i++;
+        } else if (copy[i] == '"') {
+            is_quoted = !is_quoted;
+        } else if (!is_quoted && copy[i] == '/') {
+            size_t size = comment_size(copy + i, text.size - i);
+            if (size == 0)
+                break; /* the JSON parser refuses it */
+            memset(copy + i, ' ', size);
+        }
+    }
+    return slice_make(copy, text.size);
+}
+
 static enum err text_parse(struct parser *parser, struct slice text, struct schemas_avro_type **out)
 {
     struct schemas_json *json;
-    enum err err = schemas_json_parse(text, parser->arena, &json);
+    text = without_comments(parser->arena, schemas_parsed_without_mark(text));
+    enum err err = text.data ? schemas_json_parse(text, parser->arena, &json) : ERR_NO_MEMORY;
     if (err == ERR_INVALID)
         return refuse(parser, "the schema is no valid JSON, or nested too deeply", SLICE_NULL);
     parser->space = SLICE_NULL;

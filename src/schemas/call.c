@@ -54,22 +54,29 @@ struct slice schemas_call_decode(struct schemas_call *call, struct slice text)
     return decode(call->arena, text, false);
 }
 
-struct slice schemas_call_query(struct schemas_call *call, const char *name)
+struct slice schemas_call_query_next(struct schemas_call *call, struct slice *query,
+                                     const char *name)
 {
-    struct slice rest = call->request->query;
+    struct slice rest = *query;
     while (rest.size > 0) {
         const uint8_t *end = memchr(rest.data, '&', rest.size);
         struct slice pair = slice_make(rest.data, end ? (size_t)(end - rest.data) : rest.size);
         const uint8_t *equals = pair.size > 0 ? memchr(pair.data, '=', pair.size) : NULL;
         size_t size = equals ? (size_t)(equals - pair.data) : pair.size;
+        size_t used = pair.size + (end != NULL);
+        rest = *query = slice_make(rest.data + used, rest.size - used);
         if (slice_equal_text(slice_make(pair.data, size), name))
             return decode(call->arena,
                           equals ? slice_make(equals + 1, pair.size - size - 1) : slice_text(""),
                           true);
-        size_t used = pair.size + (end != NULL);
-        rest = slice_make(rest.data + used, rest.size - used);
     }
     return SLICE_NULL;
+}
+
+struct slice schemas_call_query(struct schemas_call *call, const char *name)
+{
+    struct slice query = call->request->query;
+    return schemas_call_query_next(call, &query, name);
 }
 
 bool schemas_call_flag(struct schemas_call *call, const char *name)

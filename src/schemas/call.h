@@ -48,6 +48,9 @@ void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const 
                        struct slice name);
 /* The decoded value; null: there is none. */
 struct slice schemas_call_query(struct schemas_call *call, const char *name);
+/* The same for a parameter that may be repeated; query, the rest of the request's, advances. */
+struct slice schemas_call_query_next(struct schemas_call *call, struct slice *query,
+                                     const char *name);
 /* Without percent signs. */
 struct slice schemas_call_decode(struct schemas_call *call, struct slice text);
 /* true in any case. */
@@ -86,6 +89,7 @@ typedef void (*schemas_route_fn)(struct schemas_call *call);
 void schemas_routes_subjects(struct schemas_call *call);
 void schemas_routes_versions(struct schemas_call *call);
 void schemas_routes_version(struct schemas_call *call);
+void schemas_routes_version_with_metadata(struct schemas_call *call);
 void schemas_routes_version_text(struct schemas_call *call);
 void schemas_routes_version_users(struct schemas_call *call);
 void schemas_routes_subject_delete(struct schemas_call *call);

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/jsonschema.h"
 
+#include "schemas/jsonschema_ids.h"
+
 #define NODE struct schemas_jsonschema_node
 
 struct import {
@@ -26,6 +28,7 @@ struct parser {
     struct import *imports;
     size_t import_count;
     struct schemas_json *document; /* to which "#" refers */
+    struct schemas_jsonschema_ids ids;
     struct pending *pending;
     size_t steps;
     uint32_t node_count;
@@ -129,8 +132,9 @@ static const struct schemas_json *named_find(struct parser *parser, const struct
     return NULL;
 }
 
-static const struct schemas_json *reference_find(struct parser *parser, struct slice text,
-                                                 struct schemas_json **out_document)
+/* By the literal text: the names of references need not be URIs. */
+static const struct schemas_json *literal_find(struct parser *parser, struct slice text,
+                                               struct schemas_json **out_document)
 {
     const uint8_t *hash = text.size > 0 ? memchr(text.data, '#', text.size) : NULL;
     size_t size = hash ? (size_t)(hash - text.data) : text.size;
@@ -153,16 +157,32 @@ static const struct schemas_json *reference_find(struct parser *parser, struct s
     return found ? found : named_find(parser, parser->document, text);
 }
 
+static const struct schemas_json *reference_find(struct parser *parser,
+                                                 const struct schemas_json *json,
+                                                 struct schemas_json **out_document)
+{
+    struct slice pointer = SLICE_NULL;
+    struct slice text = schemas_json_get_text(json, "$ref");
+    const struct schemas_jsonschema_resource *resource =
+        schemas_jsonschema_ids_find(&parser->ids, json, &pointer);
+    const struct schemas_json *found =
+        resource ? pointer_follow(parser, resource->json, pointer) : NULL;
+    if (!found)
+        return literal_find(parser, text, out_document);
+    *out_document = resource->document;
+    return found;
+}
+
 static enum err reference_make(struct parser *parser, const struct schemas_json *json, NODE **out)
 {
     struct slice text = schemas_json_get_text(json, "$ref");
     struct schemas_json *document;
     if (!text.data)
         return refuse(parser, "$ref must be a text", SLICE_NULL);
-    if (parser->steps > STEPS_MAX)
+    if (parser->steps + parser->ids.step_count > STEPS_MAX)
         return refuse(parser, "too many references, at %", text);
     NODE *node = node_new(parser, SCHEMAS_JSONSCHEMA_REFERENCE, json);
-    const struct schemas_json *target = reference_find(parser, text, &document);
+    const struct schemas_json *target = reference_find(parser, json, &document);
     if (!node)
         return ERR_NO_MEMORY;
     *out = node;
@@ -432,6 +452,16 @@ static enum err node_make(struct parser *parser, const struct schemas_json *json
     return err;
 }
 
+/* Beyond the limit on ids, references are still found by their literal text. */
+static enum err ids_collect(struct parser *parser)
+{
+    enum err err = schemas_jsonschema_ids_add(&parser->ids, parser->document, SLICE_NULL);
+    for (size_t i = 0; i < parser->import_count && !err; i++)
+        err = schemas_jsonschema_ids_add(&parser->ids, parser->imports[i].json,
+                                         parser->imports[i].name);
+    return err == ERR_TOO_LARGE ? ERR_OK : err;
+}
+
 enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_lenient,
                                   struct arena *arena, struct schemas_jsonschema *out,
                                   struct diag *diag)
@@ -445,10 +475,14 @@ enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_l
         parser.import_count++;
     }
     if (!err)
-        err = schemas_json_parse(source->text, arena, &parser.document);
+        err =
+            schemas_json_parse(schemas_parsed_without_mark(source->text), arena, &parser.document);
     if (err == ERR_INVALID)
         return refuse(&parser, "the schema is no valid JSON, or nested too deeply", SLICE_NULL);
     struct schemas_jsonschema schema = {.json = parser.document};
+    schemas_jsonschema_ids_init(&parser.ids, arena, source->seed);
+    if (!err)
+        err = ids_collect(&parser);
     if (!err)
         err = node_make(&parser, parser.document, &schema.root);
     while (!err && parser.pending) {
@@ -457,6 +491,7 @@ enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_l
         parser.document = pending->document;
         err = node_make(&parser, pending->target, pending->out);
     }
+    schemas_jsonschema_ids_deinit(&parser.ids);
     if (!err)
         *out = schema;
     return err;

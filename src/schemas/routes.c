@@ -60,6 +60,7 @@ static const struct route {
     {"GET", "/subjects/*/versions/*", schemas_routes_version, false},
     {"GET", "/subjects/*/versions/*/schema", schemas_routes_version_text, false},
     {"GET", "/subjects/*/versions/*/referencedby", schemas_routes_version_users, false},
+    {"GET", "/subjects/*/metadata", schemas_routes_version_with_metadata, false},
     {"POST", "/subjects/*/versions", schemas_routes_register, true},
     {"POST", "/subjects/*", schemas_routes_look_up, false},
     {"DELETE", "/subjects/*", schemas_routes_subject_delete, true},

@@ -163,6 +163,57 @@ void schemas_routes_version(struct schemas_call *call)
         schemas_routes_version_write(call, subject, version);
 }
 
+/* Whether the schema's metadata has each pair of the query's parameters key and value. Confluent's
+ * client for Python percent-encodes both twice, so a second decoding is tried too. */
+static bool has_properties(struct schemas_call *call, const struct schemas_schema *schema)
+{
+    struct schemas_json *metadata = NULL;
+    struct slice keys = call->request->query;
+    struct slice values = keys;
+    struct slice key;
+    if (schema->metadata.data &&
+        schemas_json_parse(schema->metadata, call->arena, &metadata) == ERR_NO_MEMORY)
+        call->out->failed = true;
+    const struct schemas_json *properties = schemas_json_get(metadata, "properties");
+    if (!schemas_json_is(properties, SCHEMAS_JSON_OBJECT))
+        return false;
+    while ((key = schemas_call_query_next(call, &keys, "key")).data) {
+        struct slice value = schemas_call_query_next(call, &values, "value");
+        struct slice plain_key = schemas_call_decode(call, key);
+        struct slice plain_value = schemas_call_decode(call, value);
+        const struct schemas_json *one = value.data ? properties->first : NULL;
+        while (one && !(slice_equal(one->key, key) && slice_equal(one->text, value)) &&
+               !(slice_equal(one->key, plain_key) && slice_equal(one->text, plain_value)))
+            one = one->next;
+        if (!one)
+            return false;
+    }
+    return true;
+}
+
+void schemas_routes_version_with_metadata(struct schemas_call *call)
+{
+    bool with_deleted = schemas_call_flag(call, "deleted");
+    const struct schemas_subject *subject = schemas_routes_subject_find(call, with_deleted);
+    if (!subject)
+        return;
+    for (size_t i = subject->count; i > 0; i--) {
+        const struct schemas_version *version = &subject->versions[i - 1];
+        struct schemas_call inner = *call;
+        struct arena arena; /* freed for each version, of which there may be many */
+        arena_init(&arena, 0);
+        inner.arena = &arena;
+        bool is_found =
+            (with_deleted || !version->is_deleted) && has_properties(&inner, version->schema);
+        arena_deinit(&arena);
+        if (is_found) {
+            schemas_routes_version_write(call, subject, version);
+            return;
+        }
+    }
+    schemas_call_fail(call, SCHEMAS_CODE_SCHEMA, "Schema not found", SLICE_NULL);
+}
+
 void schemas_routes_version_text(struct schemas_call *call)
 {
     const struct schemas_subject *subject;

@@ -8,6 +8,8 @@ import unittest
 import urllib.request
 
 from confluent_kafka import Producer
+from confluent_kafka.schema_registry import Metadata
+from confluent_kafka.schema_registry import MetadataProperties
 from confluent_kafka.schema_registry import Schema
 from confluent_kafka.schema_registry import SchemaRegistryClient
 from confluent_kafka.schema_registry import SchemaRegistryError
@@ -189,6 +191,13 @@ class ClientTest(case.ServerCase):
         value = ProtobufSerializer(known, self.client, OLD_FORMAT)(
             message, SerializationContext("known", MessageField.VALUE))
         self.assertEqual(self.shown("known", {"value": value}), [(None, {**wanted, "price": 12.5})])
+
+    def test_latest_with_metadata(self):
+        for release in ("1 a", "2"):
+            metadata = Metadata(None, MetadataProperties({"release": release}), None)
+            self.client.register_schema("tagged", Schema('"int"', "AVRO", metadata=metadata))
+        found = self.fresh().get_latest_with_metadata("tagged", {"release": "1 a"})
+        self.assertEqual(found.version, 1)
 
     def test_administration(self):
         client = self.client

@@ -13,6 +13,14 @@ from lib import leatd
 
 DEADLINE_S = 30 * case.SLOWER
 
+# The descriptor that Confluent's serializer for Python registers for
+# message Outer { map<string, string> tags = 1; message A { int32 a = 1; }
+#                 map<string, string> more = 2; message B { int32 b = 1; } }
+NESTED = ("CgxuZXN0ZWQucHJvdG8iwQEKBU91dGVyEh4KBHRhZ3MYASADKAsyEC5PdXRlci5UYWdzRW50cnkSHgoEbW9yZRgC"
+          "IAMoCzIQLk91dGVyLk1vcmVFbnRyeRorCglUYWdzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4"
+          "ARoOCgFBEgkKAWEYASABKAUaKwoJTW9yZUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaDgoB"
+          "QhIJCgFiGAEgASgFYgZwcm90bzM=")
+
 
 def record(**fields):
     return json.dumps({"type": "record", "name": "R", "fields": [
@@ -59,6 +67,42 @@ class DecodingTest(case.ServerCase):
                                    " min(rate) < -1e308 FROM prices"), [[131.43, 1, 1]])
         self.assertEqual(self.rows("SELECT price, rate, day FROM prices WHERE _offset = 0"),
                          [[125.94, 19.99, 5]])
+
+    def test_nested_messages_beside_maps(self):
+        head, _ = self.register("nested-value", NESTED, "PROTOBUF")
+        self.produce("nested", head + b"\4\0\2\x08\3", head + b"\4\0\6\x08\4",
+                     head + b"\0\n\6\n\1x\x12\1y")
+        self.assertEqual(self.rows("SELECT _value FROM nested"),
+                         [['{"a":3}'], ['{"b":4}'], ['{"tags":{"x":"y"},"more":{}}']])
+
+    def test_a_descriptor_matches_and_succeeds_its_text_with_maps(self):
+        old, _ = self.register("folded-value", """syntax = "proto3"; message Outer {
+            map<string, string> tags = 1; map<string, string> more = 2;
+            message A { int32 a = 1; } message B { int32 b = 1; } }""", "PROTOBUF")
+        found = self.post("/subjects/folded-value", schema=NESTED, schemaType="PROTOBUF")[0]
+        self.assertEqual(struct.pack(">bi", 0, found["id"]), old)
+        self.post("/subjects/folded-value/versions", schema=NESTED, schemaType="PROTOBUF")
+        found = self.post("/subjects/folded-value", schema=NESTED, schemaType="PROTOBUF")[0]
+        self.assertEqual(found["version"], 2)
+
+    def test_well_known_types(self):
+        head, _ = self.register("known-value", """syntax = "proto3";
+            import "google/protobuf/wrappers.proto"; import "google/protobuf/struct.proto";
+            import "google/protobuf/duration.proto"; import "google/protobuf/field_mask.proto";
+            import "google/type/dayofweek.proto"; import "google/type/money.proto";
+            import "confluent/type/decimal.proto";
+            message M { google.protobuf.StringValue name = 1; google.protobuf.Struct more = 2;
+                        google.protobuf.Duration took = 3; google.protobuf.FieldMask mask = 4;
+                        google.type.DayOfWeek day = 5; google.type.Money cost = 6;
+                        confluent.type.Decimal price = 7; }""", "PROTOBUF")
+        self.produce("known", head + b"\0\n\5\n\3ann"
+                     b"\x12%\n#\n\1a\x12\x1e2\x1c\n\t\x11\0\0\0\0\0\0\xf8?\n\2\x08\0\n\3\x1a\1x"
+                     b"\n\2 \1\n\2*\0\x1a\x08\x08\1\x10\x80\xca\xb5\xee\1\"\x08\n\3a_b\n\1c(\1"
+                     b"2\7\n\3EUR\x10\2:\6\n\2\4\xe2\x18\2")
+        self.assertEqual(
+            self.rows("SELECT more, took, mask, day, cost, price FROM known WHERE name = 'ann'"),
+            [['{"a":[1.5,null,"x",true,{}]}', "1.500s", "aB,c", "MONDAY",
+              '{"currency_code":"EUR","units":2,"nanos":0}', 12.5]])
 
     def test_keys(self):
         head, _ = self.register("keyed-key", record(id="long"))

@@ -146,6 +146,67 @@ class RegistryTest(case.ServerCase):
                                    "_value": '{"what":"tea","price":2.25}'})
         self.assertEqual([row["what"] for row in rows], ["tea", None, None])
 
+    def test_schemas_are_taken_as_they_are_on_disk(self):
+        register = self.registry.register
+        plain = ('{"type":"record","name":"a","doc":"\\"// /* kept */","fields":['
+                 '{"name":"d","type":"double","default":"NaN"}]}')
+        commented = '\ufeff/* "licence" */ // a "line\n' + plain[:-1] + "/**/} // end"
+        self.assertEqual(register("disk", commented)[0], 200)
+        self.assertEqual(self.registry.ask("GET", "/subjects/disk/versions/1")[1]["schema"], plain)
+        for wrong in (plain + "/* open", "/ " + plain, plain.replace("NaN", "none")):
+            self.assertEqual(register("disk-wrong", wrong)[1]["error_code"], 42201)
+        self.assertEqual(register("disk-json", "\ufeff{}", schemaType="JSON")[0], 200)
+        self.assertEqual(register("disk-proto", """\ufeffsyntax = "proto3";
+            import "google/protobuf/descriptor.proto"; import "google/protobuf/type.proto";
+            import "google/type/phone_number.proto";
+            message M { google.protobuf.FieldDescriptorProto.Label a = 1;
+                        google.protobuf.Field.Kind b = 2; google.protobuf.SourceCodeInfo c = 3;
+                        google.type.PhoneNumber.ShortCode d = 4; }""",
+                                  schemaType="PROTOBUF")[0], 200)
+
+    def test_json_references_are_resolved_as_uris(self):
+        text = {"type": "string"}
+        self.registry.register("uri-part", json.dumps(text), schemaType="JSON")
+        more = {"schemaType": "JSON",
+                "references": [{"name": "address.json", "subject": "uri-part", "version": 1}]}
+
+        def schema(base, target):
+            return json.dumps({**base, "properties": {"b": target}, "$defs": {
+                "A": text, "N": {"type": "number"}, "H": {"$anchor": "here", **text},
+                "B": {"$id": "sub/b.json", "$ref": "#/$defs/N", "$defs": {"N": text}}}})
+
+        base = {"$id": "https://example.org/v1/order.json"}
+        cases = [(base, target) for target in (
+            "order.json#/$defs/A", "../v1/./order.json#/$defs/A", "/v1/order.json#here",
+            "//example.org/v1/sub/b.json#/$defs/N", "https://example.org/v1/sub/b.json",
+            "./address.json", "address.json")] + [({}, "./address.json"), ({}, "./sub/b.json")]
+        for number, (root, target) in enumerate(cases):
+            with self.subTest(target):  # the second version is compatible only with a string
+                for one in (text, {"$ref": target}):
+                    status, answer = self.registry.register(f"uri-{number}", schema(root, one),
+                                                            **more)
+                    self.assertEqual(status, 200, answer)
+        for target in ("../order.json#/$defs/A", "b.json", "https://example.com/v1/order.json"):
+            answer = self.registry.register("uri-wrong", schema(base, {"$ref": target}), **more)[1]
+            self.assertEqual(answer["error_code"], 42201)
+
+    def test_latest_version_with_metadata(self):
+        for release, team in (("1", "a b"), ("2", "a b"), ("3", "c")):
+            self.registry.register("tagged", INT,
+                                   metadata={"properties": {"release": release, "team": team}})
+
+        def found(query):
+            answer = self.registry.ask("GET", "/subjects/tagged/metadata?" + query)[1]
+            return answer.get("version") or answer["error_code"]
+
+        self.assertEqual(found("key=team&value=a+b"), 2)
+        self.assertEqual(found("key=team&key=release&value=a%2520b&value=1"), 1)
+        self.assertEqual(found("key=team&value=c&key=release&value=1"), 40403)
+        self.assertEqual(found("key=team"), 40403)
+        self.registry.ask("DELETE", "/subjects/tagged/versions/2")
+        self.assertEqual(found("key=team&value=a+b"), 1)
+        self.assertEqual(found("key=team&value=a+b&deleted=true"), 2)
+
     def test_requests_that_no_client_should_send(self):
         ask = self.registry.ask
         self.assertEqual(ask("GET", "/subjects", Accept="text/html")[0], 406)
