@@ -136,6 +136,10 @@ static enum err begin(struct query_call *call)
     call->engine.desk = call->desk;
     call->engine.meter = &call->meter;
     call->engine.caller = &call->caller;
+    call->engine.is_tail = call->is_tail;
+    /* CSV has no place for an error: a query that fails at once gets an error status instead. */
+    if (call->request.format == QUERY_FORMAT_CSV)
+        call->sent_ns = call->meter.os->ops->mono_ns(call->meter.os);
     enum err err = query_engine_open(&call->engine);
     if (!err)
         err = query_engine_prepare(&call->engine, sql, &call->statement);

@@ -242,7 +242,7 @@ static struct slice value_of(struct query_cursor *cursor)
 static struct slice field_of(struct query_cursor *cursor, size_t index)
 {
     if (!cursor->is_extracted)
-        query_fields_extract(&cursor->wanted, value_of(cursor));
+        cursor->has_failed |= !query_fields_extract(&cursor->wanted, value_of(cursor));
     cursor->is_extracted = true;
     return cursor->wanted.values[cursor->places[index]];
 }
@@ -252,7 +252,7 @@ static bool field_fits(struct query_cursor *cursor)
 {
     struct slice value = field_of(cursor, (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
     if (!value.data || query_json_kind(value) != QUERY_JSON_TEXT)
-        return value.data != NULL;
+        return value.data != NULL || cursor->has_failed;
     struct slice text = slice_make(value.data + 1, value.size - 2);
     return slice_equal(text, text_slice(&cursor->equal)) ||
            (text.size > 0 && memchr(text.data, '\\', text.size));
@@ -285,43 +285,61 @@ static enum err wanted_fill(struct query_cursor *cursor)
     return ERR_OK;
 }
 
+/* Whether the value is a text that only the same text equals. The comparison may have numeric
+ * affinity, and then '7' equals 7 and '007'. */
+static bool is_plain_text(sqlite3_value *value)
+{
+    sqlite3_value *copy =
+        sqlite3_value_type(value) == SQLITE_TEXT ? sqlite3_value_dup(value) : NULL;
+    bool is_plain = copy && sqlite3_value_numeric_type(copy) == SQLITE_TEXT;
+    sqlite3_value_free(copy);
+    return is_plain;
+}
+
+static enum err bytes_copy(sqlite3_value *value, struct text *out)
+{
+    const void *data = sqlite3_value_text(value);
+    text_clear(out);
+    if (data)
+        text_add(out, slice_make(data, (size_t)sqlite3_value_bytes(value)));
+    return !data || out->failed ? ERR_NO_MEMORY : ERR_OK;
+}
+
 static enum err key_fill(struct query_cursor *cursor)
 {
     sqlite3_value *value = cursor->plan.key;
-    cursor->has_key = value && sqlite3_value_type(value) != SQLITE_BLOB;
-    text_clear(&cursor->key);
-    if (!cursor->has_key)
-        return ERR_OK;
-    const unsigned char *text = sqlite3_value_text(value);
-    text_add(&cursor->key, slice_make(text, (size_t)sqlite3_value_bytes(value)));
-    return !text || cursor->key.failed ? ERR_NO_MEMORY : ERR_OK;
+    cursor->has_key = value && (cursor->plan.is_key_exact || is_plain_text(value));
+    return cursor->has_key ? bytes_copy(value, &cursor->key) : ERR_OK;
 }
 
-/* Only of texts is it known here that others are not equal: to SQLite, 5 is equal to '5'. */
 static enum err equal_fill(struct query_cursor *cursor)
 {
     const struct query_plan *plan = &cursor->plan;
-    const struct query_field *fields = cursor->topic->fields.list;
     cursor->has_equal = plan->equal && plan->equal_column >= QUERY_COLUMN_FIELDS &&
-                        sqlite3_value_type(plan->equal) == SQLITE_TEXT &&
+                        is_plain_text(plan->equal) &&
                         is_wanted(plan->columns, (size_t)plan->equal_column - QUERY_COLUMN_FIELDS);
-    if (cursor->has_equal)
-        cursor->has_equal =
-            strcmp(query_fields_type(&fields[plan->equal_column - QUERY_COLUMN_FIELDS]), "TEXT") ==
-            0;
-    text_clear(&cursor->equal);
-    if (!cursor->has_equal)
-        return ERR_OK;
-    const unsigned char *text = sqlite3_value_text(plan->equal);
-    text_add(&cursor->equal, slice_make(text, (size_t)sqlite3_value_bytes(plan->equal)));
-    return !text || cursor->equal.failed ? ERR_NO_MEMORY : ERR_OK;
+    return cursor->has_equal ? bytes_copy(plan->equal, &cursor->equal) : ERR_OK;
 }
 
 /* --- what was copied -------------------------------------------------------------------------- */
 
+/* A lookup also finds the keys that are the same number, and SQLite may not check them again. */
+static bool found_fits(const struct query_cursor *cursor)
+{
+    if (!cursor->plan.is_key_exact)
+        return true;
+    int place = cursor->lookup->places[QUERY_COLUMN_KEY];
+    const void *data = sqlite3_column_blob(cursor->found, place);
+    size_t size = (size_t)sqlite3_column_bytes(cursor->found, place);
+    return slice_equal(slice_make(data ? data : "", size), text_slice(&cursor->key));
+}
+
 static enum err found_next(struct query_cursor *cursor)
 {
-    int result = sqlite3_step(cursor->found);
+    int result;
+    do
+        result = sqlite3_step(cursor->found);
+    while (result == SQLITE_ROW && !found_fits(cursor));
     cursor->is_end = result != SQLITE_ROW;
     return result == SQLITE_ROW    ? ERR_OK
            : result == SQLITE_DONE ? ERR_NOT_FOUND
@@ -334,8 +352,9 @@ static bool lookup_start(struct query_cursor *cursor, enum err *out_err)
     const struct query_plan *plan = &cursor->plan;
     bool may = plan->equal && !plan->is_narrow && plan->order == QUERY_PLAN_ANY &&
                !cursor->topic->engine->is_counting;
+    uint64_t columns = plan->columns | (uint64_t)plan->is_key_exact << QUERY_COLUMN_KEY;
     const struct query_lookup *lookup =
-        may ? query_lookup_get(cursor->topic, plan->equal_column, plan->columns, out_err) : NULL;
+        may ? query_lookup_get(cursor->topic, plan->equal_column, columns, out_err) : NULL;
     if (lookup != cursor->lookup) {
         sqlite3_finalize(cursor->found);
         cursor->found = lookup ? query_lookup_prepare(lookup) : NULL;
@@ -352,7 +371,6 @@ static bool lookup_start(struct query_cursor *cursor, enum err *out_err)
 
 enum err query_cursor_start(struct query_cursor *cursor, const struct query_plan *plan)
 {
-    enum err err = ERR_OK;
     parts_close(cursor);
     cursor->plan = *plan;
     if (cursor->topic->engine->is_counting)
@@ -363,11 +381,10 @@ enum err query_cursor_start(struct query_cursor *cursor, const struct query_plan
     uint32_t end = partition_end(cursor);
     if (plan->is_empty || plan->partitions.low >= end)
         return ERR_OK;
-    if (lookup_start(cursor, &err))
+    enum err err = key_fill(cursor);
+    if (err || lookup_start(cursor, &err))
         return err;
     err = wanted_fill(cursor);
-    if (!err)
-        err = key_fill(cursor);
     if (!err)
         err = equal_fill(cursor);
     if (err)
@@ -447,6 +464,21 @@ static void give_bytes(sqlite3_context *context, struct slice bytes)
         sqlite3_result_blob64(context, bytes.data, bytes.size, SQLITE_TRANSIENT);
 }
 
+static void give_blob(sqlite3_context *context, struct slice bytes)
+{
+    if (bytes.data)
+        sqlite3_result_blob64(context, bytes.data, bytes.size, SQLITE_TRANSIENT);
+}
+
+static void give_key(sqlite3_context *context, struct slice key)
+{
+    if (key.data && query_plan_key_is_text(key))
+        sqlite3_result_text64(context, (const char *)key.data, key.size, SQLITE_TRANSIENT,
+                              SQLITE_UTF8);
+    else
+        give_blob(context, key);
+}
+
 static void give_scratch(sqlite3_context *context, const struct text *scratch)
 {
     if (scratch->failed)
@@ -475,6 +507,37 @@ static void give_headers(struct query_cursor *cursor, sqlite3_context *context)
             text_add_json(out, header.value);
     }
     text_add_text(out, "}");
+    give_scratch(context, out);
+}
+
+static void add_hex(struct text *out, struct slice bytes)
+{
+    static const char digits[] = "0123456789abcdef";
+    text_add_text(out, bytes.data ? "\"" : "null");
+    for (size_t i = 0; bytes.data && i < bytes.size; i++) {
+        const char pair[] = {digits[bytes.data[i] >> 4], digits[bytes.data[i] & 15]};
+        text_add(out, slice_make(pair, sizeof(pair)));
+    }
+    text_add_text(out, bytes.data ? "\"" : "");
+}
+
+static void give_raw_headers(struct query_cursor *cursor, sqlite3_context *context)
+{
+    struct record record;
+    struct record_header header;
+    enum err err = query_reader_record(&cursor->at->reader, &record);
+    struct slice rest = err ? SLICE_NULL : record.headers;
+    struct text *out = &cursor->scratch;
+    text_clear(out);
+    text_add_text(out, "[");
+    while (record_headers_next(&rest, &header) == ERR_OK) {
+        text_add_text(out, out->size > 1 ? ",[" : "[");
+        add_hex(out, header.key);
+        text_add_text(out, ",");
+        add_hex(out, header.value);
+        text_add_text(out, "]");
+    }
+    text_add_text(out, "]");
     give_scratch(context, out);
 }
 
@@ -520,12 +583,16 @@ static void give_subject(struct query_cursor *cursor, sqlite3_context *context)
     give_bytes(context, subject); /* topics of accounts have no subjects, but for streams */
 }
 
-static void give_number(sqlite3_context *context, struct slice value, bool is_real)
+/* An unsigned 64-bit number above SQLite's integers is an id or a hash: a text keeps its digits. */
+static void give_number(sqlite3_context *context, struct slice value)
 {
     int64_t integer;
+    uint64_t large;
     double real;
-    if (!is_real && query_json_integer(value, &integer))
+    if (query_json_integer(value, &integer))
         sqlite3_result_int64(context, integer);
+    else if (value.size > 18 && text_parse_u64(value, &large))
+        give_bytes(context, value);
     else if (query_json_real(value, &real))
         sqlite3_result_double(context, real);
     else
@@ -534,14 +601,17 @@ static void give_number(sqlite3_context *context, struct slice value, bool is_re
 
 static void give_field(struct query_cursor *cursor, sqlite3_context *context, size_t index)
 {
-    const struct query_field *field = &cursor->topic->fields.list[index];
     struct slice value = field_of(cursor, index);
+    if (cursor->has_failed) {
+        sqlite3_result_error_nomem(context);
+        return;
+    }
     switch (query_json_kind(value)) {
     case QUERY_JSON_TEXT:
         give_bytes(context, query_json_text(value, &cursor->scratch));
         break;
     case QUERY_JSON_NUMBER:
-        give_number(context, value, field->has_fractions);
+        give_number(context, value);
         break;
     case QUERY_JSON_BOOL:
         sqlite3_result_int(context, value.data[0] == 't');
@@ -578,8 +648,17 @@ void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, 
                                                                          : reader->timestamp_ms);
         break;
     case QUERY_COLUMN_KEY:
-        give_bytes(context,
-                   query_decode_key(&cursor->topic->decode, &reader->record, &cursor->scratch));
+        give_key(context,
+                 query_decode_key(&cursor->topic->decode, &reader->record, &cursor->scratch));
+        break;
+    case QUERY_COLUMN_RAW_KEY:
+        give_blob(context, reader->record.key);
+        break;
+    case QUERY_COLUMN_RAW_VALUE:
+        give_blob(context, reader->record.value);
+        break;
+    case QUERY_COLUMN_RAW_HEADERS:
+        give_raw_headers(cursor, context);
         break;
     case QUERY_COLUMN_VALUE:
         give_bytes(context, value_of(cursor));

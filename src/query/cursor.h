@@ -31,6 +31,7 @@ struct query_cursor {
     struct query_wanted wanted;
     uint32_t *places; /* of each field in wanted; UINT32_MAX: not wanted */
     bool is_extracted;
+    bool has_failed; /* memory was short while fields were extracted */
     bool is_decoded;
     struct slice value; /* then: that of the record, or its JSON in decoded */
     struct text decoded;

@@ -7,13 +7,16 @@
 
 #include "query/count.h"
 #include "query/fault.h"
+#include "query/functions.h"
+#include "query/names.h"
 #include "query/plan.h"
 #include "query/spelling.h"
 #include "query/system.h"
 #include "query/tables.h"
 #include "query/topic.h"
 
-#define PROGRESS_STEPS 10000 /* of SQLite's machine, between looks at the limits */
+#define PROGRESS_STEPS 200 /* of SQLite's machine, between checks for cancellation */
+#define PROGRESS_CALLS 10  /* of those checks for each check of the limits */
 #define NAME_SIZE_MAX  256
 #define SORT_SHARE     4   /* of the memory of all queries */
 #define SORT_PAGES_MIN 250 /* SQLite gathers as many before it uses files */
@@ -34,7 +37,7 @@ static int authorize(void *arg, int action, const char *first, const char *secon
     case SQLITE_RECURSIVE:
         return SQLITE_OK;
     case SQLITE_FUNCTION:
-        return sqlite3_stricmp(second, "load_extension") == 0 ? SQLITE_DENY : SQLITE_OK;
+        return query_functions_allows(second) ? SQLITE_OK : SQLITE_DENY;
     default:
         return SQLITE_DENY;
     }
@@ -42,7 +45,10 @@ static int authorize(void *arg, int action, const char *first, const char *secon
 
 static int progress(void *arg)
 {
-    const struct query_engine *engine = arg;
+    struct query_engine *engine = arg;
+    if (++engine->progress_count % PROGRESS_CALLS != 0 &&
+        !atomic_load_explicit(&engine->meter->is_cancelled, memory_order_relaxed))
+        return 0;
     return !query_meter_check(engine->meter);
 }
 
@@ -79,6 +85,7 @@ static int set_sort_size(struct query_engine *engine)
 
 static int configure(struct query_engine *engine)
 {
+    const char *modules[] = {"json_each", "json_tree", "jsonb_each", "jsonb_tree", NULL};
     sqlite3 *db = engine->db;
     set_limits(db);
     sqlite3_set_authorizer(db, authorize, engine);
@@ -87,6 +94,10 @@ static int configure(struct query_engine *engine)
     /* "paid" is a column, never a text: a mistyped name must not become one silently */
     if (!result)
         result = sqlite3_db_config(db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
+    if (!result)
+        result = sqlite3_drop_modules(db, modules); /* all but these */
+    if (!result)
+        result = query_functions_bound(db, engine->meter);
     if (!result)
         result = sqlite3_create_module(db, "leat_topic", &query_topic_module, engine);
     if (!result)
@@ -232,20 +243,64 @@ static enum err make_topic(struct query_engine *engine, const char *name)
     query_spelling_part(engine->text, name, engine->spellings, &engine->spelling_count);
     topic->next = engine->topics;
     engine->topics = topic;
-    return make_table(engine, "main", name, "leat_topic");
+    enum err err = query_names_apply(topic);
+    return err ? err : make_table(engine, "main", name, "leat_topic");
 }
 
-/* What is missing becomes a table. Other errors are the query's. */
+static enum err remake_topic(struct query_engine *engine, struct query_topic *topic)
+{
+    char *sql = sqlite3_mprintf("DROP TABLE main.\"%w\"", topic->table);
+    int result = sql ? execute(engine, sql) : SQLITE_NOMEM;
+    sqlite3_free(sql);
+    topic->is_changed = false;
+    enum err err = result ? query_engine_fail(engine, result) : query_names_apply(topic);
+    return err ? err : make_table(engine, "main", topic->table, "leat_topic");
+}
+
+/* The column that SQLite's message misses, without its table; null: it has another complaint. */
+static struct slice missing_column(const struct query_engine *engine, const char *message)
+{
+    static const char missing[] = "no such column: ", joined[] = "cannot join using column ";
+    const char *end = strstr(message, " - column not present");
+    if (end && strncmp(message, joined, sizeof(joined) - 1) == 0) {
+        message += sizeof(joined) - 1;
+        return slice_make(message, (size_t)(end - message));
+    }
+    if (strncmp(message, missing, sizeof(missing) - 1) != 0)
+        return SLICE_NULL;
+    return query_spelling_column(engine->text, message + sizeof(missing) - 1);
+}
+
+static enum err make_column(struct query_engine *engine, struct slice name, int result)
+{
+    enum err err = query_names_add(engine, name);
+    if (err)
+        return query_engine_fail(engine, err == ERR_NO_MEMORY ? SQLITE_NOMEM : result);
+    for (struct query_topic *topic = engine->topics; topic && !err; topic = topic->next)
+        if (topic->is_changed)
+            err = remake_topic(engine, topic);
+    return err;
+}
+
+/* What is missing becomes a table or a column. Other errors are the query's. */
 static enum err make_missing(struct query_engine *engine, int result)
 {
     static const char missing[] = "no such table: ";
     const char *message = sqlite3_errmsg(engine->db);
     char name[NAME_SIZE_MAX];
+    struct slice column = result == SQLITE_ERROR ? missing_column(engine, message) : SLICE_NULL;
+    if (column.size > 0)
+        return make_column(engine, column, result);
     if (result != SQLITE_ERROR || strncmp(message, missing, sizeof(missing) - 1) != 0)
         return query_engine_fail(engine, result);
     message += sizeof(missing) - 1;
     if (strlen(message) >= sizeof(name))
         return query_engine_fail(engine, result);
+    if (engine->table_count++ == QUERY_ENGINE_TABLES_MAX) {
+        diag_set(&engine->meter->diag, "The query has more than %d tables.",
+                 QUERY_ENGINE_TABLES_MAX);
+        return fail(engine, ERR_LIMIT);
+    }
     memcpy(name, message, strlen(message) + 1);
     return sqlite3_strnicmp(name, "sys.", 4) == 0 ? make_system(engine, name + 4)
                                                   : make_topic(engine, name);
@@ -291,7 +346,7 @@ enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sql
         return query_engine_fail(engine, SQLITE_NOMEM);
     memcpy(engine->text, sql.data, sql.size);
     engine->sql = sql = slice_make(engine->text, sql.size);
-    for (size_t made = 0; made <= QUERY_ENGINE_TABLES_MAX; made++) {
+    while (query_meter_check(engine->meter)) {
         const char *rest;
         sqlite3_stmt *statement;
         int result = sqlite3_prepare_v3(engine->db, (const char *)sql.data, (int)sql.size, 0,
@@ -306,6 +361,5 @@ enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sql
         if (err)
             return err;
     }
-    diag_set(&engine->meter->diag, "The query has more than %d tables.", QUERY_ENGINE_TABLES_MAX);
-    return fail(engine, ERR_LIMIT);
+    return engine->meter->err;
 }

@@ -20,6 +20,7 @@ struct query_engine {
     struct query_desk *desk;
     struct query_meter *meter;
     const struct broker_caller *caller;
+    bool is_tail; /* EMIT CHANGES */
     /* the engine's own */
     sqlite3 *db;
     char *text; /* of the query; names in it may change */
@@ -30,11 +31,13 @@ struct query_engine {
     struct query_topic *topics; /* those that the text names, the newest first */
     const struct query_table *systems[QUERY_ENGINE_TABLES_MAX]; /* likewise, in their order */
     size_t system_count;
-    bool is_counting;  /* the query only counts: a row stands for many records (query/count.h) */
-    bool counts_times; /* then: its rows have the least and the greatest time of a partition */
-    int64_t row_count; /* for how many the current one does */
-    struct diag note;  /* why rows are missing that nobody could say; empty: none are */
-    bool is_trusted;   /* a statement of the engine itself may do everything */
+    size_t table_count; /* of both kinds */
+    bool is_counting;   /* the query only counts: a row stands for many records (query/count.h) */
+    bool counts_times;  /* then: its rows have the least and the greatest time of a partition */
+    int64_t row_count;  /* for how many the current one does */
+    struct diag note;   /* why rows are missing that nobody could say; empty: none are */
+    unsigned progress_count;
+    bool is_trusted; /* a statement of the engine itself may do everything */
 };
 
 /* Errors of all functions: the meter's err and diag say what is wrong. */

@@ -32,7 +32,8 @@ static void offer_columns(const struct query_engine *engine, struct nearest *nea
     const char *name;
     for (const struct query_topic *topic = engine->topics; topic; topic = topic->next)
         for (size_t i = 0; i < topic->fields.count; i++)
-            nearest_offer(nearest, slice_text(topic->fields.list[i].name));
+            if (topic->fields.list[i].seen)
+                nearest_offer(nearest, slice_text(topic->fields.list[i].name));
     for (size_t i = 0; engine->topics && (name = query_topic_column(i)); i++)
         nearest_offer(nearest, slice_text(name));
     for (size_t i = 0; i < engine->system_count; i++)
@@ -110,7 +111,8 @@ static void explain(struct query_engine *engine, const char *message, struct tex
     const char *rest;
     if ((rest = behind(message, "no such column: ")))
         explain_column(engine, rest, out);
-    else if ((rest = behind(message, "no such function: "))) {
+    else if ((rest = behind(message, "no such function: ")) ||
+             (rest = behind(message, "not authorized to use function: "))) {
         text_add_format(out, "There is no function %s.", rest);
         add_advice(query_advice_function(slice_text(rest)), out);
     } else if ((rest = behind(message, "ambiguous column name: ")))
@@ -133,5 +135,22 @@ void query_fault_explain(struct query_engine *engine, const char *message)
     text_init(&words);
     explain(engine, message, &words);
     diag_set(&engine->meter->diag, "%s", words.failed ? err_text(ERR_NO_MEMORY) : words.data);
+    text_deinit(&words);
+}
+
+void query_fault_note_field(struct query_engine *engine, struct slice name)
+{
+    struct nearest nearest;
+    struct text words;
+    nearest_init(&nearest, name);
+    offer_columns(engine, &nearest);
+    text_init(&words);
+    text_add_format(&words, "The newest records have no field %.*s.", (int)name.size,
+                    (const char *)name.data);
+    if (nearest.best.data)
+        text_add_format(&words, " Did you mean %.*s?", (int)nearest.best.size,
+                        (const char *)nearest.best.data);
+    if (!words.failed)
+        diag_set(&engine->note, "%s", words.data);
     text_deinit(&words);
 }

@@ -43,7 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const struct query_field *one = &fields.list[fields.count - 1];
         struct slice value;
         struct query_wanted wanted = {.fields = &one, .values = &value, .count = 1};
-        query_fields_extract(&wanted, slice_make(data, size));
+        CHECK(query_fields_extract(&wanted, slice_make(data, size)));
         CHECK(value.data);
     }
     query_fields_deinit(&fields);

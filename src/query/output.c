@@ -8,6 +8,7 @@
 
 #include "base/base64.h"
 #include "base/digits.h"
+#include "query/fields.h"
 
 /* Objects have each name once: a second id is id:1, as in SQLite's own subqueries. */
 static void unique_name(sqlite3_stmt *statement, int column, struct text *out)
@@ -36,6 +37,23 @@ static void add_cell(struct text *out, struct slice text)
     text_add_text(out, "\"");
 }
 
+/* Spreadsheets would run a text that begins like a formula: an apostrophe keeps it a text. */
+static void add_csv_text(struct text *out, struct slice text)
+{
+    bool is_formula = text.size > 0 && strchr("=+-@\t\r", text.data[0]);
+    if (!is_formula) {
+        add_cell(out, text);
+        return;
+    }
+    struct text safe;
+    text_init(&safe);
+    text_add_text(&safe, "'");
+    text_add(&safe, text);
+    add_cell(out, text_slice(&safe));
+    out->failed |= safe.failed;
+    text_deinit(&safe);
+}
+
 enum err query_output_init(struct query_output *output, enum query_format format,
                            sqlite3_stmt *statement)
 {
@@ -55,7 +73,7 @@ enum err query_output_init(struct query_output *output, enum query_format format
         text_add_text(&output->names[i], ":");
         if (format == QUERY_FORMAT_CSV) {
             text_add_text(&output->text, i ? "," : "");
-            add_cell(&output->text, text_slice(&name));
+            add_csv_text(&output->text, text_slice(&name));
         }
         output->text.failed |= output->names[i].failed || name.failed;
     }
@@ -84,7 +102,7 @@ void query_output_add_columns(struct query_output *output, sqlite3_stmt *stateme
         text_add_text(out, i ? ",{\"name\":" : "{\"name\":");
         text_add(out, slice_make(name->data + 1, name->size - 2));
         text_add_text(out, ",\"type\":");
-        text_add_json(out, slice_text(type ? type : ""));
+        text_add_json(out, slice_text(type ? query_fields_shown_type(type) : ""));
         text_add_text(out, "}");
     }
     text_add_text(out, "]}\n");
@@ -153,23 +171,6 @@ static void add_json(struct text *out, sqlite3_stmt *statement, int column)
     default:
         text_add_text(out, "null");
     }
-}
-
-/* Spreadsheets would run a text that begins like a formula: an apostrophe keeps it a text. */
-static void add_csv_text(struct text *out, struct slice text)
-{
-    bool is_formula = text.size > 0 && strchr("=+-@\t\r", text.data[0]);
-    if (!is_formula) {
-        add_cell(out, text);
-        return;
-    }
-    struct text safe;
-    text_init(&safe);
-    text_add_text(&safe, "'");
-    text_add(&safe, text);
-    add_cell(out, text_slice(&safe));
-    out->failed |= safe.failed;
-    text_deinit(&safe);
 }
 
 static void add_csv(struct text *out, sqlite3_stmt *statement, int column)

@@ -2,9 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The text of a plan is the used columns in hexadecimal, a blank, the column that must have a
-// value, a blank, and a letter for each value: p = partition, o = offset, t = time, k = key, e =
-// that column; behind it '=', '<', '>', or '[' for <=, ']' for >=. SQLite checks those
-// again that is_exact() does not vouch for: a plan may let too much through there.
+// value, a blank, and a letter for each value: p = partition, o = offset, t = time, k = key, K =
+// key that is_exact() vouches for, e = that column; behind it '=', '<', '>', or '[' for <=, ']' for
+// >=. SQLite checks those again that is_exact() does not vouch for: a plan may let too much through
+// there.
 #include "query/plan.h"
 
 #include <math.h>
@@ -61,6 +62,11 @@ static char sign_of(unsigned char operation)
     }
 }
 
+bool query_plan_key_is_text(struct slice key)
+{
+    return key.size == 0 || (!memchr(key.data, 0, key.size) && text_is_utf8(key));
+}
+
 /* Whether the log leaves out exactly the records that SQLite would: then it need not look again. */
 static bool is_exact(sqlite3_index_info *info, int i, char letter, char sign)
 {
@@ -68,7 +74,7 @@ static bool is_exact(sqlite3_index_info *info, int i, char letter, char sign)
     if (letter == 'k')
         return sqlite3_vtab_rhs_value(info, i, &value) == SQLITE_OK &&
                sqlite3_value_type(value) == SQLITE_TEXT &&
-               text_is_utf8(
+               query_plan_key_is_text(
                    slice_make(sqlite3_value_text(value), (size_t)sqlite3_value_bytes(value)));
     return letter == 'p' || letter == 'o' || (letter == 't' && sign != '=');
 }
@@ -112,17 +118,22 @@ static void take_conditions(struct chooser *chooser)
     for (int i = 0; i < info->nConstraint && chooser->value_count < VALUES_MAX; i++) {
         const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
         char sign = constraint->usable ? sign_of(constraint->op) : (char)0;
-        char letter = sign ? letter_in(chooser, constraint->iColumn, sign) : (char)0;
-        bool is_useful = letter && sign && (letter != 'k' || sign == '=') &&
-                         (letter != 't' || sign == '=' || sign == '>' || sign == ']');
         /* NOCASE finds more than the log would */
-        is_useful = is_useful && strcmp(sqlite3_vtab_collation(info, i), "BINARY") == 0;
-        if (!is_useful)
+        if (!sign || strcmp(sqlite3_vtab_collation(info, i), "BINARY") != 0)
             continue;
-        chooser->text[chooser->size++] = letter;
+        /* SQLite would check each value of IN again without the affinity of its subquery. */
+        bool is_number = letter_of(constraint->iColumn) && constraint->iColumn != QUERY_COLUMN_KEY;
+        if (!is_number && sqlite3_vtab_in(info, i, -1))
+            continue;
+        char letter = letter_in(chooser, constraint->iColumn, sign);
+        if (!letter || (letter == 'k' && sign != '=') ||
+            (letter == 't' && (sign == '<' || sign == '[')))
+            continue;
+        bool is_omitted = is_exact(info, i, letter, sign);
+        chooser->text[chooser->size++] = letter == 'k' && is_omitted ? (char)'K' : letter;
         chooser->text[chooser->size++] = sign;
         info->aConstraintUsage[i].argvIndex = ++chooser->value_count;
-        info->aConstraintUsage[i].omit = is_exact(info, i, letter, sign);
+        info->aConstraintUsage[i].omit = is_omitted;
         if (letter == 'k' && key >= 0)
             info->aConstraintUsage[key].omit = 0;
         key = letter == 'k' ? i : key;
@@ -233,11 +244,13 @@ void query_plan_read(struct query_plan *plan, int number, const char *text, sqli
     plan->equal_column = (int)strtol(letters, &letters, 10);
     for (letters++; *letters; letters += 2, values++) {
         struct query_range bound;
-        if (letters[0] == 'k' || letters[0] == 'e') {
+        bool is_key = letters[0] == 'k' || letters[0] == 'K';
+        if (is_key || letters[0] == 'e') {
             bool is_first = !plan->equal;
             plan->is_empty |= sqlite3_value_type(*values) == SQLITE_NULL;
             plan->is_narrow |= !is_first;
-            plan->key = letters[0] == 'k' ? *values : plan->key;
+            plan->key = is_key ? *values : plan->key;
+            plan->is_key_exact = is_key ? letters[0] == 'K' : plan->is_key_exact;
             plan->equal = is_first ? *values : plan->equal;
             continue;
         }

@@ -17,6 +17,9 @@ enum query_column {
     QUERY_COLUMN_HEADERS,
     QUERY_COLUMN_SUBJECT,
     QUERY_COLUMN_SIZE,
+    QUERY_COLUMN_RAW_KEY, /* the stored bytes; hidden from SELECT * */
+    QUERY_COLUMN_RAW_VALUE,
+    QUERY_COLUMN_RAW_HEADERS,
     QUERY_COLUMN_FIELDS,
 };
 
@@ -45,10 +48,13 @@ struct query_plan {
     struct query_range offsets;
     struct query_range partitions; /* low to high - 1 */
     sqlite3_value *key;            /* NULL: any */
-    int equal_column;              /* that must have this value; -1: none */
+    bool is_key_exact; /* the key is a constant text, which SQLite does not check again */
+    int equal_column;  /* that must have this value; -1: none */
     sqlite3_value *equal;
     bool is_narrow;     /* by other conditions, too */
     bool is_empty;      /* no record can fit */
     bool has_text_time; /* times shall be after a text that is no number */
 };
 void query_plan_read(struct query_plan *plan, int number, const char *text, sqlite3_value **values);
+/* Whether _key is a text or a BLOB. A key with a zero byte is most often a binary number. */
+bool query_plan_key_is_text(struct slice key);

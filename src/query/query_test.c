@@ -57,7 +57,7 @@ static void fields_are_columns(void **state)
 {
     expect("SELECT id, status, total, tags FROM orders WHERE id IS NOT NULL ORDER BY id",
            "{\"id\":1,\"status\":\"paid\",\"total\":9.5,\"tags\":\"[1,2]\"}\n"
-           "{\"id\":2,\"status\":\"open\",\"total\":20.0,\"tags\":null}\n"
+           "{\"id\":2,\"status\":\"open\",\"total\":20,\"tags\":null}\n"
            "{\"id\":3,\"status\":\"päid \\\"x\\\"\",\"total\":-125.0,\"tags\":null}\n");
     expect("SELECT count(*) AS n, sum(total) AS sum FROM orders", "{\"n\":5,\"sum\":-95.5}\n");
     expect("SELECT _partition, _offset, _timestamp, _key, _value, _headers FROM Orders "

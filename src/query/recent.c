@@ -93,11 +93,13 @@ static void add_condition(sqlite3_str *sql, const struct query_topic *topic,
     int number = 3 + (*value_count)++;
     info->aConstraintUsage[i].argvIndex = *value_count;
     /* the type of an expression may change how it compares with a text; a parameter has none */
-    if (sqlite3_vtab_rhs_value(info, i, &value) == SQLITE_OK || type[0] == 'I' || type[0] == 'R')
+    if (sqlite3_vtab_rhs_value(info, i, &value) == SQLITE_OK || type[0] == 'I' || type[0] == 'N')
         sqlite3_str_appendf(sql, " AND \"%w\" %s ?%d", name, sign, number);
     else
-        sqlite3_str_appendf(sql, " AND (typeof(?%d) <> 'text' OR \"%w\" %s ?%d)", number, name,
-                            sign, number);
+        sqlite3_str_appendf(sql,
+                            " AND (\"%w\" %s ?%d OR typeof(\"%w\") = 'text' AND typeof(?%d) <> "
+                            "'text')",
+                            name, sign, number, name, number);
 }
 
 static bool is_used(uint64_t columns, size_t column)

@@ -129,3 +129,51 @@ void query_spelling_part(char *sql, const char *name, char *firsts, size_t *coun
         ++*count;
     }
 }
+
+/* --- columns ---------------------------------------------------------------------------------- */
+
+void query_spelling_visit(char *sql, query_spelling_fn visit, void *arg)
+{
+    static const char *const comparisons[] = {"IN", "IS", NULL};
+    static const char *const fillers[] = {"NOT", "SELECT", "DISTINCT", NULL};
+    static const char *const before_others[] = {"AS", "FROM", "JOIN", NULL};
+    struct scan scan = {.at = sql};
+    struct token token, last = {0};
+    struct slice left = SLICE_NULL; /* the name before */
+    bool is_left_key = false, compares = false;
+    for (; (token = token_next(&scan)).kind; last = token) {
+        bool is_comparison = strchr("=<>!", token.kind) || is_word(&token, comparisons);
+        compares |= is_comparison;
+        if (is_comparison || strchr("(.", token.kind) || is_word(&token, fillers) ||
+            *skip_blanks(scan.at) == '.')
+            continue;
+        bool is_column = token.kind == 'n' && !is_word(&last, before_others) && last.kind != ':';
+        bool is_key = is_column && token.size == 4 && strncasecmp(token.start, "_key", 4) == 0;
+        if (is_key && compares && left.data)
+            visit(arg, left, true);
+        left = is_column ? slice_make(token.start, token.size) : SLICE_NULL;
+        if (is_column)
+            visit(arg, left, is_left_key && compares);
+        is_left_key = is_key;
+        compares = false;
+    }
+}
+
+struct slice query_spelling_column(char *sql, const char *message)
+{
+    const char *advice = strstr(message, "\" - should this be"); /* from newer versions */
+    if (advice && advice > message && message[0] == '"')
+        return slice_make(message + 1, (size_t)(advice - message - 1));
+    struct scan scan = {.at = sql};
+    struct slice whole = slice_text(message);
+    size_t size = 0;
+    /* A name in quotes may contain points: take the longest name that ends the message. */
+    for (struct token token; (token = token_next(&scan)).kind;) {
+        if (token.kind != 'n' || token.size <= size || token.size > whole.size)
+            continue;
+        const char *start = message + whole.size - token.size;
+        if ((start == message || start[-1] == '.') && memcmp(start, token.start, token.size) == 0)
+            size = token.size;
+    }
+    return size > 0 ? slice_make(message + whole.size - size, size) : whole;
+}

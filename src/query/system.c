@@ -207,6 +207,13 @@ static int table_connect(sqlite3 *db, void *arg, int count, const char *const *w
     return result;
 }
 
+/* If xCreate were xConnect, the name of the module would be a table, too. */
+static int table_create(sqlite3 *db, void *arg, int count, const char *const *words,
+                        sqlite3_vtab **out, char **message)
+{
+    return table_connect(db, arg, count, words, out, message);
+}
+
 static int table_disconnect(sqlite3_vtab *base)
 {
     struct system_table *table = table_of(base);
@@ -305,7 +312,7 @@ static int cursor_row(sqlite3_vtab_cursor *base, sqlite3_int64 *out)
 }
 
 const sqlite3_module query_system_module = {
-    .xCreate = table_connect,
+    .xCreate = table_create,
     .xConnect = table_connect,
     .xBestIndex = table_plan,
     .xDisconnect = table_disconnect,

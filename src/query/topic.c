@@ -9,8 +9,10 @@
 #include "query/lookup.h"
 #include "query/recent.h"
 
-#define SAMPLE_RECORDS    100 /* of a partition */
-#define SAMPLE_PARTITIONS 8
+#define SAMPLE_RECORDS     100 /* of a partition */
+#define SAMPLE_PARTITIONS  8
+#define SEARCH_RECORDS_MAX 100000 /* of a topic that is searched for a field before the query */
+#define SEARCH_BYTES_MAX   ((uint64_t)32 << 20)
 
 static const char *const columns[][2] = {
     [QUERY_COLUMN_TOPIC] = {"_topic", "TEXT"},
@@ -22,12 +24,24 @@ static const char *const columns[][2] = {
     [QUERY_COLUMN_HEADERS] = {"_headers", "TEXT"},
     [QUERY_COLUMN_SUBJECT] = {"_subject", "TEXT"},
     [QUERY_COLUMN_SIZE] = {"_size", "INTEGER"},
+    [QUERY_COLUMN_RAW_KEY] = {"_raw_key", "BLOB HIDDEN"},
+    [QUERY_COLUMN_RAW_VALUE] = {"_raw_value", "BLOB HIDDEN"},
+    [QUERY_COLUMN_RAW_HEADERS] = {"_raw_headers", "TEXT HIDDEN"},
 };
 _Static_assert(COUNT_OF(columns) == QUERY_COLUMN_FIELDS, "fields follow the columns of all topics");
 
 const char *query_topic_column(size_t index)
 {
     return index < COUNT_OF(columns) ? columns[index][0] : NULL;
+}
+
+bool query_topic_is_column(struct slice name)
+{
+    for (size_t i = 0; i < COUNT_OF(columns); i++)
+        if (strlen(columns[i][0]) == name.size &&
+            sqlite3_strnicmp(columns[i][0], (const char *)name.data, (int)name.size) == 0)
+            return true;
+    return false;
 }
 
 size_t query_topic_column_count(const struct query_topic *topic)
@@ -109,6 +123,53 @@ static void learn(struct query_topic *topic)
         sample_learn(topic, &samples[i]);
 }
 
+static enum query_topic_search sample_search(struct query_topic *topic, struct sample *sample,
+                                             struct query_wanted *wanted)
+{
+    struct text scratch;
+    enum err err = ERR_OK;
+    text_init(&scratch);
+    while (!err && !wanted->values[0].data && query_meter_check(topic->engine->meter)) {
+        err = query_reader_next(&sample->reader);
+        if (!err &&
+            !query_fields_extract(
+                wanted, query_decode_value(&topic->decode, &sample->reader.record, &scratch)))
+            err = ERR_NO_MEMORY;
+    }
+    text_deinit(&scratch);
+    query_reader_close(&sample->reader);
+    if (wanted->values[0].data)
+        return QUERY_TOPIC_FOUND;
+    return err == ERR_NOT_FOUND ? QUERY_TOPIC_ABSENT : QUERY_TOPIC_UNKNOWN;
+}
+
+enum query_topic_search query_topic_search(struct query_topic *topic, struct slice name)
+{
+    struct query_fields fields = {0};
+    struct slice value = SLICE_NULL;
+    const struct query_field *field = query_fields_add(&fields, name);
+    struct query_wanted wanted = {.fields = &field, .values = &value, .count = 1};
+    enum query_topic_search result = field && topic->record_count <= SEARCH_RECORDS_MAX
+                                         ? QUERY_TOPIC_ABSENT
+                                         : QUERY_TOPIC_UNKNOWN;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < topic->source.topic->partition_count; i++) {
+        struct sample sample;
+        if (result != QUERY_TOPIC_ABSENT ||
+            topic->source.spans[i].high <= topic->source.spans[i].low)
+            continue;
+        result = QUERY_TOPIC_UNKNOWN;
+        if (!sample_begin(topic, i, &sample))
+            break;
+        sample.meter.bytes += bytes;
+        sample.meter.bytes_max = SEARCH_BYTES_MAX;
+        result = sample_search(topic, &sample, &wanted);
+        bytes = sample.meter.bytes;
+    }
+    query_fields_deinit(&fields);
+    return result;
+}
+
 enum query_source_fault query_topic_open(struct query_engine *engine, struct slice name,
                                          const char *table, struct query_topic **out)
 {
@@ -168,14 +229,6 @@ static void add_name(struct text *out, const char *name)
     text_add_text(out, "\" ");
 }
 
-static bool is_column(const struct query_field *field)
-{
-    for (size_t i = 0; i < COUNT_OF(columns); i++)
-        if (sqlite3_stricmp(columns[i][0], field->name) == 0)
-            return true;
-    return false;
-}
-
 static int declare(sqlite3 *db, struct query_topic *topic)
 {
     struct text sql;
@@ -201,7 +254,7 @@ static void drop_fields(struct query_fields *fields)
 {
     size_t kept = 0;
     for (size_t i = 0; i < fields->count; i++) {
-        if (is_column(&fields->list[i]))
+        if (query_topic_is_column(slice_text(fields->list[i].name)))
             free(fields->list[i].name);
         else
             fields->list[kept++] = fields->list[i];
@@ -214,6 +267,10 @@ static int table_connect(sqlite3 *db, void *arg, int count, const char *const *w
 {
     struct query_engine *engine = arg;
     struct query_topic *topic = engine->topics;
+    while (topic && strcmp(topic->table, words[2]) != 0)
+        topic = topic->next;
+    if (!topic)
+        return SQLITE_ERROR;
     struct topic_table *table = calloc(1, sizeof(*table));
     if (!table)
         return SQLITE_NOMEM;
@@ -225,6 +282,13 @@ static int table_connect(sqlite3 *db, void *arg, int count, const char *const *w
     else
         *out = &table->base;
     return result;
+}
+
+/* If xCreate were xConnect, the name of the module would be a table, too. */
+static int table_create(sqlite3 *db, void *arg, int count, const char *const *words,
+                        sqlite3_vtab **out, char **message)
+{
+    return table_connect(db, arg, count, words, out, message);
 }
 
 static int table_disconnect(sqlite3_vtab *base)
@@ -353,7 +417,7 @@ static int cursor_row(sqlite3_vtab_cursor *base, sqlite3_int64 *out)
 }
 
 const sqlite3_module query_topic_module = {
-    .xCreate = table_connect,
+    .xCreate = table_create,
     .xConnect = table_connect,
     .xBestIndex = table_plan,
     .xDisconnect = table_disconnect,

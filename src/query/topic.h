@@ -9,6 +9,8 @@
 
 #define QUERY_TOPIC_KEPT 8 /* partitions */
 
+enum query_topic_search { QUERY_TOPIC_ABSENT, QUERY_TOPIC_FOUND, QUERY_TOPIC_UNKNOWN };
+
 /* Lives as long as the engine. */
 struct query_topic {
     struct query_topic *next;
@@ -16,10 +18,12 @@ struct query_topic {
     struct query_source source;
     struct query_decode decode;
     struct query_fields fields;
-    char *table;                  /* its name in the database */
-    struct query_lookup *lookups; /* query/lookup.h */
-    int64_t record_count;         /* about */
-    bool is_recent;               /* query/recent.h reads it, in any order */
+    char *table;                    /* its name in the database */
+    struct query_lookup *lookups;   /* query/lookup.h */
+    int64_t record_count;           /* about */
+    bool is_recent;                 /* query/recent.h reads it, in any order */
+    bool is_changed;                /* it has fields that its table lacks */
+    enum query_topic_search search; /* the result for the last missing field */
     struct query_reader_kept kept[QUERY_TOPIC_KEPT];
 };
 
@@ -27,10 +31,13 @@ struct query_topic {
 enum query_source_fault query_topic_open(struct query_engine *engine, struct slice name,
                                          const char *table, struct query_topic **out);
 void query_topic_close(struct query_topic *topic);
+/* Looks for a record that has the field. UNKNOWN: the topic is too large, or cannot be read. */
+enum query_topic_search query_topic_search(struct query_topic *topic, struct slice name);
 /* For readers of that partition. NULL: none. */
 struct query_reader_kept *query_topic_kept(struct query_topic *topic, uint32_t partition);
 /* The name of a column that every topic has; NULL: no more. */
 const char *query_topic_column(size_t index);
+bool query_topic_is_column(struct slice name);
 /* All columns of a topic, with its fields. */
 size_t query_topic_column_count(const struct query_topic *topic);
 const char *query_topic_name_of(const struct query_topic *topic, size_t column);

@@ -17,7 +17,7 @@ from lib.seed import SEED
 QUERIES = 150 // case.SLOWER
 RECORDS = 400
 TYPES = {"_partition": "INTEGER", "_offset": "INTEGER", "_timestamp": "INTEGER", "_key": "TEXT",
-         "_value": "TEXT", "id": "INTEGER", "status": "TEXT", "total": "REAL", "flag": "INTEGER"}
+         "_value": "TEXT", "id": "", "status": "", "total": "", "flag": ""}
 NUMBERS = ("_partition", "_offset", "_timestamp", "id", "total", "flag")
 TIMES = ("min(_timestamp)", "max(_timestamp)", "count(*)")
 STATES = ("paid", "open", "failed", "geprüft")
