@@ -130,6 +130,9 @@ bool admin_write(struct admin_call *call, struct slice piece);
 bool admin_is_full(const struct admin_call *call);
 /* is_whole false: it failed on its way, and the client shall notice. */
 void admin_end(struct admin_call *call, bool is_whole);
+/* Ends an answer that failed on its way. A client that has sent "TE: trailers" gets the message as
+ * a JSON string in the trailer field Leat-Error; for others the answer breaks off. */
+void admin_end_failed(struct admin_call *call, const char *message);
 
 struct admin_watch {
     void (*gone)(void *arg);    /* the client has left; the answer has to be ended all the same */

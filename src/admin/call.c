@@ -179,6 +179,21 @@ void admin_end(struct admin_call *call, bool is_whole)
     call_free(call);
 }
 
+void admin_end_failed(struct admin_call *call, const char *message)
+{
+    struct slice codings = admin_http_field(&call->request, "te");
+    struct text text;
+    text_init(&text);
+    text_add_text(&text, "0\r\nLeat-Error: ");
+    text_add_json(&text, slice_text(message));
+    text_add_text(&text, "\r\n\r\n");
+    if (call->conn && call->is_chunked && !call->head_only && !text.failed && codings.data &&
+        memmem(codings.data, codings.size, "trailers", strlen("trailers")))
+        (void)conn_write(call->conn->conn, text_slice(&text));
+    text_deinit(&text);
+    admin_end(call, false);
+}
+
 void admin_watch(struct admin_call *call, const struct admin_watch *watch)
 {
     call->watch = *watch;

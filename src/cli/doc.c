@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/doc.h"
 
+#include "cli/escape.h"
+
 static struct cli_doc *node(struct cli *cli, enum cli_doc_kind kind, const char *name)
 {
     struct cli_doc *made = cli_alloc(cli, 1, sizeof(*made));
@@ -91,6 +93,8 @@ static void render(struct cli *cli, const struct cli_doc *doc, struct text *out)
         break;
     case CLI_FORMAT_CSV:
         cli_doc_csv(doc, out);
+        if (style.escape)
+            cli_escape_csv(out);
         break;
     default:
         cli_doc_text(doc, &style, out);

@@ -110,21 +110,28 @@ void cli_doc_yaml(const struct cli_doc *doc, struct text *out)
         add_yaml(doc, 0, out);
 }
 
+/* A spreadsheet would run a text that begins like a formula; an apostrophe keeps it a text. A
+ * number, such as the value -1 of a setting, is harmless. */
+static bool is_formula(struct slice text)
+{
+    double number;
+    return text.size > 0 && text.data[0] && strchr("=+-@\t\r", text.data[0]) &&
+           !text_parse_double(text, &number);
+}
+
 static void add_cell(struct slice text, struct text *out)
 {
-    bool quote = memchr(text.data, ',', text.size) || memchr(text.data, '"', text.size) ||
-                 memchr(text.data, '\n', text.size) || memchr(text.data, '\r', text.size);
-    if (!quote) {
-        text_add(out, text);
-        return;
-    }
-    text_add_text(out, "\"");
+    bool is_quoted = false;
+    for (size_t i = 0; i < text.size; i++)
+        is_quoted |= strchr("\",\r\n;\t", text.data[i]) != NULL;
+    text_add_text(out, is_quoted ? "\"" : "");
+    text_add_text(out, is_formula(text) ? "'" : "");
     for (size_t i = 0; i < text.size; i++) {
         if (text.data[i] == '"')
             text_add_text(out, "\"");
         text_add(out, slice_make(text.data + i, 1));
     }
-    text_add_text(out, "\"");
+    text_add_text(out, is_quoted ? "\"" : "");
 }
 
 static void add_csv_value(const struct cli_doc *doc, struct text *out)

@@ -35,6 +35,23 @@ void cli_escape_add(struct text *out, struct slice bytes, enum cli_escape how)
     }
 }
 
+void cli_escape_csv(struct text *csv)
+{
+    struct text out;
+    struct slice rest = text_slice(csv);
+    text_init(&out);
+    while (rest.size > 0) {
+        const uint8_t *end = memmem(rest.data, rest.size, "\r\n", 2);
+        size_t size = end ? (size_t)(end - rest.data) : rest.size;
+        cli_escape_add(&out, slice_make(rest.data, size), CLI_ESCAPE_LINES);
+        size += end != NULL; /* the terminal needs no CR */
+        rest = slice_make(rest.data + size, rest.size - size);
+    }
+    out.failed |= csv->failed;
+    text_deinit(csv);
+    *csv = out;
+}
+
 static size_t width_of(int32_t code)
 {
     if ((code >= 0x0300 && code <= 0x036f) || (code >= 0x200b && code <= 0x200f) ||

@@ -12,6 +12,8 @@ enum cli_escape {
 /* Adds bytes to *out; control characters, invalid UTF-8 and characters that turn the direction of
  * text become \xNN or \u{NNNN}. */
 void cli_escape_add(struct text *out, struct slice bytes, enum cli_escape how);
+/* Makes CSV harmless in place: like CLI_ESCAPE_LINES, and lines may end with CR and LF. */
+void cli_escape_csv(struct text *csv);
 /* Columns that UTF-8 text takes in a terminal: one a code point, two for wide East Asian ones and
  * emoji, none for combining marks. */
 size_t cli_escape_width(struct slice text);

@@ -163,6 +163,10 @@ static enum cli_exit read_rows(struct asking *asking)
     while (!result && !is_over && asking->is_read) {
         result = cli_web_read(&asking->web, &text, &is_over);
         if (asking->cli->format == CLI_FORMAT_CSV) {
+            if (asking->cli->out_is_terminal)
+                cli_escape_csv(&text);
+            if (text.failed)
+                cli_out_of_memory();
             asking->is_read = cli_write(text_slice(&text));
             text_clear(&text);
         } else if (text.size > 0) {
@@ -178,6 +182,8 @@ static enum cli_exit read_rows(struct asking *asking)
     if (asking->is_read && asking->cli->format == CLI_FORMAT_JSON)
         (void)cli_write(asking->is_first ? SLICE_LITERAL("[]\n") : SLICE_LITERAL("\n]\n"));
     (void)fflush(stdout);
+    if (asking->web.error.data)
+        diag_set(&asking->error, "%s", cli_string(asking->cli, asking->web.error));
     if (!result && asking->error.text[0])
         result = cli_fail(asking->cli, CLI_PARTIAL, NULL, "%s", asking->error.text);
     return result;

@@ -114,10 +114,11 @@ static enum cli_exit send_all(struct cli_web *web, const char *path, struct slic
                     web->host, is_v6 ? "]" : "", web->port);
     if (web->login)
         text_add_format(&text, "Authorization: %s\r\n", web->login);
-    text_add_format(&text,
-                    "User-Agent: leat/" LEAT_VERSION "\r\nContent-Type: application/json\r\n"
-                    "Content-Length: %zu\r\nConnection: close\r\n\r\n",
-                    body.size);
+    text_add_format(
+        &text,
+        "User-Agent: leat/" LEAT_VERSION "\r\nContent-Type: application/json\r\n"
+        "Content-Length: %zu\r\nTE: trailers\r\nConnection: TE\r\nConnection: close\r\n\r\n",
+        body.size);
     text_add(&text, body);
     enum err err = text.failed ? ERR_NO_MEMORY
                                : cli_link_send(&web->link, text_slice(&text),
@@ -146,6 +147,7 @@ enum cli_exit cli_web_post(struct cli_web *web, const char *path, struct slice b
     web->status = 0;
     web->left = 0;
     web->has_chunks = false;
+    web->error = SLICE_NULL;
     enum cli_exit result = greet(web);
     if (!result)
         result = send_all(web, path, body);
@@ -174,6 +176,19 @@ static enum cli_exit read_bytes(struct cli_web *web, uint64_t size, struct text 
     return CLI_OK;
 }
 
+static enum cli_exit read_trailer(struct cli_web *web)
+{
+    static const char name[] = "Leat-Error:";
+    char *line = cli_alloc(web->cli, LINE_SIZE_MAX, 1);
+    enum err err;
+    while (!(err = cli_link_read_line(&web->link, web->deadline_ms, line, LINE_SIZE_MAX)) && *line)
+        if (strncasecmp(line, name, strlen(name)) == 0) {
+            const char *object = cli_words(web->cli, "{\"error\":%s}", line + strlen(name));
+            web->error = cli_web_text(web->cli, slice_text(object), "error");
+        }
+    return err ? lost(web, err) : CLI_OK;
+}
+
 enum cli_exit cli_web_read(struct cli_web *web, struct text *out, bool *out_is_over)
 {
     char line[64];
@@ -192,6 +207,8 @@ enum cli_exit cli_web_read(struct cli_web *web, struct text *out, bool *out_is_o
     if (end == line || size > PIECE_SIZE_MAX)
         return unreachable(web, "the response is not HTTP");
     *out_is_over = size == 0;
+    if (size == 0)
+        return read_trailer(web);
     enum cli_exit result = read_bytes(web, size, out);
     if (!result)
         err = cli_link_read_line(&web->link, web->deadline_ms, line, sizeof(line));

@@ -17,7 +17,8 @@ struct cli_web {
     int64_t deadline_ms;
     int status;
     bool has_chunks;
-    uint64_t left; /* of the body, without chunks */
+    struct slice error; /* why an answer in chunks has ended early; null: it has not */
+    uint64_t left;      /* of the body, without chunks */
 };
 
 enum cli_exit cli_web_find(struct cli *cli, struct cli_web *out);

@@ -5,6 +5,7 @@ import json
 import os
 import pty
 import select
+import subprocess
 import tempfile
 import unittest
 
@@ -48,6 +49,39 @@ class FormatsTest(SqlCommandCase):
         self.assertEqual(self.ask(query, "--max-rows", "2", "--max-bytes", "1"), "n\n1\n2\n")
         self.ask(query, "--max-rows", "1", code=PARTIAL)
         self.ask(query, "--max-rows", "many", code=command.USAGE)
+
+    def test_errors_in_csv(self):
+        """The message arrives, also after rows."""
+        query = ("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
+                 "SELECT iif(i < 20000, i, 'oops') ->> '$' AS number FROM n")
+        done = self.leat_both("sql", query, "--format", "csv", "--http",
+                              f"127.0.0.1:{self.http_port}", code=PARTIAL)
+        self.assertEqual((done.out.split()[-1], done.err), ("19999", "leat: Malformed JSON.\n"))
+        answer = self.sql("SELECT 'oops' ->> 'a'", format="csv")
+        self.assertEqual((answer.status, answer.error["message"]), (400, "Malformed JSON."))
+
+    def on_a_terminal(self, *args):
+        master, slave = pty.openpty()
+        self.addCleanup(os.close, master)
+        subprocess.run([command.BINARY, *args], stdout=slave, timeout=command.TIMEOUT_S, check=True,
+                       env=command.environment(self.server.address))
+        os.close(slave)
+        text = b""
+        with contextlib.suppress(OSError):  # the end of a terminal
+            while piece := os.read(master, 4096):
+                text += piece
+        return text.decode()
+
+    def test_csv_is_harmless(self):
+        """No cell is a formula, and no control character reaches a terminal."""
+        query = "SELECT 'x' || char(27, 13) AS \"=a\""
+        self.assertEqual(self.on_a_terminal("sql", query, "--format", "csv", "--http",
+                                            f"127.0.0.1:{self.http_port}"),
+                         '\'=a\r\n"x\\x1b\\r"\r\n')
+        self.leat("produce", "one", "a")
+        self.leat("consume", "one", "-e", "-g", "=1+2\x1b")
+        self.assertIn("\n'=1+2\x1b,", self.leat("group", "list", "--format", "csv"))
+        self.assertIn("\n'=1+2\\x1b,", self.on_a_terminal("group", "list", "--format", "csv"))
 
     def test_a_terminal(self):
         """Tab completes, arrows bring back what was asked."""
