@@ -311,6 +311,11 @@ void store_log_delete(struct store_log *take_log, store_done_fn done, void *arg)
     take_log->message.run = fixture_deleted;
 }
 
+void store_log_set_aside(struct store_log *take_log, store_done_fn done, void *arg)
+{
+    store_log_delete(take_log, done, arg);
+}
+
 void store_damage_watch(struct store *store, store_damage_fn fn, void *arg)
 {
     store->damage_fn = fn;
