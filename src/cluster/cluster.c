@@ -12,7 +12,8 @@
 #define NS_PER_MS      UINT64_C(1000000)
 #define ASK_TIMEOUT_MS 2000
 #define RETRY_MS       500
-#define CONTROLLERS    2 /* endpoint_type of DescribeCluster (KIP-919) */
+#define CORDON_LEVEL   30 /* metadata.version 4.3, the first with cordoned folders (KIP-1066) */
+#define CONTROLLERS    2  /* endpoint_type of DescribeCluster (KIP-919) */
 
 static struct logger *logger_of(const struct cluster *cluster)
 {
@@ -32,7 +33,9 @@ static void begin(struct cluster *cluster)
     struct slice id = slice_text(cluster->identity.cluster_id);
     cluster_channel_free(cluster->channel);
     cluster->channel = NULL;
-    cluster_observer_start(cluster->observer, id);
+    if (!cluster->is_observing)
+        cluster_observer_start(cluster->observer, id);
+    cluster->is_observing = true;
     cluster_membership_start(cluster->membership, id);
 }
 
@@ -89,22 +92,56 @@ static void identity_keep(struct cluster *cluster)
 /* Controllers are asked in turn, and each may have a reason of its own: told once each. */
 enum refusal { REFUSAL_SILENT = 1, REFUSAL_ERROR = 2, REFUSAL_OTHER = 4 };
 
+static const char *describe_need(int16_t code)
+{
+    if (code == CLUSTER_CODE_AUTHORIZATION_FAILED)
+        return " (the request needs Alter on the cluster)";
+    return code == CLUSTER_CODE_UNSUPPORTED_VERSION ? " (the request needs metadata.version 3.7)"
+                                                    : "";
+}
+
+static void identity_take(struct cluster *cluster, struct slice id)
+{
+    cluster->why.text[0] = 0;
+    memcpy(cluster->identity.cluster_id, id.data, id.size);
+    cluster->identity.cluster_id[id.size] = 0;
+    log_info(logger_of(cluster), "cluster", "joins the cluster %s as broker %d",
+             cluster->identity.cluster_id, cluster->options.node_id);
+    identity_keep(cluster);
+}
+
+/* Controllers send their metadata only to a node that names their cluster. The data folder gets the
+ * id after that, so that a mistyped one does not stay. */
+static void identity_try(struct cluster *cluster)
+{
+    struct slice id = slice_text(cluster->options.cluster_id);
+    if (cluster->is_observing) { /* it could not be written */
+        identity_take(cluster, id);
+        return;
+    }
+    diag_set(&cluster->why, "waiting for a controller of the cluster %s",
+             cluster->options.cluster_id);
+    cluster->is_observing = cluster->is_unconfirmed = true;
+    cluster_observer_start(cluster->observer, id);
+}
+
 static void described(void *arg, const void *message, const char *why)
 {
     struct cluster *cluster = arg;
     const struct kafka_describe_cluster_response *response = message;
-    const char *wanted = cluster->options.cluster_id;
     struct diag refusal = {""};
     if (!response)
-        diag_set(&refusal, "no controller answers: %s", why);
+        diag_set(&refusal,
+                 "waiting for a controller, since no controller answers: %s "
+                 "(leat.cluster.member=no gives a standalone server)",
+                 why);
     else if (response->error_code != CLUSTER_CODE_NONE)
-        diag_set(&refusal, "the controller does not say which cluster it is: error %d",
-                 response->error_code);
-    else if (response->cluster_id.size == 0 || response->cluster_id.size > CLUSTER_ID_SIZE_MAX ||
-             (wanted && !slice_equal_text(response->cluster_id, wanted)))
-        diag_set(&refusal, "the controllers belong to the cluster %.*s, not to %s",
-                 (int)MIN(response->cluster_id.size, CLUSTER_ID_SIZE_MAX),
-                 (const char *)response->cluster_id.data, wanted ? wanted : "one with an id");
+        diag_set(&refusal,
+                 "the controller does not say which cluster it is: error %d%s; set leat.cluster.id "
+                 "to the cluster's id",
+                 response->error_code, describe_need(response->error_code));
+    else if (response->cluster_id.size == 0 || response->cluster_id.size > CLUSTER_ID_SIZE_MAX)
+        diag_set(&refusal, "the controller names no valid id of its cluster");
     if (refusal.text[0]) {
         enum refusal kind = !response              ? REFUSAL_SILENT
                             : response->error_code ? REFUSAL_ERROR
@@ -117,12 +154,7 @@ static void described(void *arg, const void *message, const char *why)
         retry(cluster);
         return;
     }
-    cluster->why.text[0] = 0;
-    memcpy(cluster->identity.cluster_id, response->cluster_id.data, response->cluster_id.size);
-    cluster->identity.cluster_id[response->cluster_id.size] = 0;
-    log_info(logger_of(cluster), "cluster", "joins the cluster %s as broker %d",
-             cluster->identity.cluster_id, cluster->options.node_id);
-    identity_keep(cluster);
+    identity_take(cluster, response->cluster_id);
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)
@@ -130,6 +162,10 @@ static void timer_run(struct core *core, struct core_timer *timer)
     struct cluster *cluster = CONTAINER_OF(timer, struct cluster, timer);
     if (cluster->identity.cluster_id[0]) {
         begin(cluster);
+        return;
+    }
+    if (cluster->options.cluster_id) {
+        identity_try(cluster);
         return;
     }
     kafka_describe_cluster_request_init(&cluster->request);
@@ -245,6 +281,19 @@ static void connections_follow(struct cluster *cluster)
             cluster_mails_renew(*mails);
 }
 
+static void cordon_check(struct cluster *cluster, const struct cluster_image *image)
+{
+    if (!cluster->options.is_cordoned || cluster->is_cordon_told ||
+        cluster_image_feature(image, "metadata.version") >= CORDON_LEVEL)
+        return;
+    cluster->is_cordon_told = true;
+    log_warn(
+        logger_of(cluster), "cluster",
+        "the controllers ignore cordoned folders below metadata.version 4.3, so they may place "
+        "new replicas on broker %d: upgrade metadata.version, or assign replicas explicitly",
+        cluster->options.node_id);
+}
+
 /* An administrator can assign replicas to a node although its folder is cordoned. One that does not
  * lead is fenced as long as there are any, so that it delays no write: they are copies that nobody
  * counts on. */
@@ -258,7 +307,12 @@ static void on_change(void *arg)
                  "%zu partitions have a replica on broker %d, which copies them and fences itself: "
                  "with leat.cluster.member=live it does not lead, and is never in sync",
                  count, cluster->options.node_id);
+    if (image && cluster->is_unconfirmed) {
+        cluster->is_unconfirmed = false;
+        identity_take(cluster, slice_text(cluster->options.cluster_id));
+    }
     if (image) {
+        cordon_check(cluster, image);
         acls_follow(cluster, image);
         connections_follow(cluster);
         replicas_follow(cluster, image);
@@ -284,6 +338,10 @@ static enum err identity_open(struct cluster *cluster, struct diag *diag)
     struct cluster_identity *identity = &cluster->identity;
     struct os *os = core_os(cluster->core);
     uint8_t random[sizeof(identity->folder_id.bytes)];
+    if (options->cluster_id && strlen(options->cluster_id) > CLUSTER_ID_SIZE_MAX) {
+        diag_set(diag, "leat.cluster.id is longer than %d bytes", CLUSTER_ID_SIZE_MAX);
+        return ERR_INVALID;
+    }
     enum err err = cluster_identity_read(os, options->data_dir, identity, diag);
     if (err == ERR_NOT_FOUND) {
         os->ops->random(os, random, sizeof(random));
@@ -387,6 +445,7 @@ static bool parts_open(struct cluster *cluster)
         .endpoints = options->endpoints,
         .endpoint_count = options->endpoint_count,
         .session_ms = options->session_ms,
+        .heartbeat_ms = options->heartbeat_ms,
         .replicas = options->leads ? options->replicas : NULL,
         .stays_fenced = options->stays_fenced,
         .is_cordoned = options->is_cordoned,

@@ -51,11 +51,12 @@ struct cluster_options {
     bool (*log_config)(void *arg, const struct cluster_image *image, struct slice topic,
                        struct store_log_config *out);
     void *log_config_arg;
-    int32_t in_sync_min; /* min.insync.replicas of the file; 0: not set */
-    uint64_t lag_ms;     /* replica.lag.time.max.ms */
-    uint64_t session_ms; /* broker.session.timeout.ms of the controllers */
-    bool stays_fenced;   /* no client and no broker is sent here */
-    bool is_cordoned;    /* replicas come here only when an administrator assigns them */
+    int32_t in_sync_min;   /* min.insync.replicas of the file; 0: not set */
+    uint64_t lag_ms;       /* replica.lag.time.max.ms */
+    uint64_t session_ms;   /* broker.session.timeout.ms of the controllers */
+    unsigned heartbeat_ms; /* broker.heartbeat.interval.ms; 0: Kafka's default */
+    bool stays_fenced;     /* no client and no broker is sent here */
+    bool is_cordoned;      /* replicas come here only when an administrator assigns them */
 };
 
 /* Before reactor_run(); options' texts and arrays live as long as the cluster. Errors come with

@@ -293,7 +293,7 @@ static void heartbeat_take(struct cluster_membership *membership,
                       cluster_replicas_epoch_keep(membership->options.replicas, membership->epoch);
     bool is_changing = !membership->is_caught_up || is_keeping ||
                        (response->is_fenced && !wants_fence(membership));
-    ask_in(membership, is_changing ? START_MS : HEARTBEAT_MS);
+    ask_in(membership, is_changing ? START_MS : membership->options.heartbeat_ms);
 }
 
 static void heartbeat_done(void *arg, const void *message, const char *why)
@@ -374,6 +374,8 @@ struct cluster_membership *cluster_membership_new(const struct cluster_membershi
         return NULL;
     os->ops->random(os, random, sizeof(random));
     membership->options = *options;
+    if (options->heartbeat_ms == 0)
+        membership->options.heartbeat_ms = HEARTBEAT_MS;
     membership->lease.session_ns = options->session_ms * NS_PER_MS;
     membership->incarnation = uuid_from_random(random);
     membership->epoch = -1;

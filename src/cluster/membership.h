@@ -37,6 +37,7 @@ struct cluster_membership_options {
     const struct cluster_endpoint *endpoints;
     size_t endpoint_count;
     uint64_t session_ms;               /* broker.session.timeout.ms of the controllers */
+    unsigned heartbeat_ms;             /* broker.heartbeat.interval.ms; 0: Kafka's default */
     struct cluster_replicas *replicas; /* that others count on; NULL: nobody does */
     bool stays_fenced;
     bool is_cordoned; /* the controllers place no replica here by themselves */

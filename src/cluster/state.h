@@ -61,6 +61,9 @@ struct cluster {
     void *done_arg;
     struct diag why;
     unsigned refusals_told; /* enum refusal, or'ed */
+    bool is_observing;
+    bool is_unconfirmed; /* no controller has accepted the cluster's id of the options yet */
+    bool is_cordon_told; /* the log has said that the controllers ignore the cordon */
     bool is_leaving;
     bool has_stopped; /* the metadata cannot be followed any more */
     bool has_failed;  /* a log that this node led */

@@ -95,11 +95,22 @@ static enum err ask_clients(SSL_CTX *context, const struct security_tls_options 
 
 /* --- what servers show ------------------------------------------------------------------------ */
 
+static int any_host_accept(int is_good, X509_STORE_CTX *store)
+{
+    int error = X509_STORE_CTX_get_error(store);
+    if (is_good ||
+        (error != X509_V_ERR_HOSTNAME_MISMATCH && error != X509_V_ERR_IP_ADDRESS_MISMATCH))
+        return is_good;
+    X509_STORE_CTX_set_error(store, X509_V_OK);
+    return 1;
+}
+
 static enum err ask_servers(SSL_CTX *context, const struct security_tls_options *options,
                             struct diag *diag)
 {
     struct tls_keys trusted;
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER,
+                       options->skips_host_check ? any_host_accept : NULL);
     if (!options->trusted.certificates.data)
         return SSL_CTX_set_default_verify_paths(context) ? ERR_OK : ERR_NO_MEMORY;
     enum err err = security_tls_keys_read(&options->trusted, false, &trusted, diag);

@@ -43,6 +43,7 @@ struct security_tls_key {
 struct security_tls_options {
     bool is_outgoing; /* keys: one at most, for servers that want a certificate; trusted: who may
                          sign those of servers, null: whom the system trusts */
+    bool skips_host_check; /* outgoing: a trusted certificate need not name the server's host */
     const struct security_tls_key *keys; /* the first is for clients that name nobody */
     size_t key_count;
     enum security_tls_clients clients;

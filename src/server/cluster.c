@@ -2,10 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/cluster.h"
 
+#include <errno.h>
+
 #include "broker/cluster.h"
 #include "broker/guard.h"
 #include "broker/lead.h"
 #include "kafka/kafka.h"
+#include "server/settings_cluster.h"
 
 /* Kafka's defaults. */
 #define REPLICAS    3
@@ -62,6 +65,7 @@ enum err server_cluster_open(const struct server_options *options,
         .in_sync_min = wanted->in_sync_min,
         .lag_ms = (unsigned)or_default(wanted->lag_ms, LAG_MS),
         .session_ms = (unsigned)or_default(wanted->session_ms, SESSION_MS),
+        .heartbeat_ms = (unsigned)wanted->heartbeat_ms,
         .stays_fenced = wanted->stays_fenced,
         .is_cordoned = !wanted->holds_partitions || wanted->cordoned,
     };
@@ -83,6 +87,59 @@ enum err server_cluster_open(const struct server_options *options,
     if (!err && wanted->holds_partitions)
         broker_cluster_join(parts->broker, *out, &cluster_work);
     return err;
+}
+
+static void entry_found(void *arg, const char *name, bool is_directory)
+{
+    *(bool *)arg &= strcmp(name, "lost+found") == 0;
+}
+
+static int mark_set(struct os *os, const char *folder, const char *path, bool is_member)
+{
+    int fd = is_member ? os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_EXCLUSIVE)
+                       : os->ops->unlink(os, path);
+    if (fd < 0)
+        return fd == (is_member ? -EEXIST : -ENOENT) ? 0 : fd;
+    if (is_member)
+        (void)os->ops->close(os, fd);
+    fd = os->ops->open(os, folder, OS_OPEN_READ | OS_OPEN_DIRECTORY);
+    if (fd < 0)
+        return fd;
+    int error = os->ops->fsync(os, fd);
+    (void)os->ops->close(os, fd);
+    return error;
+}
+
+enum err server_cluster_mark(const struct server_options *options, bool is_open, struct diag *diag)
+{
+    struct os *os = options->os;
+    bool is_member = options->settings->cluster.is_on, is_empty = true;
+    struct text path;
+    if (!is_open && (!is_member || os->ops->mkdir(os, options->data_dir) < 0 ||
+                     os->ops->list(os, options->data_dir, entry_found, &is_empty) < 0 || !is_empty))
+        return ERR_OK; /* server_open() reports what is wrong with the folder */
+    text_init(&path);
+    text_add_format(&path, "%s/" SERVER_MEMBER_FILE, options->data_dir);
+    int error = path.failed ? -ENOMEM : mark_set(os, options->data_dir, path.data, is_member);
+    text_deinit(&path);
+    if (error == 0)
+        return ERR_OK;
+    diag_set(diag, "cannot %s %s/" SERVER_MEMBER_FILE ": %s", is_member ? "create" : "remove",
+             options->data_dir, err_text(err_from_errno(-error)));
+    return err_from_errno(-error);
+}
+
+const char *server_cluster_notice(const struct server_settings *settings)
+{
+    if (!settings->cluster.is_implied)
+        return NULL;
+    if (settings->cluster.is_on)
+        return "process.roles=broker: this node joins the cluster as a broker and waits for its "
+               "controllers; set leat.cluster.member=no for a standalone server";
+    return "the settings describe a broker of a cluster, but the data folder belongs to a "
+           "standalone "
+           "server: this node stays standalone, and the cluster does not see its records; set "
+           "leat.cluster.member=no to confirm that, or leat.cluster.member=broker to join";
 }
 
 void server_cluster_leave(struct cluster *cluster, void (*done)(void *arg), void *arg)

@@ -19,5 +19,12 @@ struct server_cluster_parts {
 NODISCARD enum err server_cluster_open(const struct server_options *options,
                                        const struct server_cluster_parts *parts,
                                        struct cluster **out, struct diag *diag);
+/* Records in the data folder whether this start is a member's, which decides what a later start
+ * without leat.cluster.member is. Call before server_open() with is_open false, which changes only
+ * an empty folder, and after it. */
+NODISCARD enum err server_cluster_mark(const struct server_options *options, bool is_open,
+                                       struct diag *diag);
+/* What a file without leat.cluster.member was taken for; NULL: there is nothing to say. */
+const char *server_cluster_notice(const struct server_settings *settings);
 /* cluster NULL: done is called at once; else as cluster_leave(). */
 void server_cluster_leave(struct cluster *cluster, void (*done)(void *arg), void *arg);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "nats/nats.h"
+#include "server/cluster.h"
 #include "server/conf_file.h"
 #include "server/cpus.h"
 #include "server/import.h"
@@ -146,6 +147,8 @@ static int check(const struct program *program, const struct server_settings *se
         server_settings_print(settings, &words);
     if (words.size > 0)
         printf("%s\n", words.data);
+    if (server_cluster_notice(settings))
+        printf("%s\n", server_cluster_notice(settings));
     if (!check_certificates(program, settings)) {
         text_deinit(&words);
         return 1;
@@ -296,10 +299,14 @@ static int serve_from(struct program *program, struct os *os,
         .reopen = reopen,
         .arg = program,
     };
-    if (server_open(&options, &server, &diag) != ERR_OK) {
+    if (server_cluster_mark(&options, false, &diag) != ERR_OK ||
+        server_open(&options, &server, &diag) != ERR_OK) {
         say_fatal(&options, diag.text);
         return 1;
     }
+    if (server_cluster_mark(&options, true, &diag) !=
+        ERR_OK) /* a full disk must not end the start */
+        log_warn(&program->logger, "server", "%s", diag.text);
     if (!settings->data)
         server_private_folder_mark(program->os, data_dir);
     program->server = server;
@@ -316,6 +323,11 @@ static int serve_from(struct program *program, struct os *os,
 static int serve(struct program *program, const struct server_settings *settings)
 {
     char data_dir[PATH_SIZE_MAX];
+    const char *notice = server_cluster_notice(settings);
+    if (notice && settings->cluster.is_on)
+        log_info(&program->logger, "server", "%s", notice);
+    else if (notice)
+        log_warn(&program->logger, "server", "%s", notice);
     say_idle(program, settings);
     say_open(program, settings);
     if (!find_data(program, settings, data_dir))

@@ -5,6 +5,7 @@
 #include "server/conf_encoding.h"
 #include "server/conf_properties.h"
 #include "server/settings_absent.h"
+#include "server/settings_cluster.h"
 #include "server/settings_console.h"
 #include "server/settings_hint.h"
 #include "server/settings_kafka.h"
@@ -192,7 +193,8 @@ static enum err check_doors(struct server_settings *settings, struct diag *diag)
             diag,
             "NATS clients must authenticate (authorization, tls), but Kafka clients need not and "
             "would reach the same data: configure SASL for Kafka's listeners (docs/security.md), "
-            "allow it with kafka { anonymous: true }, or disable them with kafka { listen: none }");
+            "allow it with kafka { anonymous: true }, or disable them with kafka { listen: none }. "
+            "To run a file of nats-server without Kafka, start 'leatd nats-server -c FILE'");
         return ERR_INVALID;
     }
     if (is_nats_locked || is_open || !nats->view_prefix.data)
@@ -319,14 +321,27 @@ static enum err load_all(struct server_settings_load *load)
     return err ? err : finish(load);
 }
 
-enum err server_settings_load(struct server_settings *settings,
-                              const struct server_settings_input *input, struct diag *diag)
+static enum err load_once(struct server_settings *settings,
+                          const struct server_settings_input *input, bool has_own_data,
+                          struct diag *diag)
 {
     struct server_settings_load load = {.settings = settings, .input = input, .diag = diag};
     diag->text[0] = 0;
     enum err err = init(settings, input, diag);
-    if (!err)
-        err = server_report_take(&settings->report, load_all(&load), diag);
+    settings->cluster.has_own_data = has_own_data;
+    return err ? err : server_report_take(&settings->report, load_all(&load), diag);
+}
+
+enum err server_settings_load(struct server_settings *settings,
+                              const struct server_settings_input *input, struct diag *diag)
+{
+    enum err err = load_once(settings, input, false, diag);
+    /* The settings name the data folder, and its content decides what they mean. */
+    if (!err && settings->cluster.is_implied &&
+        server_settings_cluster_has_own_data(input->source, settings->data)) {
+        server_settings_deinit(settings);
+        err = load_once(settings, input, true, diag);
+    }
     if (err == ERR_NO_MEMORY && !diag->text[0])
         diag_set(diag, "the configuration needs more than %d MiB, its limit",
                  SERVER_CONF_TREE_SIZE_MAX >> 20);

@@ -76,10 +76,15 @@ struct server_settings_cluster {
     bool is_on;
     bool stays_fenced;
     bool holds_partitions;
+    bool is_named;     /* leat.cluster.member is given */
+    bool is_implied;   /* it is not, and the file is that of a broker under controllers */
+    bool has_own_data; /* with is_implied: the data folder is a standalone server's, so is_on is
+                          false */
     struct server_conf_place place; /* where it was switched on */
     const char *id;                 /* which cluster it must be; NULL: any */
     const char *rack;               /* NULL: none */
     const char *between;            /* the listener for other brokers; NULL: PLAINTEXT */
+    const char *between_protocol;   /* names that listener, if nothing else does; NULL: not given */
     const char *cordoned;           /* not NULL: replicas do not come here by themselves */
     /* Of Kafka's own topics when this node makes them; 0: Kafka's defaults. */
     int offsets_replicas;
@@ -87,9 +92,10 @@ struct server_settings_cluster {
     int transactions_in_sync_min;
     int shares_replicas;
     int shares_in_sync_min;
-    int in_sync_min; /* of topics for which the cluster sets none; 0: one */
-    int lag_ms;      /* of a replica in sync; 0: Kafka's default */
-    int session_ms;  /* after which the controllers take a broker for dead; likewise */
+    int in_sync_min;  /* of topics for which the cluster sets none; 0: one */
+    int heartbeat_ms; /* 0: Kafka's default */
+    int lag_ms;       /* of a replica in sync; 0: Kafka's default */
+    int session_ms;   /* after which the controllers take a broker for dead; likewise */
     const struct server_tls *controller_tls; /* NULL: bytes are plain */
     const struct server_tls *between_tls;
     const struct cluster_login *controller_login; /* NULL: none */

@@ -13,6 +13,10 @@ static const struct server_absent kafka_table[] = {
 #include "server/kafka_absent.def"
 };
 
+static const struct server_absent member_table[] = {
+#include "server/kafka_member.def"
+};
+
 static const struct server_absent nats_table[] = {
 #include "server/nats_absent.def"
 };
@@ -37,6 +41,11 @@ static const struct server_absent *find(const struct server_absent *table, size_
 const struct server_absent *server_settings_absent_kafka(struct slice name)
 {
     return find(kafka_table, COUNT_OF(kafka_table), name);
+}
+
+const struct server_absent *server_settings_absent_member(struct slice name)
+{
+    return find(member_table, COUNT_OF(member_table), name);
 }
 
 const struct server_absent *server_settings_absent_nats(struct slice name)

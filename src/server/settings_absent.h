@@ -13,6 +13,7 @@ struct server_absent {
 
 /* NULL: no line fits the name. */
 const struct server_absent *server_settings_absent_kafka(struct slice name);
+const struct server_absent *server_settings_absent_member(struct slice name); /* of a cluster */
 const struct server_absent *server_settings_absent_nats(struct slice name);
 /* Notes one without effect, or fills diag and is ERR_INVALID. owner: "Kafka" or "nats-server". */
 NODISCARD enum err server_settings_absent_apply(const struct server_absent *absent,

@@ -1,12 +1,14 @@
 // Puts a member's settings together: its controllers, its addresses, and what must be there.
 // SPDX-License-Identifier: Apache-2.0
 //
-// leat.cluster.member decides: without it a file of Kafka's gives a node of its own, as ever.
+// leat.cluster.member decides. Without it, the file of a broker under separate controllers gives a
+// member, unless the data folder is a standalone server's.
 #include "server/settings_cluster.h"
 
 #include <arpa/inet.h>
 #include <strings.h>
 
+#include "server/settings_absent.h"
 #include "server/settings_listeners.h"
 #include "server/settings_login.h"
 #include "server/settings_security.h"
@@ -18,6 +20,54 @@ static bool is_text(const struct server_conf_value *value)
     return value->type != SERVER_CONF_MAP && value->type != SERVER_CONF_ARRAY;
 }
 
+struct folder_look {
+    bool has_data;
+    bool is_of_member;
+};
+
+static void entry_found(void *arg, const char *name, bool is_directory)
+{
+    struct folder_look *look = arg;
+    look->has_data |= strcmp(name, "catalogue") == 0 || strcmp(name, "journal") == 0;
+    look->is_of_member |= strcmp(name, SERVER_MEMBER_FILE) == 0;
+}
+
+bool server_settings_cluster_has_own_data(const struct server_conf_source *source,
+                                          const char *folder)
+{
+    struct folder_look look = {0};
+    return folder && source && source->list &&
+           source->list(source->arg, folder, entry_found, &look) == ERR_OK && look.has_data &&
+           !look.is_of_member;
+}
+
+static bool is_quorum(struct slice key)
+{
+    return server_conf_key_equal(key, "controller.quorum.bootstrap.servers") ||
+           server_conf_key_equal(key, "controller.quorum.voters");
+}
+
+/* A standalone server at such a broker's address would accept writes that its cluster never sees.
+ */
+static void member_imply(struct server_settings_cluster *cluster,
+                         const struct server_conf_value *map)
+{
+    const struct server_conf_pair *roles = NULL;
+    bool has_controllers = false;
+    for (const struct server_conf_pair *pair = map->pairs; pair; pair = pair->next) {
+        if (server_conf_key_equal(pair->key, "process.roles"))
+            roles = pair;
+        has_controllers |=
+            is_quorum(pair->key) && is_text(&pair->value) && pair->value.text.size > 0;
+    }
+    if (!has_controllers || !roles || !is_text(&roles->value) ||
+        !slice_equal_text(server_settings_listeners_trim(roles->value.text), "broker"))
+        return;
+    cluster->is_implied = true;
+    cluster->is_on = cluster->holds_partitions = !cluster->has_own_data;
+    cluster->place = roles->place;
+}
+
 enum err server_settings_cluster_look(struct server_settings *settings,
                                       const struct server_conf_value *map, struct diag *diag)
 {
@@ -26,6 +76,8 @@ enum err server_settings_cluster_look(struct server_settings *settings,
         if (!server_conf_key_equal(pair->key, MEMBER))
             continue;
         struct slice text = is_text(&pair->value) ? pair->value.text : SLICE_NULL;
+        cluster->is_named = true;
+        cluster->is_implied = false;
         cluster->is_on = !slice_equal_text(text, "no");
         cluster->holds_partitions = slice_equal_text(text, "broker");
         cluster->stays_fenced = !cluster->holds_partitions && !slice_equal_text(text, "live");
@@ -34,6 +86,8 @@ enum err server_settings_cluster_look(struct server_settings *settings,
             return server_conf_complain(diag, &pair->value.place,
                                         MEMBER " can be no, fenced, live or broker");
     }
+    if (!cluster->is_named)
+        member_imply(cluster, map);
     return ERR_OK;
 }
 
@@ -97,7 +151,8 @@ static enum err controllers_apply(struct server_settings *settings,
 
 static enum err roles_apply(const struct server_conf_pair *pair, struct diag *diag)
 {
-    if (is_text(&pair->value) && slice_equal_text(pair->value.text, "broker"))
+    if (is_text(&pair->value) &&
+        slice_equal_text(server_settings_listeners_trim(pair->value.text), "broker"))
         return ERR_OK;
     return server_conf_complain(diag, &pair->value.place,
                                 "a member of a cluster is a broker under Kafka's controllers: "
@@ -129,6 +184,7 @@ static enum err number_apply(struct server_settings_cluster *cluster,
         {"share.coordinator.state.topic.min.isr", &cluster->shares_in_sync_min, INT16_MAX},
         {"min.insync.replicas", &cluster->in_sync_min, INT32_MAX},
         {"replica.lag.time.max.ms", &cluster->lag_ms, INT32_MAX},
+        {"broker.heartbeat.interval.ms", &cluster->heartbeat_ms, INT32_MAX},
         {"broker.session.timeout.ms", &cluster->session_ms, INT32_MAX},
     };
     for (size_t i = 0; i < COUNT_OF(numbers); i++) {
@@ -162,8 +218,7 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
         return ERR_NOT_FOUND;
     if (server_conf_key_equal(pair->key, "process.roles"))
         return roles_apply(pair, diag);
-    if (server_conf_key_equal(pair->key, "controller.quorum.bootstrap.servers") ||
-        server_conf_key_equal(pair->key, "controller.quorum.voters"))
+    if (is_quorum(pair->key))
         return controllers_apply(settings, &pair->value, diag);
     if (server_conf_key_equal(pair->key, "broker.rack"))
         return text_apply(&cluster->rack, pair, diag);
@@ -171,8 +226,11 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
         return text_apply(&cluster->cordoned, pair, diag);
     if (server_conf_key_equal(pair->key, "inter.broker.listener.name"))
         return text_apply(&cluster->between, pair, diag);
+    if (server_conf_key_equal(pair->key, "security.inter.broker.protocol"))
+        return text_apply(&cluster->between_protocol, pair, diag);
     if (server_conf_key_equal(pair->key, "default.replication.factor"))
-        return ERR_OK; /* the controllers apply their own */
+        return server_settings_absent_apply(server_settings_absent_member(pair->key), pair, "Kafka",
+                                            &settings->report, diag);
     return number_apply(cluster, pair, diag);
 }
 
@@ -255,7 +313,10 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
         enum err err = between_secure(settings, listener, diag);
         if (err)
             return err;
-        has_between |= cluster->between && strcasecmp(cluster->between, listener->name) == 0;
+        if (cluster->between && strcasecmp(cluster->between, listener->name) == 0) {
+            cluster->between = listener->name;
+            has_between = true;
+        }
         const char *host = host_of(settings, listener);
         uint16_t port = listener->advertised_port ? listener->advertised_port
                                                   : server_address_port(&listener->address.socket);
@@ -274,7 +335,10 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
         };
     }
     if (!has_between)
-        refuse(settings, "inter.broker.listener.name names no listener", diag);
+        refuse(
+            settings,
+            "inter.broker.listener.name names no listener, nor does security.inter.broker.protocol",
+            diag);
     return ERR_OK;
 }
 
@@ -287,6 +351,10 @@ enum err server_settings_cluster_finish(struct server_settings *settings, struct
         refuse(settings, "a member of a cluster needs controller.quorum.bootstrap.servers", diag);
     if (!server_report_origin_of(&settings->report, "node.id"))
         refuse(settings, "a member of a cluster needs node.id", diag);
+    if (cluster->is_implied)
+        server_report_origin(&settings->report, MEMBER, &cluster->place);
+    if (!cluster->between)
+        cluster->between = cluster->between_protocol;
     enum err err = controller_secure(settings, diag);
     return err ? err : endpoints_fill(settings, diag);
 }

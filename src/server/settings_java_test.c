@@ -213,8 +213,9 @@ static void test_a_member_of_a_cluster(void **state)
     assert_string_equal(cluster->endpoints[0].host, "192.0.2.7");
     assert_string_equal(cluster->endpoints[1].host, "2001:db8::1");
     assert_int_equal(cluster->endpoints[1].port, 9093);
-    load_file(fixture, "process.roles=broker\nnode.id=7\nbroker.rack=r\n"
-                       "controller.quorum.bootstrap.servers=localhost:9093\n");
+    load_file(fixture,
+              "process.roles=broker\nnode.id=7\nbroker.rack=r\n"
+              "controller.quorum.bootstrap.servers=localhost:9093\nleat.cluster.member=no");
     assert_false(cluster->is_on);
 }
 

@@ -169,7 +169,8 @@ static enum err apply_number(struct walk *walk, const struct setting *setting,
     if (setting->min == setting->max && number != setting->min)
         return server_conf_complain(
             walk->diag, &value->place,
-            "%s can only be %lld: a single node keeps one copy: set it to %lld to accept that",
+            "%s can only be %lld: a single node keeps one copy: set it to %lld to accept that, or "
+            "join a cluster with leat.cluster.member=broker",
             name, (long long)setting->min, (long long)setting->min);
     if (number < setting->min || number > setting->max)
         return server_conf_complain(
@@ -337,10 +338,11 @@ static enum err check_cluster(struct walk *walk, const struct server_conf_pair *
     if (!is_scalar(value) || value->text.size == 0)
         return ERR_OK;
     if (is_quorum && memchr(value->text.data, ',', value->text.size))
-        return server_conf_complain(walk->diag, &value->place,
-                                    "%s names several controllers, but Leat is a single node: name "
-                                    "one, and replace the whole cluster by one Leat",
-                                    (const char *)pair->key.data);
+        return server_conf_complain(
+            walk->diag, &value->place,
+            "%s names several controllers, but this is a standalone server: name one, or join "
+            "their cluster with process.roles=broker and leat.cluster.member=broker",
+            (const char *)pair->key.data);
     if (server_conf_key_equal(pair->key, "process.roles") &&
         !memmem(value->text.data, value->text.size, "broker", 6))
         return server_conf_complain(
@@ -442,6 +444,8 @@ static enum err apply_pair(struct walk *walk, const struct server_conf_pair *pai
         return apply_fixed(walk, fixed, value);
     err = check_cluster(walk, pair);
     const struct server_absent *absent = server_settings_absent_kafka(pair->key);
+    if (walk->settings->cluster.is_on && server_settings_absent_member(pair->key))
+        absent = server_settings_absent_member(pair->key);
     if (err || !absent)
         return err ? err : apply_unknown(walk, pair);
     return server_settings_absent_apply(absent, pair, "Kafka", &walk->settings->report, walk->diag);

@@ -97,7 +97,11 @@ static void print_cluster(const struct server_settings *settings, struct text *o
     for (size_t i = 0; i < cluster->controller_count; i++)
         text_add_format(&value, "%s%s:%u", i ? "," : "", cluster->controllers[i].host,
                         cluster->controllers[i].port);
-    add(settings, "leat.cluster.member", cluster->stays_fenced ? "fenced" : "live", out);
+    add(settings, "leat.cluster.member",
+        cluster->holds_partitions ? "broker"
+        : cluster->stays_fenced   ? "fenced"
+                                  : "live",
+        out);
     if (!value.failed)
         add(settings, "controller.quorum.bootstrap.servers", value.data ? value.data : "", out);
     add(settings, "broker.rack", cluster->rack ? cluster->rack : "", out);

@@ -36,6 +36,7 @@ struct server_settings_secret {
     struct slice setting;
     const struct name *name; /* NULL: others judge it */
     bool is_wanted;          /* by a listener */
+    bool is_used;            /* by connections to other nodes, although it is idle otherwise */
 };
 
 static bool begins(struct slice text, const char *start)
@@ -341,6 +342,21 @@ enum err server_settings_security_tls(struct server_settings *settings,
     return read_all(&walk, tls);
 }
 
+/* Only an empty value turns the check off, so server_settings_security_get() cannot tell. */
+static bool skips_host_check(struct server_settings *settings, const char *listener)
+{
+    const struct server_settings_secret *found = NULL;
+    for (struct server_settings_secret *each = settings->kafka_secrets; each; each = each->next) {
+        if (!server_conf_key_equal(each->setting, "ssl.endpoint.identification.algorithm") ||
+            (each->listener.data && !is_for(each, listener)))
+            continue;
+        each->is_used = true;
+        if (!found || (each->listener.data && !found->listener.data))
+            found = each;
+    }
+    return found && is_empty(&found->pair->value);
+}
+
 enum err server_settings_security_outgoing(struct server_settings *settings, const char *listener,
                                            const struct server_tls **out, struct diag *diag)
 {
@@ -358,6 +374,7 @@ enum err server_settings_security_outgoing(struct server_settings *settings, con
     }
     err = read_all(&walk, tls);
     tls->is_outgoing = true;
+    tls->skips_host_check = skips_host_check(settings, listener);
     tls->clients = SECURITY_TLS_CLIENTS_ANY; /* these are for who comes */
     tls->peer.is_on = false;
     tls->rules = NULL;
@@ -378,7 +395,7 @@ void server_settings_security_finish(struct server_settings *settings)
             .place = each->pair->place,
         };
         bool is_of_member = settings->cluster.is_on && begins(each->setting, "sasl.mechanism.");
-        if (each->name && !(is_known && each->is_wanted) && !is_of_member)
+        if (each->name && !(is_known && each->is_wanted) && !is_of_member && !each->is_used)
             server_report_idle(&settings->report, &note);
     }
 }

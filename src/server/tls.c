@@ -100,6 +100,7 @@ static enum err open_with(const struct reader *reader, const struct server_tls *
     struct security_tls_key *keys = arena_alloc_array(reader->arena, tls->key_count, sizeof(*keys));
     struct security_tls_options options = {
         .is_outgoing = tls->is_outgoing,
+        .skips_host_check = tls->skips_host_check,
         .keys = keys,
         .key_count = tls->key_count,
         .clients = tls->clients,

@@ -25,8 +25,9 @@ enum server_tls_staples {
 };
 
 struct server_tls {
-    const char *name; /* of the listener or the block, for what is said about it */
-    bool is_outgoing; /* as in struct security_tls_options */
+    const char *name;      /* of the listener or the block, for what is said about it */
+    bool is_outgoing;      /* as in struct security_tls_options */
+    bool skips_host_check; /* likewise */
     struct server_tls_key *keys;
     size_t key_count;
     struct server_tls_key trusted; /* only certificates: who may sign those of the other side */

@@ -43,7 +43,8 @@ class Member(leatd.Server):
             "listener.security.protocol.map=CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT\n"
             "broker.rack=r7\n"
             "offsets.topic.replication.factor=3\n"
-            f"leat.cluster.member={member}\n{extra}\n", encoding="utf-8")
+            + (f"leat.cluster.member={member}\n" if member else "") + extra + "\n",
+            encoding="utf-8")
 
     def report(self, query=""):
         connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=20)

@@ -1,0 +1,134 @@
+"""How a node with a broker's file starts: as a member or standalone, and what it needs to join."""
+# SPDX-License-Identifier: Apache-2.0
+import ssl
+import tempfile
+import unittest
+
+from member import Member
+
+from lib import case
+from lib import controller
+from lib import leader
+from lib import leatd
+from lib import pki
+
+ONE_COPY = "offsets.topic.replication.factor=1\n"
+
+
+class StartTest(unittest.TestCase):
+    def setUp(self):
+        self.controller = controller.Controller()
+        self.addCleanup(self.controller.close)
+        self.address = f"127.0.0.1:{self.controller.port}"
+
+    def member(self, address=None, **options):
+        member = Member(address or self.address, **options)
+        self.addCleanup(member.close)
+        self.addCleanup(lambda: case.has_failed(self) and print(member.tail()))
+        return member
+
+    def wait(self, check):
+        self.assertTrue(case.eventually(check, 20 * leatd.SLOWER))
+
+    def wait_line(self, member, words):
+        self.wait(lambda: any(words in line for line in member.lines))
+
+    @staticmethod
+    def check(member):
+        return leatd.run(["--check", "--data", str(member.data), *member.args], cwd=member.folder)
+
+    def test_an_unedited_file_joins_and_waits_for_its_controllers(self):
+        member = self.member(f"127.0.0.1:{leatd.free_port()}", member=None, extra=ONE_COPY)
+        self.assertRegex(self.check(member)[1], r"leat.cluster.member +broker")
+        member.start()
+        self.wait_line(member, "leat.cluster.member=no gives a standalone server")
+        member.kill()  # the folder is not empty now, but no standalone server's either
+        member.write(self.address, member=None)
+        member.start()
+        self.wait(lambda: member.report()["state"] == "running")
+
+    def test_the_folder_of_a_standalone_server_stays_standalone(self):
+        member = self.member(member="broker").start()
+        self.assertEqual(member.stop(), 0)
+        member.write(self.address, member="no", extra=ONE_COPY)
+        self.assertEqual(member.start().stop(), 0)
+        member.write(self.address, member=None, extra=ONE_COPY)
+        self.assertIn("this node stays standalone", self.check(member)[1])
+        self.assertNotIn("leat.cluster.member  ", self.check(member)[1])
+        member.start()
+        self.wait_line(member, "this node stays standalone")
+
+    def test_refusals_name_the_setting_for_clusters(self):
+        member = self.member("a:1,b:1", member="no", extra="min.insync.replicas=2")
+        code, words = self.check(member)
+        self.assertEqual((code, words.count("leat.cluster.member=broker")), (2, 3), words)
+
+    def test_reasons_for_settings_without_effect(self):
+        member = self.member(extra="replica.fetch.max.bytes=1\n"
+                             "unclean.leader.election.enable=true\n"
+                             "leader.replication.throttled.rate=1\ndefault.replication.factor=3")
+        words = self.check(member)[1]
+        self.assertRegex(words, "default.replication.factor .*the controllers apply their own")
+        self.assertRegex(words, "throttled.rate .*does not throttle")
+        self.assertNotRegex(words, "single node|one node")
+
+    def test_the_id_of_the_cluster_replaces_the_right_to_ask_for_it(self):
+        self.controller.on_describecluster = lambda _: {"error_code": 31, "cluster_id": ""}
+        member = self.member().start()
+        self.wait_line(member, "needs Alter on the cluster); set leat.cluster.id")
+        member.kill()
+        member.write(self.address, extra="leat.cluster.id=mistyped")
+        member.start()
+        self.wait_line(member, "it belongs to another cluster")
+        member.kill()
+        member.write(self.address, extra=f"leat.cluster.id={controller.CLUSTER_ID}")
+        member.start()
+        self.wait(lambda: member.report()["state"] == "fenced")
+        self.assertIn(controller.CLUSTER_ID, (member.data / "cluster.properties").read_text())
+
+    def test_a_cordon_that_the_controllers_ignore(self):
+        self.controller.add(controller.record(12, "feature_level", 0, name="metadata.version",
+                                              feature_level=29))
+        member = self.member(member="broker", extra="cordoned.log.dirs=*").start()
+        self.wait_line(member, "ignore cordoned folders below metadata.version 4.3")
+
+    def secure(self):
+        """An authority, and the context of a server whose certificate names another host."""
+        folder = tempfile.TemporaryDirectory(prefix="leat-pki-")
+        self.addCleanup(folder.cleanup)
+        authority = pki.Authority(folder.name)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(authority.sign("other", names="DNS:other.invalid"))
+        return authority, tls
+
+    def test_tls_between_brokers(self):
+        authority, tls = self.secure()
+        broker = leader.Leader(tls=tls)
+        self.addCleanup(broker.close)
+        broker.write(b"a")
+        self.controller.add(controller.record(
+            0, "register_broker", 4, broker_id=1, incarnation_id=b"\3" * 16, broker_epoch=1,
+            features=[], rack=None, fenced=False, log_dirs=[b"\4" * 16], end_points=[
+                {"name": name, "host": "127.0.0.1", "port": port, "security_protocol": protocol}
+                for name, port, protocol in (("PLAINTEXT", leatd.free_port(), 0),
+                                             ("SSL", broker.port, 1))]))
+        self.controller.assign(1, 7)
+        settings = (f"listeners=SSL://127.0.0.1:{leatd.free_port()}\nadvertised.listeners=\n"
+                    "listener.security.protocol.map=CONTROLLER:PLAINTEXT,SSL:SSL\n"
+                    "inter.broker.listener.name=\nsecurity.inter.broker.protocol=SSL\n"
+                    f"ssl.keystore.location={authority.sign('leat')}\n")
+        trust = f"ssl.truststore.location={authority.certificate}\n"
+        any_host = "ssl.endpoint.identification.algorithm=\n"
+        member = self.member()
+        for more, words in ((trust, "IP address mismatch"), (any_host, "local issuer")):
+            member.write(self.address, extra=settings + more)
+            member.start()
+            self.wait_line(member, words)
+            self.assertEqual((member.stop(), broker.asked), (0, []))
+        member.write(self.address, extra=settings + trust + any_host)
+        member.start()
+        self.wait(lambda: [each["end"] for each in member.report("?topics=1")["copies"]] == [1])
+
+
+if __name__ == "__main__":
+    unittest.main()
