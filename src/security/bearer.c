@@ -24,7 +24,7 @@ struct security_bearer_key {
     EVP_PKEY *key;
     struct slice id;   /* null: it has none */
     struct slice alg;  /* null: any that fits the kind */
-    const char *curve; /* of the algorithm's name: "ES256"; NULL: RSA */
+    const char *curve; /* of the algorithm's name: "ES256", "EdDSA"; NULL: RSA */
 };
 
 /* --- JSON ------------------------------------------------------------------------------------- */
@@ -168,14 +168,39 @@ static EVP_PKEY *curve_key(const struct curve *curve, struct slice x, struct sli
     return key;
 }
 
+/* RFC 8037. */
+static EVP_PKEY *edwards_key(struct slice curve, struct slice x)
+{
+    int kind = slice_equal_text(curve, "Ed25519") ? EVP_PKEY_ED25519 : EVP_PKEY_ED448;
+    if (!x.data || (kind == EVP_PKEY_ED448 && !slice_equal_text(curve, "Ed448")))
+        return NULL;
+    return EVP_PKEY_new_raw_public_key(kind, NULL, x.data, x.size);
+}
+
+/* key_ops, if it is there, lists all that the key is for (RFC 7517, section 4.3). */
+static bool may_verify(const struct member *operations)
+{
+    struct wire_nats_json json;
+    struct wire_nats_json_token token;
+    if (operations->kind != WIRE_NATS_JSON_ARRAY)
+        return operations->kind == WIRE_NATS_JSON_NULL;
+    wire_nats_json_init(&json, operations->text);
+    while (!wire_nats_json_next(&json, &token) && token.kind != WIRE_NATS_JSON_DONE)
+        if (token.kind == WIRE_NATS_JSON_STRING && token.depth == 1 &&
+            slice_equal_text(token.raw, "verify"))
+            return true;
+    return false;
+}
+
 /* One that cannot be used leaves key NULL. */
 static bool key_read(struct slice text, struct arena *arena, struct security_bearer_key *out)
 {
-    enum { KTY, KID, ALG, USE, N, E, CRV, X, Y };
+    enum { KTY, KID, ALG, USE, N, E, CRV, X, Y, OPS };
     struct member members[] = {
-        [KTY] = {.name = "kty"}, [KID] = {.name = "kid"}, [ALG] = {.name = "alg"},
-        [USE] = {.name = "use"}, [N] = {.name = "n"},     [E] = {.name = "e"},
-        [CRV] = {.name = "crv"}, [X] = {.name = "x"},     [Y] = {.name = "y"},
+        [KTY] = {.name = "kty"},     [KID] = {.name = "kid"}, [ALG] = {.name = "alg"},
+        [USE] = {.name = "use"},     [N] = {.name = "n"},     [E] = {.name = "e"},
+        [CRV] = {.name = "crv"},     [X] = {.name = "x"},     [Y] = {.name = "y"},
+        [OPS] = {.name = "key_ops"},
     };
     *out = (struct security_bearer_key){0};
     if (!members_read(text, members, COUNT_OF(members), arena))
@@ -183,10 +208,16 @@ static bool key_read(struct slice text, struct arena *arena, struct security_bea
     if (members[USE].kind != WIRE_NATS_JSON_NULL &&
         !slice_equal_text(text_of(&members[USE]), "sig"))
         return true;
+    if (!may_verify(&members[OPS]))
+        return true;
     out->id = text_of(&members[KID]);
     out->alg = text_of(&members[ALG]);
     if (slice_equal_text(text_of(&members[KTY]), "RSA"))
         out->key = rsa_key(bytes_of(&members[N], arena), bytes_of(&members[E], arena));
+    if (slice_equal_text(text_of(&members[KTY]), "OKP")) {
+        out->curve = "EdDSA";
+        out->key = edwards_key(text_of(&members[CRV]), bytes_of(&members[X], arena));
+    }
     for (size_t i = 0; i < COUNT_OF(curves) && slice_equal_text(text_of(&members[KTY]), "EC");
          i++) {
         if (!slice_equal_text(text_of(&members[CRV]), curves[i].name))
@@ -235,7 +266,8 @@ enum err security_bearer_load(struct security_bearer *bearer, struct slice set, 
     }
     return bearer->key_count > 0
                ? ERR_OK
-               : complain(diag, "it has no key for signatures (RSA of 2048 bits or more, or EC)");
+               : complain(diag,
+                          "it has no key for signatures (RSA of 2048 bits or more, EC or OKP)");
 }
 
 void security_bearer_deinit(struct security_bearer *bearer)
@@ -336,7 +368,7 @@ static bool is_signed_by(const struct security_bearer_key *key, struct slice alg
         context && EVP_DigestVerifyInit(context, &options, hash_of(alg), NULL, key->key) == 1 &&
         (!is_pss || (EVP_PKEY_CTX_set_rsa_padding(options, RSA_PKCS1_PSS_PADDING) > 0 &&
                      EVP_PKEY_CTX_set_rsa_pss_saltlen(options, RSA_PSS_SALTLEN_DIGEST) > 0));
-    if (is_right && key->curve) {
+    if (is_right && key->curve && !slice_equal_text(alg, "EdDSA")) {
         int size = der_of(signature, &der);
         signature = slice_make(der, size > 0 ? (size_t)size : 0);
     }
@@ -358,8 +390,8 @@ static const char *check_signature(const struct security_bearer *bearer, struct 
     struct slice alg = text_of(&members[ALG]), id = text_of(&members[KID]);
     if (members[CRIT].kind != WIRE_NATS_JSON_NULL)
         return "its header asks for extensions that are not there (crit)";
-    if (alg.size != 5 || !hash_of(alg))
-        return "its algorithm is not one of RS, PS and ES with 256, 384 or 512 bits";
+    if (alg.size != 5 || (!hash_of(alg) && !slice_equal_text(alg, "EdDSA")))
+        return "its algorithm is not EdDSA or one of RS, PS and ES with 256, 384 or 512 bits";
     bool has_key = false;
     for (size_t i = 0; i < bearer->key_count; i++) {
         if (!is_for(&bearer->keys[i], alg, id))
@@ -398,6 +430,13 @@ static bool is_for_us(const struct security_bearer *bearer, const struct member 
     return false;
 }
 
+static bool is_blank(struct slice text)
+{
+    while (text.size > 0 && text.data[text.size - 1] <= ' ')
+        text.size--;
+    return text.size == 0;
+}
+
 static const char *check_claims(const struct security_bearer *bearer, struct slice payload,
                                 int64_t now_ms, struct arena *arena,
                                 struct security_bearer_claims *out)
@@ -426,7 +465,7 @@ static const char *check_claims(const struct security_bearer *bearer, struct sli
         return "another one issued it (iss)";
     if (bearer->audience_count > 0 && !is_for_us(bearer, &members[AUD], arena))
         return "it is meant for others (aud)";
-    if (text_of(&members[SUB]).size == 0)
+    if (is_blank(text_of(&members[SUB])))
         return "it does not say whose it is (sub)";
     *out = (struct security_bearer_claims){
         .subject = text_of(&members[SUB]),

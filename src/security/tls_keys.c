@@ -104,16 +104,22 @@ static enum err take_bag(PKCS12 *store, const struct security_tls_key *from, str
 {
     X509 *own = NULL;
     STACK_OF(X509) *others = NULL;
-    bool has_password = PKCS12_verify_mac(store, from->password, -1) == 1;
+    const char *locked = from->password ? "the password does not open it"
+                                        : "it needs a password (ssl.keystore.password, "
+                                          "ssl.truststore.password)";
+    /* The MAC is optional, but OpenSSL 3.0 wants one with a password: this copy gets one. */
+    bool has_mac = PKCS12_mac_present(store);
+    if (!has_mac && !PKCS12_set_mac(store, from->password, -1, NULL, 0, 1, NULL))
+        return complain(from, diag, "it is a kind of PKCS#12 file that is not supported");
+    bool has_password = PKCS12_verify_mac(store, from->password ? from->password : "", -1) == 1;
     if (!has_password && !PKCS12_verify_mac(store, NULL, 0))
-        return complain(from, diag,
-                        from->password ? "the password does not open it"
-                                       : "it needs a password (ssl.keystore.password, "
-                                         "ssl.truststore.password)");
+        return complain(from, diag, locked);
     if (!PKCS12_parse(store, from->password, &out->key, &own, &others))
-        return complain(from, diag,
-                        "its encryption is too old for OpenSSL 3: write it again with 'keytool "
-                        "-importkeystore' of Java 17 or later, or convert it to PEM");
+        return complain(
+            from, diag,
+            !has_mac ? locked
+                     : "its encryption is too old for OpenSSL 3: write it again with 'keytool "
+                       "-importkeystore' of Java 17 or later, or convert it to PEM");
     bool is_kept = !own || sk_X509_push(out->certificates, own) > 0;
     if (!is_kept)
         X509_free(own);

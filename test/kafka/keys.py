@@ -10,7 +10,10 @@ import unittest
 import unittest.mock
 
 from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ed448
+from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
 
 from lib import api
@@ -27,12 +30,12 @@ BAD = {
     "STRANGER": "unable to get local issuer certificate",
     "SLOW": "the answer is not there after 10000 ms",
     "LARGE": "the answer is larger than 1048576 bytes",
-    "DOWN": "which is followed from https to https only",
+    "DOWN": "it redirects from https to http",
     "LOOP": "it redirects too often",
     "BROKEN": "it is not a key set",
     "ABSENT": "the server answers with status 404",
 }
-GOOD = ("SECURE", "PLAIN", "MOVED", "OTHER", "HELD", "BUSY", "CHANGED")
+GOOD = ("SECURE", "PLAIN", "MOVED", "PLAINLY", "KINDS", "OTHER", "HELD", "BUSY", "CHANGED")
 
 
 class Key:
@@ -54,6 +57,26 @@ class Key:
         text = ".".join(nkey.url64(json.dumps(part).encode()) for part in parts)
         numbers = decode_dss_signature(self.key.sign(text.encode(), ec.ECDSA(hashes.SHA256())))
         return f"{text}.{nkey.url64(b''.join(part.to_bytes(32, 'big') for part in numbers))}"
+
+
+class EdwardsKey:
+    """A key that signs with EdDSA."""
+
+    def __init__(self, name, curve, **members):
+        self.members = {"kty": "OKP", "crv": curve, "kid": name, **members}
+        kind = ed448.Ed448PrivateKey if curve == "Ed448" else ed25519.Ed25519PrivateKey
+        self.key = kind.generate()
+
+    def public(self):
+        return {**self.members, "x": nkey.url64(self.key.public_key().public_bytes(
+            serialization.Encoding.Raw, serialization.PublicFormat.Raw))}
+
+    def token(self, user):
+        now = int(time.time())
+        parts = ({"alg": "EdDSA", "kid": self.members["kid"]},
+                 {"sub": user, "iat": now, "exp": now + 600})
+        text = ".".join(nkey.url64(json.dumps(part).encode()) for part in parts)
+        return f"{text}.{nkey.url64(self.key.sign(text.encode()))}"
 
 
 def key_set(*keys):
@@ -84,6 +107,9 @@ class KeysTest(case.ServerCase):
         cls.gate = threading.Event()
         for site in (cls.secure, cls.named, cls.strange, cls.plain):
             site.pages["/keys"] = key_set(cls.key)
+        cls.kinds = [EdwardsKey("a", "Ed25519"), EdwardsKey("b", "Ed448", key_ops=["verify"]),
+                     EdwardsKey("c", "Ed25519", key_ops=["encrypt"])]
+        cls.plain.pages.update({"/moved": "/keys", "/kinds": key_set(cls.key, *cls.kinds)})
         cls.secure.pages.update({
             "/moved": "/again", "/again": cls.secure.url("/keys", "127.0.0.1"),
             "/down": cls.plain.url("/keys"), "/loop": "/loop", "/broken": b'{"keys": ',
@@ -96,7 +122,8 @@ class KeysTest(case.ServerCase):
         cls.urls = {name: cls.secure.url("/" + name.lower()) for name in cls.ports} | {
             "SECURE": cls.secure.url("/keys"), "PLAIN": cls.plain.url("/keys"),
             "OTHER": cls.strange.url("/keys"), "NAME": cls.named.url("/keys"),
-            "STRANGER": cls.strange.url("/keys"),
+            "STRANGER": cls.strange.url("/keys"), "PLAINLY": cls.plain.url("/moved"),
+            "KINDS": cls.plain.url("/kinds"),
         }
         lines = [f'listener.name.{name.lower()}.sasl.oauthbearer.jwks.endpoint.url: "{url}"'
                  for name, url in cls.urls.items()]
@@ -122,8 +149,8 @@ class KeysTest(case.ServerCase):
         self.assertEqual(client.ask("SaslHandshake", 1, mechanism="OAUTHBEARER")["error_code"], 0)
         return client
 
-    def log_in(self, name, key=None):
-        message = f"n,,\1auth=Bearer {(key or self.key).token('olga')}\1\1"
+    def log_in(self, name, key=None, user="olga"):
+        message = f"n,,\1auth=Bearer {(key or self.key).token(user)}\1\1"
         return self.connect(name).ask("SaslAuthenticate", 2, auth_bytes=message.encode())
 
     def assert_in(self, name, key=None):
@@ -136,10 +163,18 @@ class KeysTest(case.ServerCase):
                    for line in self.server.log.read_text("utf-8").splitlines())
 
     def test_good_addresses(self):
-        for name in ("SECURE", "PLAIN", "MOVED", "OTHER"):
+        for name in ("SECURE", "PLAIN", "MOVED", "PLAINLY", "OTHER"):
             self.assert_in(name)
         self.assertEqual(self.log_in("SECURE", Key("first"))["auth_bytes"],
                          b'{"status":"invalid_token"}')
+
+    def test_kinds_of_keys_and_blank_subjects(self):
+        self.assert_in("KINDS", self.kinds[0])
+        self.assert_in("KINDS", self.kinds[1])
+        for key, user in ((self.kinds[2], "olga"), (EdwardsKey("a", "Ed25519"), "olga"),
+                          (self.key, " \t")):
+            self.assertEqual(self.log_in("KINDS", key, user)["auth_bytes"],
+                             b'{"status":"invalid_token"}')
 
     def test_bad_addresses(self):
         answers = {}
