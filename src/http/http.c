@@ -84,8 +84,9 @@ static void redirect(struct http_request *request)
     bool is_fine = !url.failed && http_url_parse(text_slice(&url), &to);
     text_deinit(&request->url);
     request->url = url;
-    if (!is_fine || !from.is_secure || !to.is_secure) {
-        finish(request, "it redirects, which is followed from https to https only");
+    if (!is_fine || (from.is_secure && !to.is_secure)) {
+        finish(request, is_fine ? "it redirects from https to http, which is not followed"
+                                : "it redirects to an address that is not http or https");
         return;
     }
     connection_leave(request);
@@ -196,7 +197,8 @@ static void on_connection(void *arg, struct conn *conn, const char *why)
     text_add_text(&text, " HTTP/1.1\r\nHost: ");
     http_url_add_host(&url, &text);
     text_add_text(&text, "\r\nUser-Agent: leat/" LEAT_VERSION
-                         "\r\nAccept: */*\r\nConnection: close\r\n\r\n");
+                         "\r\nAccept: */*\r\nAccept-Encoding: identity"
+                         "\r\nConnection: close\r\n\r\n");
     if (text.failed)
         finish(request, err_text(ERR_NO_MEMORY));
     else

@@ -137,6 +137,7 @@ static void test_answers(void **state)
     assert_body(world, "abc");
     snprintf(line, sizeof(line), "Host: 127.0.0.1:%u\r\n", world->port);
     assert_non_null(strstr(world->asked.data, line));
+    assert_non_null(strstr(world->asked.data, "\r\nAccept-Encoding: identity\r\n"));
     assert_int_equal(strncmp(world->asked.data, "GET /keys?a=b HTTP/1.1\r\n", 24), 0);
     assert_string_equal(
         get(world, OK "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n", false),
@@ -159,7 +160,8 @@ static void test_failures(void **state)
     assert_string_equal(get(world, "220 mail.example ESMTP\r\n\r\n", false),
                         "the answer cannot be read: it is not an answer of an HTTP/1.1 server");
     assert_string_equal(get(world, "HTTP/1.1 302 Found\r\nLocation: /x\r\n\r\n", false),
-                        "it redirects, which is followed from https to https only");
+                        "it redirects too often, or nowhere");
+    assert_int_equal(strncmp(world->asked.data, "GET /x HTTP/1.1\r\n", 17), 0);
     struct text large;
     text_init(&large);
     text_add_text(&large, OK "\r\n");

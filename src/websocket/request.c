@@ -119,15 +119,17 @@ static void read_field(struct slice name, struct slice value, struct head *head)
         head->has_compression |= offers_compression(value);
 }
 
+/* nginx forwards upgrades as HTTP/1.0 unless it is configured otherwise. */
 static bool read_line(struct slice line, struct head *head)
 {
     struct slice version = SLICE_NULL;
     return next_part(&line, ' ', &head->method) && next_part(&line, ' ', &head->path) &&
            next_part(&line, ' ', &version) && !line.data && head->method.size > 0 &&
-           head->path.size > 0 && slice_equal_text(version, "HTTP/1.1");
+           head->path.size > 0 &&
+           (slice_equal_text(version, "HTTP/1.1") || slice_equal_text(version, "HTTP/1.0"));
 }
 
-/* False: it is no HTTP/1.1. */
+/* False: it is not an HTTP/1 request. */
 static bool read_head(struct slice text, const struct websocket_rules *rules, struct head *head,
                       struct websocket_request *out)
 {

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "http/url.h"
 
-#define WEBSOCKET_REQUEST_SIZE_MAX 16384u /* with all cookies of the site */
+#define WEBSOCKET_REQUEST_SIZE_MAX 65536u /* with all cookies of the site */
 
 enum websocket_cookie {
     WEBSOCKET_COOKIE_JWT,

@@ -50,12 +50,24 @@ static void more_is_wanted_until_the_limit(void **state)
     assert_int_equal(request.status, 431);
 }
 
+static void requests_through_proxies(void **state)
+{
+    static const struct websocket_rules rules;
+    struct text text;
+    text_init(&text);
+    text_add_format(&text, START "Cookie: a=%020000d\r\n\r\n", 1);
+    assert_int_equal(read_text(text.data, &rules).status, 101);
+    strstr(text.data, "HTTP/1.1")[7] = '0';
+    assert_int_equal(read_text(text.data, &rules).status, 101);
+    text_deinit(&text);
+}
+
 static void malformed_requests(void **state)
 {
     static const struct websocket_rules rules;
     static const char *const texts[] = {
         "\r\n\r\n",
-        "GET / HTTP/1.0\r\nHost: a\r\n\r\n",
+        "GET / HTTP/2.0\r\nHost: a\r\n\r\n",
         "GET /\r\nHost: a\r\n\r\n",
         "GET / HTTP/1.1 x\r\nHost: a\r\n\r\n",
         "GET / HTTP/1.1\r\nHost : a\r\n\r\n",
@@ -109,6 +121,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_answer_proves_that_the_key_was_read),
         cmocka_unit_test(more_is_wanted_until_the_limit),
+        cmocka_unit_test(requests_through_proxies),
         cmocka_unit_test(malformed_requests),
         cmocka_unit_test(cookies_by_their_names),
         cmocka_unit_test(compression_as_it_is_offered),
