@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // With delete=1 the value is null, which deletes the key from a compacted topic or a bucket.
+// partition=N chooses the partition. hex_headers replaces headers where they are binary: each is
+// NAME:VALUE in hexadecimal, or NAME alone for a null value, and ends with a comma.
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -22,13 +24,14 @@ enum publish_limit { HEADERS_MAX = 1000 };
 
 /* What the query says. */
 struct words {
-    uint8_t *memory[3];
+    uint8_t *memory[4];
     struct slice topic;
     struct slice key;     /* null: none */
     struct slice headers; /* lines: name, colon, value */
     struct record_header list[HEADERS_MAX];
     size_t header_count;
     bool deletes;
+    int64_t partition; /* -1: by the key */
 };
 
 struct publish {
@@ -59,17 +62,59 @@ static enum err read_headers(struct words *words)
     return ERR_OK;
 }
 
-static enum err read_words(struct slice query, struct words *words)
+/* Decodes the pairs of digits at *at in place, and steps over them. */
+static struct slice hex_take(uint8_t **at, const uint8_t *end)
 {
+    uint8_t *out = *at;
+    size_t size = 0;
+    for (; end - *at >= 2 && isxdigit((*at)[0]) && isxdigit((*at)[1]); *at += 2) {
+        const char pair[] = {(char)(*at)[0], (char)(*at)[1], 0};
+        out[size++] = (uint8_t)strtoul(pair, NULL, 16);
+    }
+    return slice_make(out, size);
+}
+
+static enum err read_hex_headers(struct words *words, uint8_t *at, const uint8_t *end)
+{
+    while (at != end) {
+        struct record_header header = {.key = hex_take(&at, end)};
+        if (at != end && *at == ':') {
+            at++;
+            header.value = hex_take(&at, end);
+        }
+        if (at == end || *at++ != ',' || words->header_count == HEADERS_MAX)
+            return ERR_INVALID;
+        words->list[words->header_count++] = header;
+    }
+    return ERR_OK;
+}
+
+/* *fault is set for ERR_INVALID. */
+static enum err read_words(struct slice query, struct words *words, const char **fault)
+{
+    struct slice deletes = SLICE_NULL, partition, hex = SLICE_NULL;
+    (void)admin_http_query(query, "delete", &deletes);
+    words->deletes = slice_equal_text(deletes, "1");
+    words->partition = -1;
+    *fault = "The partition is a whole number from 0 on.";
+    if (admin_http_query(query, "partition", &partition) &&
+        (!text_parse_i64(partition, &words->partition) || words->partition < 0))
+        return ERR_INVALID;
+    *fault = "The headers are no lines of a name, a colon and a value.";
     enum err err = console_value(query, "topic", &words->memory[0], &words->topic);
     if (!err)
         err = console_value(query, "key", &words->memory[1], &words->key);
     if (!err)
         err = console_value(query, "headers", &words->memory[2], &words->headers);
-    struct slice deletes = SLICE_NULL;
-    (void)admin_http_query(query, "delete", &deletes);
-    words->deletes = slice_equal_text(deletes, "1");
-    return err ? err : read_headers(words);
+    if (!err)
+        err = read_headers(words);
+    if (err)
+        return err;
+    *fault = "Each of hex_headers is NAME:VALUE or NAME in hexadecimal, followed by a comma.";
+    err = console_value(query, "hex_headers", &words->memory[3], &hex);
+    return err || !hex.data
+               ? err
+               : read_hex_headers(words, words->memory[3], words->memory[3] + hex.size);
 }
 
 static enum err make_batch(struct publish *publish, const struct build_record *record)
@@ -117,10 +162,12 @@ static void append_done(struct broker_call *broker_call)
 }
 
 static int32_t choose_partition(struct core *core, const struct broker_topic *topic,
-                                struct slice key)
+                                const struct words *words)
 {
-    if (key.data)
-        return (int32_t)((hash_murmur2(key) & INT32_MAX) % topic->partition_count);
+    if (words->partition >= 0)
+        return (int32_t)words->partition;
+    if (words->key.data)
+        return (int32_t)((hash_murmur2(words->key) & INT32_MAX) % topic->partition_count);
     return (int32_t)((uint64_t)core_wall_ms(core) % topic->partition_count);
 }
 
@@ -138,7 +185,7 @@ static void append(struct console *console, const struct words *words,
         .call = call,
         .core = core,
         .topic = broker_topic_ref(topic),
-        .partition = choose_partition(core, topic, words->key),
+        .partition = choose_partition(core, topic, words),
     };
     const struct build_record record = {
         .timestamp_ms = core_wall_ms(core),
@@ -218,6 +265,8 @@ static const char *fault_of(const struct words *words, const struct broker_topic
 {
     if (topic->internal)
         return "The server alone writes to this topic.";
+    if (words->partition >= topic->partition_count)
+        return "The topic has no such partition.";
     if (topic->note && !is_bucket(words, topic))
         return "This topic is a stream: publish to its subjects.";
     if (topic->note && !is_bucket_key(words->key))
@@ -251,11 +300,10 @@ static void start(struct console *console, const struct words *words, struct adm
 void console_publish(void *arg, struct slice query, struct admin_call *call)
 {
     struct words *words = calloc(1, sizeof(*words));
-    enum err err = words ? read_words(query, words) : ERR_NO_MEMORY;
+    const char *fault = "";
+    enum err err = words ? read_words(query, words, &fault) : ERR_NO_MEMORY;
     if (err)
-        console_fail(call, err,
-                     err == ERR_INVALID ? "The headers are no lines of a name, a colon and a value."
-                                        : "");
+        console_fail(call, err, err == ERR_INVALID ? fault : "");
     else
         start(arg, words, call);
     for (size_t i = 0; words && i < COUNT_OF(words->memory); i++)

@@ -117,6 +117,30 @@ def fill_buckets(port):
         client.request(f"$O.files.M.{name}", json.dumps(about), [("Nats-Rollup", "sub")])
 
 
+AVRO = {"type": "record", "name": "r", "fields": [{"name": "name", "type": "string"}]}
+ODD = b'{"id":9007199254740993,"u":18446744073709551615,"file":"\xe2\x80\xaeevil\\u001b"}\r\n'
+
+
+def fill_odd(server, url):
+    """Records that do not survive a trip through a browser's texts; returns the first one."""
+    request = urllib.request.Request(
+        url + "subjects/odd-value/versions", json.dumps({"schema": json.dumps(AVRO)}).encode(),
+        {"Content-Type": "application/json"})
+    with urllib.request.urlopen(request, timeout=30) as answer:
+        value = b"\0" + json.load(answer)["id"].to_bytes(4, "big") + b"\x08Oslo"
+    broker = {"bootstrap.servers": server.address}
+    admin = AdminClient(broker)
+    admin.create_topics([NewTopic("odd", 5, 1)])["odd"].result(30)
+    encoded = {"key": (42).to_bytes(8, "big"), "value": value, "partition": 4,
+               "headers": [("trace", b"\xff\n"), ("none", None)]}
+    producer = confluent_kafka.Producer(broker)
+    producer.produce("odd", **encoded)
+    producer.produce("odd", ODD, key="\x1b'k", partition=1)
+    producer.produce("odd", '{"id":9007199254740992,"u":18446744073709551614}', partition=1)
+    assert producer.flush(30) == 0
+    return encoded
+
+
 def fill_zones(server, count):
     """Many topics, behind the others in the order of names."""
     admin = AdminClient({"bootstrap.servers": server.address})
@@ -150,6 +174,22 @@ class Console(unittest.TestCase):
         done = subprocess.run(["node", FOLDER / "tasks.mjs", url, str(leatd.SLOWER), shots],
                               capture_output=True, text=True, timeout=400, check=False)
         self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
+
+    def test_stored_bytes(self):
+        """Resend, Hex, Download and Copy have the stored bytes, and no integer is rounded."""
+        server, url = serve(self)
+        sent = fill_odd(server, url)
+        done = subprocess.run(["node", FOLDER / "tasks.mjs", url, str(leatd.SLOWER)],
+                              env=os.environ | {"LEAT_TASKS": "storedBytes,largeIntegers"},
+                              capture_output=True, text=True, timeout=400, check=False)
+        self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
+        consumer = confluent_kafka.Consumer({"bootstrap.servers": server.address, "group.id": "g"})
+        self.addCleanup(consumer.close)
+        consumer.assign([confluent_kafka.TopicPartition("odd", 4, 1)])
+        resent = consumer.poll(30 * leatd.SLOWER)
+        self.assertEqual({name: getattr(resent, name)() for name in sent}, sent)
+        for wrong in ("partition=5", "partition=-1", "hex_headers=6", "hex_headers=61:6x,"):
+            self.assertEqual(status(f"{url}api/v1/publish?topic=odd&{wrong}", b"x"), 400, wrong)
 
     def test_buckets(self):
         """NATS clients see what is put and deleted here."""

@@ -1,6 +1,7 @@
 // Does in Chromium what people do with the console: tasks.mjs URL SLOWER [FOLDER FOR PICTURES].
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { chromium } from 'playwright-core'
@@ -325,10 +326,62 @@ async function narrow() {
   await page.setViewportSize({ width: 1280, height: 800 })
 }
 
-const tasks = [overview, messages, follow, keyboard, files, sql, topics, ...(shots ? [] : [many]),
+async function copiedAs(name) {
+  await button('Copy as').click()
+  await page.getByRole('button', { name, exact: true }).click()
+  return page.evaluate(() => globalThis.navigator.clipboard.readText())
+}
+
+/** A record in Avro, with a binary key and binary headers. */
+async function storedBytes() {
+  await go('#/topics/odd?record=4/0')
+  await see('"Oslo"')
+  await see('00 00 00 00 00 00 00 2a')
+  await page.getByRole('complementary', { name: 'Record' }).getByText('Hex').click()
+  await see('00 00 00 00 01 08 4f 73')
+  const coming = page.waitForEvent('download')
+  await page.getByRole('complementary', { name: 'Record' }).getByText('Download').click()
+  const bytes = readFileSync(await (await coming).path())
+  assert.equal(bytes.toString('hex'), '0000000001084f736c6f')
+  assert.equal(await copiedAs('Value in Base64'), bytes.toString('base64'))
+  await page.getByRole('link', { name: 'Resend…' }).click()
+  await see('The value is encoded with a schema')
+  await button('Publish…').click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Publish' }).click()
+  await see('in partition 4 of odd')
+
+  await go('#/topics/odd?record=1/0')
+  await see('\\u202eevil')
+  const command = await copiedAs('nats')
+  assert.match(command, /^[ -~]+$/)
+  const run = execFileSync('bash', ['-c', `nats() { printf %s "$5|"; cat; }; ${command}`])
+  assert.match(JSON.stringify(String(run)), /^"Leat-Key:\\u001b'k\|{.*}\\r\\n"$/)
+  assert.ok(!(await page.innerText('body')).includes('\u202e'))
+}
+
+async function largeIntegers() {
+  for (const digits of ['9007199254740993', '18446744073709551615']) {
+    await go('#/topics/odd?record=1/0')
+    await button(digits).click()
+    await page.getByText('1 matches').waitFor()
+    await page.locator('tbody').getByText(digits).waitFor()
+    await go('#/topics')
+  }
+  await go('#/sql')
+  await page.getByLabel('Query').fill('select id from odd where _partition = 1')
+  await button('Run').click()
+  await see('9,007,199,254,740,993')
+  const coming = page.waitForEvent('download')
+  await button('JSON Lines').click()
+  assert.equal(readFileSync(await (await coming).path(), 'utf8'),
+    '{"id":9007199254740993}\n{"id":9007199254740992}\n')
+}
+
+const usual = [overview, messages, follow, keyboard, files, sql, topics, ...(shots ? [] : [many]),
   buckets, objects, history, groups, connections, users, others, narrow]
-const wanted = process.env.LEAT_TASKS?.split(',') // "sql,groups"; all unless it is there
-for (const task of tasks.filter(({ name }) => wanted?.includes(name) ?? true)) {
+const tasks = [...usual, storedBytes, largeIntegers] // the last ones need other records
+const wanted = process.env.LEAT_TASKS?.split(',') // "sql,groups"; the usual ones unless it is there
+for (const task of wanted ? tasks.filter(({ name }) => wanted.includes(name)) : usual) {
   try {
     await task()
     assert.deepEqual([strangers, faults], [[], []])

@@ -1,12 +1,13 @@
 // What the pages ask of the server: SQL, whose rows come one by one, and single texts.
 // SPDX-License-Identifier: Apache-2.0
+import { parse } from './exact'
 
 /** Bytes that are no text come as {base64}. */
 export type Bytes = { base64: string }
-export type Value = string | number | null | Bytes
+export type Value = string | number | bigint | null | Bytes
 export type Row = Record<string, Value>
 export type Column = { name: string; type: string }
-/** note: rows that nobody could say are missing, and why. */
+/** note: why rows or values may be missing. */
 export type End = {
   rows: number
   records: number
@@ -81,6 +82,8 @@ export type Query = {
   sql: string
   params?: Record<string, string | number>
   signal?: AbortSignal
+  /** Integers beyond 2^53 come as bigint, not rounded. */
+  isExact?: boolean
   /** Sees the rows as they come; false ends the query. */
   onRows?: (rows: Row[], columns: Column[]) => boolean | void
 }
@@ -102,7 +105,7 @@ async function* lines(response: Response): AsyncGenerator<string[]> {
   }
 }
 
-export async function query({ sql, params, signal, onRows }: Query): Promise<Result> {
+export async function query({ sql, params, signal, isExact, onRows }: Query): Promise<Result> {
   const response = await ask('api/v1/sql', {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
@@ -114,7 +117,7 @@ export async function query({ sql, params, signal, onRows }: Query): Promise<Res
   for await (const part of parts) {
     const rows: Row[] = []
     for (const line of part) {
-      const row = JSON.parse(line)
+      const row = isExact ? parse(line) : JSON.parse(line)
       if ('@columns' in row) result.columns = row['@columns']
       else if ('@end' in row) result.end = row['@end']
       else if ('@error' in row) throw new Fault(row['@error'].message)

@@ -1,9 +1,9 @@
 // A record as the command that reads or writes it; whatever it contains, a shell takes it as text.
 // SPDX-License-Identifier: Apache-2.0
 import { kafkaAddress, natsAddress, ownSubject } from './about'
-import type { Message } from './reader'
-import { isBytes, shell, textOf } from './words'
-import { quoted } from './api'
+import type { Message, Stored } from './reader'
+import { bytesOf, hasControls, isBytes, shell, textOf } from './words'
+import { type Bytes, quoted } from './api'
 
 /** An argument that no program takes for a flag. */
 const argument = (text: string) => (text.startsWith('-') ? `-- ${shell(text)}` : shell(text))
@@ -15,24 +15,52 @@ export const headersOf = ({ headers }: Message): [string, string][] => {
   return pairs.map(([, name, value]) => [JSON.parse(name), JSON.parse(value) ?? ''])
 }
 
+/** undefined: the bytes are not UTF-8. */
+function strictText(bytes: Uint8Array) {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
+  } catch {
+    return undefined
+  }
+}
+
+/** The stored bytes as a text if they are one, and not encoded with a schema; else as they are. */
+export const editable = (raw: Bytes | null, shown: Message['value']): string | Bytes | null =>
+  raw !== null && typeof shown === 'string' && strictText(bytesOf(raw)) === shown ? shown : raw
+
+const hexText = (digits: string) =>
+  strictText(Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16)))
+
+/** The headers as texts; undefined: lines of the form name: value would not give the same bytes. */
+export function textHeaders({ rawHeaders }: Stored): [string, string][] | undefined {
+  const pairs = rawHeaders.map((pair) => pair.map((hex) => (hex === null ? hex : hexText(hex))))
+  const isLine = (text?: string | null) =>
+    typeof text === 'string' && text === text.trim() && !/[\0\r\n]/.test(text)
+  return pairs.every(([name, value]) => name && !name.includes(':') && [name, value].every(isLine))
+    ? (pairs as [string, string][])
+    : undefined
+}
+
 export const leatCommand = (topic: string, { partition, offset }: Message) =>
   `leat consume ${argument(topic)} -p ${partition} -o ${offset} -n 1`
 
 export const kcatCommand = (topic: string, { partition, offset }: Message) =>
   `kcat -b ${shell(kafkaAddress())} -C -t ${shell(topic)} -p ${partition} -o ${offset} -c 1`
 
-export function natsCommand(topic: string, message: Message) {
-  const isBound = message.subject !== null
-  const key: [string, string][] =
-    !isBound && message.key !== null ? [['Leat-Key', textOf(message.key)]] : []
+/** undefined: headers of NATS cannot carry the record's key or headers. */
+export function natsCommand(topic: string, message: Stored) {
+  const key = message.subject === null ? editable(message.rawKey, message.key) : null
+  const others = textHeaders(message)
+  if (!others || isBytes(key) || /[\0\r\n]/.test(key ?? '')) return undefined
   const subject = message.subject ?? ownSubject(topic)
-  const headers = [...key, ...headersOf(message)]
+  const headers = [...(key === null ? [] : [['Leat-Key', key]]), ...others]
     .map(([name, value]) => ` -H ${shell(`${name}:${value}`)}`)
     .join('')
   const command = `nats -s ${shell(natsAddress())} pub${headers} ${shell(subject)}`
-  return isBytes(message.value)
-    ? `echo ${message.value.base64} | base64 -d | ${command} --force-stdin`
-    : `${command} ${argument(textOf(message.value))}`
+  const value = editable(message.rawValue, message.value)
+  return message.rawValue && (isBytes(value) || hasControls(textOf(value)))
+    ? `echo ${message.rawValue.base64} | base64 -d | ${command} --force-stdin`
+    : `${command} ${argument(textOf(value))}`
 }
 
 export function curlCommand(topic: string, { partition, offset }: Message) {

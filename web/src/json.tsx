@@ -1,15 +1,16 @@
 // A JSON value as a tree, and in a line of a table.
 // SPDX-License-Identifier: Apache-2.0
 import type { Value } from './api'
+import { parse } from './exact'
 import { textOf } from './words'
 
-export type Json = null | boolean | number | string | Json[] | { [name: string]: Json }
+export type Json = null | boolean | number | bigint | string | Json[] | { [name: string]: Json }
 
 /** undefined: it is no JSON. */
 export function jsonOf(value: Value): Json | undefined {
   if (typeof value !== 'string') return typeof value === 'number' ? value : undefined
   try {
-    return JSON.parse(value)
+    return parse(value)
   } catch {
     return undefined
   }

@@ -27,6 +27,7 @@ import { Topic } from './pages/topic'
 import { Topics } from './pages/topics'
 import { Users } from './pages/users'
 import { count } from './words'
+import { showControls } from './visible'
 
 const themes = ['auto', 'light', 'dark'] as const
 type Theme = (typeof themes)[number]
@@ -193,6 +194,8 @@ function Console() {
     </div>
   )
 }
+
+showControls()
 
 // The page is made once, with its first numbers, or soon without.
 const PATIENCE_MS = 100

@@ -1,6 +1,6 @@
 // Finds records of a topic, piece by piece, from one end or from a place in the middle.
 // SPDX-License-Identifier: Apache-2.0
-import { Fault, type Row, type Value, quoted, rows } from './api'
+import { type Bytes, Fault, type Row, type Value, query, quoted, rows } from './api'
 
 export type Message = {
   partition: number
@@ -11,6 +11,13 @@ export type Message = {
   headers: string | null
   subject: string | null
   size: number
+}
+/** A record with its stored bytes, which differ from key and value if a schema decodes them. */
+export type Stored = Message & {
+  rawKey: Bytes | null
+  rawValue: Bytes | null
+  /** Names and values in hexadecimal. */
+  rawHeaders: [string, string | null][]
 }
 export type Filter = { partition?: number; key?: string; where?: string }
 /** newest, oldest, a time, an offset, or where a group is. */
@@ -60,6 +67,8 @@ export class Reader {
   /** How many records were looked at. */
   read = 0
   isWhole = false
+  /** The server's remark on the condition, such as a field that it has not found. */
+  note?: string
   private spans: Span[] = []
   private held: Message[] = []
   private ends = new Map<number, number>()
@@ -86,9 +95,12 @@ export class Reader {
     )
   }
 
-  private ask(sql: string) {
+  private async ask(sql: string) {
     const { key } = this.filter
-    return rows<Row>(sql, key === undefined ? undefined : { key }, this.signal)
+    const params = key === undefined ? undefined : { key }
+    const result = await query({ sql, params, signal: this.signal })
+    this.note = result.end?.note
+    return result.rows
   }
 
   async open() {

@@ -1,23 +1,30 @@
 // One record: its value, where it came from, who has read it, and how to use it elsewhere.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
-import { Fault, type Row, quoted, rows } from './api'
-import { curlCommand, headersOf, kcatCommand, leatCommand, natsCommand } from './commands'
+import { type Bytes, Fault, type Row, quoted, rows } from './api'
+import { curlCommand, editable, headersOf, kcatCommand, leatCommand, natsCommand } from './commands'
 import { type Json, jsonOf, Tree } from './json'
-import { Bare, copy, Failed, Menu, save, Tabs } from './parts'
-import { COLUMNS, message, type Message, WHOLE_MAX } from './reader'
+import { Bare, copy, Failed, Menu, save, say, Tabs } from './parts'
+import { COLUMNS, message, type Message, type Stored, WHOLE_MAX } from './reader'
 import { link } from './route'
-import { bytesOf, count, hex, isBytes, moment, plural, textOf } from './words'
+import { bytesOf, count, hex, isBytes, keyText, moment, plural, textOf } from './words'
 
-export async function findRecord(topic: string, id: string): Promise<Message> {
+export async function findRecord(topic: string, id: string): Promise<Stored> {
   const [partition, offset] = id.split('/').map(Number)
   const found = await rows<Row>(
-    `select ${COLUMNS}, _value from ${quoted(topic)} where _partition = :partition and _offset = :offset`,
+    `select ${COLUMNS}, _value, _raw_key, _raw_value, _raw_headers from ${quoted(topic)} ` +
+      'where _partition = :partition and _offset = :offset',
     { partition, offset },
   )
   if (!found.length)
     throw new Fault(`There is no record ${count(offset)} in partition ${partition} any more.`, 404)
-  return message(topic, found[0])
+  const [row] = found
+  return {
+    ...message(topic, row),
+    rawKey: row._raw_key as Bytes | null,
+    rawValue: row._raw_value as Bytes | null,
+    rawHeaders: JSON.parse(row._raw_headers as string),
+  }
 }
 
 type Reader = { group_name: string; committed: number | null }
@@ -52,23 +59,32 @@ function Readers({ topic, item }: { topic: string; item: Message }) {
   )
 }
 
-function CopyAs({ topic, item }: { topic: string; item: Message }) {
-  const commands: [string, () => string][] = [
-    ['leat', () => leatCommand(topic, item)],
-    ['kcat', () => kcatCommand(topic, item)],
-    ['nats', () => natsCommand(topic, item)],
-    ['curl', () => curlCommand(topic, item)],
+function CopyAs({ topic, item }: { topic: string; item: Stored }) {
+  const value = editable(item.rawValue, item.value)
+  const entry = (label: string, text: () => string, what: string): [string, () => void] => [
+    label,
+    () => copy(text(), `Copied ${what}`),
   ]
+  const nats = () => {
+    const command = natsCommand(topic, item)
+    if (command) copy(command, 'Copied as nats command')
+    else say('NATS headers cannot carry the key or the headers of this record. Use Resend.')
+  }
   return (
     <Menu
       icon="copy"
       label="Copy as"
       items={[
-        ['Value', () => copy(textOf(item.value), 'Copied the value')],
-        ...commands.map(([name, text]): [string, () => void] => [
-          name,
-          () => copy(text(), `Copied as ${name} command`),
-        ]),
+        isBytes(value)
+          ? entry('Value in Base64', () => value.base64, 'the value in Base64')
+          : entry('Value', () => textOf(value), 'the value'),
+        ...(isBytes(value) && !isBytes(item.value)
+          ? [entry('Decoded value', () => textOf(item.value), 'the decoded value')]
+          : []),
+        entry('leat', () => leatCommand(topic, item), 'as leat command'),
+        entry('kcat', () => kcatCommand(topic, item), 'as kcat command'),
+        ['nats', nats],
+        entry('curl', () => curlCommand(topic, item), 'as curl command'),
       ]}
     />
   )
@@ -112,14 +128,22 @@ export function Record({
   onClose,
 }: RecordProps) {
   const listed = known && known.size <= WHOLE_MAX ? known : undefined
-  const [asked, setAsked] = useState<Message | null>(null)
+  const [asked, setAsked] = useState<Stored | null>(null)
   const [fault, setFault] = useState<Fault | null>(null)
   const [view, setView] = useState('')
   useEffect(() => {
     setFault(null)
-    if (!listed) findRecord(topic, id).then(setAsked, setFault)
-  }, [topic, id, !listed])
-  const item = listed ?? (asked && `${asked.partition}/${asked.offset}` === id ? asked : null)
+    let isWanted = true
+    findRecord(topic, id).then(
+      (found) => isWanted && setAsked(found),
+      (error) => isWanted && setFault(error),
+    )
+    return () => {
+      isWanted = false
+    }
+  }, [topic, id])
+  const stored = asked && `${asked.partition}/${asked.offset}` === id ? asked : null
+  const item = stored ?? listed
   const json = item ? jsonOf(item.value) : undefined
   const shown = view || (json !== undefined ? 'json' : isBytes(item?.value) ? 'hex' : 'text')
   return (
@@ -154,7 +178,7 @@ export function Record({
           {item.value === null ? (
             <p class="quiet">No value: the key is deleted.</p>
           ) : shown === 'hex' ? (
-            <Raw text={hex(item.value)} />
+            stored && <Raw text={hex(stored.rawValue)} />
           ) : shown === 'text' || json === undefined ? (
             <Raw text={textOf(item.value)} />
           ) : (
@@ -166,7 +190,7 @@ export function Record({
           <dl class="pairs">
             <div>
               <dt>key</dt>
-              <dd>{item.key === null ? <span class="quiet">none</span> : textOf(item.key)}</dd>
+              <dd>{item.key === null ? <span class="quiet">none</span> : keyText(item.key)}</dd>
             </div>
             {item.subject !== null && (
               <div>
@@ -186,8 +210,8 @@ export function Record({
             <a class="btn" href={link(['publish'], { topic, record: id })}>
               Resend…
             </a>
-            <CopyAs topic={topic} item={item} />
-            {item.value !== null && (
+            {stored && <CopyAs topic={topic} item={stored} />}
+            {stored?.rawValue && (
               <button
                 type="button"
                 class="btn"
@@ -195,7 +219,7 @@ export function Record({
                   save(
                     `${topic}-${id.replace('/', '-')}`,
                     'application/octet-stream',
-                    bytesOf(item.value),
+                    bytesOf(stored.rawValue),
                   )
                 }
               >

@@ -1,12 +1,14 @@
 // Numbers, sizes and times as people read them, and texts as programs take them.
 // SPDX-License-Identifier: Apache-2.0
 import type { Bytes, Row, Value } from './api'
+import { stringify } from './exact'
 
 /** A browser takes long to make an Intl.NumberFormat: the first page would be there later. */
 const grouped = (digits: string) => digits.replace(/\B(?=(\d{3})+$)/g, ',')
 export const count = (value: number) => grouped(String(Math.round(value)))
 /** Fractions as SQLite prints them: 0.1 + 0.2 is 0.3. */
-export function number(value: number): string {
+export function number(value: number | bigint): string {
+  if (typeof value === 'bigint') return grouped(String(value))
   const exact = Number.isInteger(value) ? value : Number(value.toPrecision(15))
   const [digits, fraction] = String(exact).split('.')
   return fraction === undefined ? grouped(digits) : `${grouped(digits)}.${fraction}`
@@ -76,6 +78,9 @@ const millis = (ms: number) => `${clock(ms)}.${pad(new Date(ms).getMilliseconds(
 export const moment = (ms: number) =>
   day(ms) === day(Date.now()) ? millis(ms) : `${day(ms)} ${millis(ms)}`
 
+export const isNumber = (value: unknown): value is number | bigint =>
+  typeof value === 'number' || typeof value === 'bigint'
+
 export const isBytes = (value: unknown): value is Bytes =>
   typeof value === 'object' && value !== null && 'base64' in value
 
@@ -85,14 +90,26 @@ export function bytesOf(value: Value): Uint8Array {
   return Uint8Array.from(atob(value.base64), (letter) => letter.charCodeAt(0))
 }
 
-/** Bytes that are no text: the first ones, as figures. */
-export function textOf(value: Value): string {
-  if (value === null) return ''
-  if (!isBytes(value)) return String(value)
+export const hexDigits = (bytes: Uint8Array, between = '') =>
+  Array.from(bytes, (byte) => pad(byte.toString(16))).join(between)
+
+function firstBytes(value: Value): string {
   const bytes = bytesOf(value)
-  const shown = Array.from(bytes.slice(0, 32), (byte) => pad(byte.toString(16))).join(' ')
+  const shown = hexDigits(bytes.slice(0, 32), ' ')
   return bytes.length > 32 ? `${shown} …` : shown
 }
+
+/** Bytes that are no text: the first ones, as figures. */
+export const textOf = (value: Value): string =>
+  value === null ? '' : isBytes(value) ? firstBytes(value) : String(value)
+
+/** A key with control characters is a binary number or the like, even if it is valid UTF-8. */
+export const isBinaryKey = (key: Value) => isBytes(key) || /[^\P{Cc}\t\n\r]/u.test(textOf(key))
+export const keyText = (key: Value) => (isBinaryKey(key) ? firstBytes(key) : textOf(key))
+
+/** What the address of a topic's page needs to show the records of this key alone. */
+export const keyFilter = (key: Value) =>
+  isBytes(key) ? { where: `_key = x'${hexDigits(bytesOf(key))}'` } : { key: textOf(key) }
 
 /** As `hexdump -C` has it, in lines that fit beside a list. */
 export function hex(value: Value): string {
@@ -110,13 +127,22 @@ export function hex(value: Value): string {
   return lines.join('\n')
 }
 
-/** An argument of a command line: a shell reads it as the same text. */
-export const shell = (text: string) =>
-  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+/** Characters that a terminal or an editor would obey instead of showing them. */
+export const hasControls = (text: string) => /[\p{Cc}\u202a-\u202e\u2066-\u2069]/u.test(text)
+
+/** An argument of a command line: a shell reads it as the same text. No argument can hold a zero
+    byte; data that may have one goes through base64. */
+export function shell(text: string): string {
+  if (/^[\w@%+=:,./-]+$/.test(text)) return text
+  if (!hasControls(text)) return `'${text.replaceAll("'", "'\\''")}'`
+  const octal = (letter: string) =>
+    Array.from(bytesOf(letter), (byte) => `\\${pad(byte.toString(8), 3)}`).join('')
+  return `$'${text.replace(/[^ -~]|['\\!]/gu, octal)}'`
+}
 
 /** A field of a CSV file: no spreadsheet takes it for a formula. */
 export function cell(value: Value): string {
-  if (typeof value === 'number') return String(value)
+  if (isNumber(value)) return String(value)
   let text = isBytes(value) ? value.base64 : (value ?? '')
   if (/^[=+\-@\t\r]/.test(text)) text = `'${text}`
   return /[",\n\r]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
@@ -127,4 +153,4 @@ export function csv(columns: string[], rows: Row[]): string {
   return [columns.map(cell).join(','), ...lines, ''].join('\r\n')
 }
 
-export const jsonLines = (rows: Row[]) => rows.map((row) => `${JSON.stringify(row)}\n`).join('')
+export const jsonLines = (rows: Row[]) => rows.map((row) => `${stringify(row)}\n`).join('')

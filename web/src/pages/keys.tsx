@@ -6,7 +6,7 @@ import { Fields } from '../json'
 import { topics, useLive } from '../live'
 import { Empty, Failed, Waiting } from '../parts'
 import { ask, link, place } from '../route'
-import { count, moment, plural, textOf } from '../words'
+import { count, keyFilter, keyText, moment, plural } from '../words'
 import { Window } from '../window'
 
 const SHOWN_MAX = 10000
@@ -44,7 +44,7 @@ export function KeysOf({ topic }: { topic: string }) {
       </Empty>
     )
   const there = list?.filter(({ _value }) => _value !== null) ?? []
-  const shown = there.filter(({ _key }) => textOf(_key).toLowerCase().includes(q.toLowerCase()))
+  const shown = there.filter(({ _key }) => keyText(_key).toLowerCase().includes(q.toLowerCase()))
   if (fault || !list) return fault ? <Failed fault={fault} /> : <Waiting />
   if (there.length === 0) return <Empty title="No record has a key and a value" />
   return (
@@ -84,11 +84,11 @@ export function KeysOf({ topic }: { topic: string }) {
                 <td class="key">
                   <a
                     href={link(['topics', topic], {
-                      key: textOf(key),
+                      ...keyFilter(key),
                       record: `${partition}/${offset}`,
                     })}
                   >
-                    {textOf(key)}
+                    {keyText(key)}
                   </a>
                 </td>
                 <td class="grow mono">

@@ -10,7 +10,7 @@ import { KEPT_MAX, type Message, Reader, type Start, WHOLE_MAX } from '../reader
 import { findRecord, Record } from '../record'
 import { River } from '../river'
 import { ask, go, link, place } from '../route'
-import { count, csv, jsonLines, moment, plural, textOf } from '../words'
+import { count, csv, isNumber, jsonLines, keyFilter, keyText, moment, plural } from '../words'
 import { Window } from '../window'
 import { TopicHead } from './topic'
 
@@ -256,6 +256,7 @@ function Found({
           !isFiltered &&
           `. Following: 1 of ${count(Math.ceil(news.all / news.shown))} records is shown`}
       </span>
+      {reader.note && <span class="warn">{reader.note}</span>}
       {isBusy ? (
         <span>Searching…</span>
       ) : (
@@ -295,8 +296,11 @@ function useColumns(topic: string) {
   return names
 }
 
+/** SQL has unsigned 64-bit integers from 2^63 on as texts. */
 const literal = (value: Json) =>
-  typeof value === 'string' ? `'${value.replaceAll("'", "''")}'` : String(value)
+  typeof value === 'string' || (typeof value === 'bigint' && value >> 63n === 1n)
+    ? `'${String(value).replaceAll("'", "''")}'`
+    : String(value)
 
 export function Messages({ name }: { name: string }) {
   const { query: asked } = place.value
@@ -332,7 +336,7 @@ export function Messages({ name }: { name: string }) {
         k: () => open(at - 1),
         ' ': toggle,
         Escape: () => ask({ record: null }),
-        f: () => list[at]?.key != null && ask({ key: textOf(list[at].key) }),
+        f: () => list[at]?.key != null && ask(keyFilter(list[at].key)),
         y: () => copy(location.href, 'Copied the link'),
         r: () => list[at] && go(link(['publish'], { topic: name, record: idOf(list[at]) })),
       }
@@ -434,7 +438,7 @@ export function Messages({ name }: { name: string }) {
                         {item.key === null ? (
                           <span class="quiet">–</span>
                         ) : (
-                          textOf(item.key).slice(0, 60)
+                          keyText(item.key).slice(0, 60)
                         )}
                       </td>
                       {hasNats && (
@@ -443,7 +447,7 @@ export function Messages({ name }: { name: string }) {
                         </td>
                       )}
                       {pins.map((field) => (
-                        <td key={field} class={typeof fields[field] === 'number' ? 'num' : ''}>
+                        <td key={field} class={isNumber(fields[field]) ? 'num' : ''}>
                           {brief(fields[field]).slice(0, 40)}
                         </td>
                       ))}

@@ -3,18 +3,23 @@
 import { useEffect, useState } from 'preact/hooks'
 import { about, ownSubject } from '../about'
 import { type Bytes, change, Fault, rows } from '../api'
-import { headersOf } from '../commands'
+import { editable, headersOf, textHeaders } from '../commands'
 import { type Topic, topics, useLive } from '../live'
 import { Dialog, Failed, Pick } from '../parts'
+import type { Stored } from '../reader'
 import { findRecord } from '../record'
 import { link, place } from '../route'
-import { bytesOf, clock, count, isBytes, plural, textOf } from '../words'
+import { bytesOf, clock, count, isBytes, plural } from '../words'
 
 type Draft = {
   via: 'kafka' | 'nats'
   to: string
+  /** Empty: the key chooses it. */
+  partition: string
   key: string | Bytes
   headers: string
+  /** Stored headers that lines cannot express; a Kafka record gets them instead of the lines. */
+  rawHeaders?: Stored['rawHeaders']
   /** null deletes the key. */
   value: string | Bytes | null
 }
@@ -28,7 +33,7 @@ type Answer = {
 }
 type Done = { at: number; to: string; answer: Answer }
 
-const empty: Draft = { via: 'kafka', to: '', key: '', headers: '', value: '' }
+const empty: Draft = { via: 'kafka', to: '', partition: '', key: '', headers: '', value: '' }
 
 /** A line is a name, a colon and a value. */
 const headerLines = (text: string) =>
@@ -71,7 +76,9 @@ async function isStream(topic: string) {
 /** Sends it, as the protocol does: messages on the subjects of a topic are its records. */
 async function send(draft: Draft, waits: boolean, list: Topic[]): Promise<Answer> {
   const started = performance.now()
-  const lines = headerLines(draft.headers)
+  const isKafka = draft.via === 'kafka'
+  const rawHeaders = isKafka ? draft.rawHeaders : undefined
+  const lines = rawHeaders ? [] : headerLines(draft.headers)
   const body = new Blob([bytesOf(draft.value) as BlobPart])
   const bound =
     draft.via === 'nats' &&
@@ -96,7 +103,11 @@ async function send(draft: Draft, waits: boolean, list: Topic[]): Promise<Answer
           {
             topic,
             headers,
-            key: (draft.via === 'kafka' && draft.key) || undefined,
+            hex_headers: rawHeaders
+              ?.map(([name, value]) => (value === null ? `${name},` : `${name}:${value},`))
+              .join(''),
+            partition: (isKafka && draft.partition) || undefined,
+            key: (isKafka && draft.key) || undefined,
             delete: draft.value === null ? '1' : undefined,
           },
           body,
@@ -129,11 +140,28 @@ const Kept = ({ what, onChange }: { what: string; onChange: () => void }) => (
   </p>
 )
 
+/** A record to send again. What the form cannot show without loss stays the stored bytes. */
+function draftOf(topic: string, item: Stored, isStream: boolean): Draft {
+  const key = editable(item.rawKey, item.key)
+  return {
+    via: isStream ? 'nats' : 'kafka',
+    to: isStream ? (item.subject ?? '') : topic,
+    partition: String(item.partition),
+    key: key === '' ? item.rawKey! : (key ?? ''),
+    value: editable(item.rawValue, item.value),
+    headers: headersOf(item)
+      .map(([name, value]) => `${name}: ${value}`)
+      .join('\n'),
+    rawHeaders: textHeaders(item) ? undefined : item.rawHeaders,
+  }
+}
+
 export function Publish() {
   const { topic = '', record } = place.value.query
   const list = useLive(topics)
   const [draft, setDraft] = useState<Draft>({ ...empty, to: topic })
   const [isAsking, setAsking] = useState(false)
+  const [hasSchema, setHasSchema] = useState(false)
   const [waits, setWaits] = useState(false)
   const [fault, setFault] = useState<Fault | null>(null)
   const [done, setDone] = useState<Done[]>([])
@@ -141,16 +169,11 @@ export function Publish() {
   useEffect(() => {
     if (topic && record)
       Promise.all([findRecord(topic, record), isStream(topic)]).then(
-        ([item, isHeard]) =>
-          set({
-            via: isHeard ? 'nats' : 'kafka',
-            to: isHeard ? (item.subject ?? '') : topic,
-            key: isBytes(item.key) ? item.key : textOf(item.key),
-            value: isBytes(item.value) || item.value === null ? item.value : textOf(item.value),
-            headers: headersOf(item)
-              .map(([name, value]) => `${name}: ${value}`)
-              .join('\n'),
-          }),
+        ([item, isHeard]) => {
+          const resent = draftOf(topic, item, isHeard)
+          setDraft(resent)
+          setHasSchema(isBytes(resent.value) && !isBytes(item.value))
+        },
         setFault,
       )
   }, [topic, record])
@@ -221,7 +244,7 @@ export function Publish() {
               list="names"
               spellcheck={false}
               value={draft.to}
-              onInput={(event) => set({ to: event.currentTarget.value })}
+              onInput={(event) => set({ to: event.currentTarget.value, partition: '' })}
             />
           </label>
           <datalist id="names">
@@ -232,8 +255,24 @@ export function Publish() {
                 <option key={name} value={isNats ? ownSubject(name) : name} />
               ))}
           </datalist>
+          {!isNats && (
+            <label>
+              Partition
+              <input
+                class="input full"
+                type="number"
+                min="0"
+                placeholder="chosen by the key"
+                value={draft.partition}
+                onInput={(event) => set({ partition: event.currentTarget.value })}
+              />
+            </label>
+          )}
           {!isNats && isBytes(draft.key) && (
-            <Kept what="The key is no text" onChange={() => set({ key: '' })} />
+            <Kept
+              what={draft.key.base64 ? 'The key is binary' : 'The key is empty'}
+              onChange={() => set({ key: '', partition: '' })}
+            />
           )}
           {!isNats && !isBytes(draft.key) && (
             <label>
@@ -243,24 +282,43 @@ export function Publish() {
                 placeholder="none"
                 spellcheck={false}
                 value={draft.key}
-                onInput={(event) => set({ key: event.currentTarget.value })}
+                onInput={(event) => set({ key: event.currentTarget.value, partition: '' })}
               />
             </label>
           )}
-          <label>
-            Headers
-            <textarea
-              class="input area mono"
-              rows={2}
-              placeholder="name: value"
-              spellcheck={false}
-              value={draft.headers}
-              onInput={(event) => set({ headers: event.currentTarget.value })}
+          {!isNats && draft.rawHeaders ? (
+            <Kept
+              what="The list of headers is not plain text"
+              onChange={() => set({ headers: '', rawHeaders: undefined })}
             />
-          </label>
+          ) : (
+            <label>
+              Headers
+              <textarea
+                class="input area mono"
+                rows={2}
+                placeholder="name: value"
+                spellcheck={false}
+                value={draft.headers}
+                onInput={(event) =>
+                  set({ headers: event.currentTarget.value, rawHeaders: undefined })
+                }
+              />
+            </label>
+          )}
+          {hasSchema && typeof draft.value === 'string' && (
+            <p class="warn">
+              The original value is encoded with a schema. This one is sent as plain text, and
+              consumers that expect the schema will fail on it.
+            </p>
+          )}
           {typeof draft.value !== 'string' ? (
             <Kept
-              what={draft.value === null ? 'No value: it deletes the key' : 'The value is no text'}
+              what={
+                draft.value === null
+                  ? 'No value: it deletes the key'
+                  : `The value is ${hasSchema ? 'encoded with a schema' : 'binary'}`
+              }
               onChange={() => set({ value: '' })}
             />
           ) : (

@@ -1,6 +1,7 @@
 // The schemas of the registry: subjects, their versions, and what each says.
 // SPDX-License-Identifier: Apache-2.0
 import { get } from '../api'
+import { parse, stringify } from '../exact'
 import { Live, useLive } from '../live'
 import { copy, Empty, Failed, Pick, Waiting } from '../parts'
 import { ask, link, place } from '../route'
@@ -16,7 +17,7 @@ const kindOf = ({ schemaType }: Schema) =>
 /** Avro and JSON Schema are JSON, Protobuf is a text of its own. */
 function laidOut(text: string) {
   try {
-    return JSON.stringify(JSON.parse(text), null, 2)
+    return stringify(parse(text), 2)
   } catch {
     return text
   }

@@ -1,13 +1,13 @@
 // SQL over topics and the server's own tables, with a chart where one says more.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { type Column, Fault, type Result, type Row, query, quoted, rows } from '../api'
+import { type Column, Fault, type Result, type Row, query, quoted } from '../api'
 import { Chart } from '../chart'
 import { Mark } from '../icons'
 import { topics, useLive } from '../live'
 import { copy, Pick, save } from '../parts'
 import { ask, link, place } from '../route'
-import { count, csv, jsonLines, moment, number, plural, textOf } from '../words'
+import { count, csv, isNumber, jsonLines, moment, number, plural, textOf } from '../words'
 import { Window } from '../window'
 
 const SHOWN_MAX = 10000
@@ -36,7 +36,7 @@ function shown(column: Column, row: Row) {
   const value = row[column.name]
   if (value === null) return <span class="quiet">null</span>
   if (typeof value === 'number') return isTime(column, row) ? moment(value) : number(value)
-  return textOf(value).slice(0, 300)
+  return typeof value === 'bigint' ? number(value) : textOf(value).slice(0, 300)
 }
 
 function Plot({ result }: { result: Result }) {
@@ -44,7 +44,7 @@ function Plot({ result }: { result: Result }) {
   const { columns, rows: all } = result
   const [first, ...others] = columns
   const numbers = others.filter(({ name }) =>
-    all.every((row) => typeof row[name] === 'number' || row[name] === null),
+    all.every((row) => isNumber(row[name]) || row[name] === null),
   )
   if (!first || numbers.length === 0 || all.length < 2 || all.length > 500) return null
   const name = numbers.find((column) => column.name === chosen)?.name ?? numbers[0].name
@@ -78,13 +78,13 @@ function Plot({ result }: { result: Result }) {
 
 function Rows({ result }: { result: Result }) {
   const { columns, rows: all } = result
-  const isNumber = ({ name }: Column) => typeof all[0]?.[name] === 'number'
+  const hasNumbers = ({ name }: Column) => isNumber(all[0]?.[name])
   return (
     <table class="table">
       <thead>
         <tr>
           {columns.map((column) => (
-            <th key={column.name} class={isNumber(column) ? 'num' : ''}>
+            <th key={column.name} class={hasNumbers(column) ? 'num' : ''}>
               {column.name}
             </th>
           ))}
@@ -97,7 +97,7 @@ function Rows({ result }: { result: Result }) {
         row={(row, index) => (
           <tr key={index}>
             {columns.map((column) => (
-              <td key={column.name} class={isNumber(column) ? 'num' : 'text'}>
+              <td key={column.name} class={hasNumbers(column) ? 'num' : 'text'}>
                 {shown(column, row)}
               </td>
             ))}
@@ -219,6 +219,7 @@ export function Sql() {
       const done = await query({
         sql: text,
         signal: stop.signal,
+        isExact: true,
         onRows: (some, columns) => {
           for (const row of some) if (all.length < SHOWN_MAX) all.push(row)
           timer ||= window.setTimeout(() => {
@@ -249,7 +250,7 @@ export function Sql() {
   const names = result?.columns.map(({ name }) => name) ?? []
   const exportAll = async (kind: 'csv' | 'jsonl') => {
     const isShown = result!.end || /\bemit\s+changes[\s;]*$/i.test(text)
-    const whole = isShown ? result!.rows : await rows<Row>(text)
+    const whole = isShown ? result!.rows : (await query({ sql: text, isExact: true })).rows
     if (kind === 'csv') save('result.csv', 'text/csv', csv(names, whole))
     else save('result.jsonl', 'application/x-ndjson', jsonLines(whole))
   }
@@ -321,6 +322,7 @@ export function Sql() {
                 </button>
               </span>
             </div>
+            {result.end?.note && <p class="warn">{result.end.note}</p>}
             {result.end && <Plot result={result} />}
             <Rows result={result} />
           </div>
