@@ -140,6 +140,7 @@ static void making_done(struct making *making, const struct broker_call *call,
     struct jetstream_fault fault;
     if (!call->err) {
         request->is_done = true;
+        request->is_settled = false; /* new limits may have removed more */
         making_free(making);
         jetstream_api_again(request);
         jetstream_memo_release(js);
@@ -414,15 +415,15 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
     struct jetstream_fault fault;
+    /* A start repeats only the removals that follow from the newest configuration. */
+    if (stream && (!jetstream_stream_enter(stream, request) ||
+                   !jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_UPDATE)))
+        return;
     if (request->is_done && stream) {
-        if (jetstream_stream_enter(stream, request)) {
-            jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_UPDATED);
-            answer_made(request, stream, false);
-        }
+        jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_UPDATED);
+        answer_made(request, stream, false);
         return;
     }
-    if (stream && !jetstream_stream_enter(stream, request))
-        return;
     struct jetstream_stream_config *config =
         read_config(request, rest, JETSTREAM_STREAM_UPDATE, &fault);
     if (!config) {
@@ -650,7 +651,7 @@ void jetstream_api_stream_purge(struct jetstream_request *request, struct slice 
         return;
     }
     if (err) {
-        jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        purge_durable(request, err);
         return;
     }
     jetstream_api_begin(request);

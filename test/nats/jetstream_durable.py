@@ -1,0 +1,210 @@
+#!/usr/bin/env python3
+"""What JetStream has answered still holds after a restart, and messages expire on time."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import unittest
+
+import jetstream_backup
+from lib import case
+from lib import jetstream
+
+SECOND_NS = 10**9
+HOUR_NS = 3600 * SECOND_NS
+WAIT_S = jetstream.TIMEOUT_S
+LEAT_ONLY = unittest.skipIf(jetstream.IS_ORIGINAL, "nats-server promises less")
+
+
+def make_stream(client, name, **config):
+    return client.must(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.>"], **config})
+
+
+def make_consumer(client, stream, name="", **config):
+    """Returns its name, which the server generates if none is given."""
+    config = {"ack_policy": "explicit", "inactive_threshold": HOUR_NS, **config}
+    subject = f"CONSUMER.CREATE.{stream}"
+    if name:
+        config["name"] = name
+        subject += f".{name}"
+    return client.must(subject, {"stream_name": stream, "config": config})["name"]
+
+
+def fill(client, subject, count):
+    for number in range(count):
+        client.request(subject, str(number))
+
+
+def state(client, name):
+    return client.must(f"STREAM.INFO.{name}")["state"]
+
+
+class Case(jetstream.StreamCase):
+    def setUp(self):
+        super().setUp()
+        self.client().forget_streams()
+
+    def restarted(self, kill=True):
+        self.server.restart(kill=kill)
+        return self.client()
+
+    def wait_for_messages(self, client, name, count):
+        case.eventually(lambda: state(client, name)["messages"] == count, WAIT_S)
+        self.assertEqual(state(client, name)["messages"], count, name)
+
+
+class Consumers(Case):
+    def make_three(self, client):
+        """An interest stream of five messages; returns the consumers that have a stored state."""
+        make_stream(client, "S", retention="interest")
+        names = [make_consumer(client, "S", "named"), make_consumer(client, "S")]
+        make_consumer(client, "S", "volatile", mem_storage=True, filter_subject="S.other")
+        fill(client, "S.a", 5)
+        for name in names:
+            for message in client.pull("S", name, 2)[0]:
+                client.request(message.reply, "+ACK")
+        self.wait_for_messages(client, "S", 3)
+        return sorted(names)
+
+    def check_positions(self, client, names):
+        self.assertEqual(state(client, "S")["messages"], 3)
+        for name in names:
+            info = client.must(f"CONSUMER.INFO.S.{name}")
+            self.assertEqual((info["num_pending"], info["ack_floor"]["stream_seq"]), (3, 2))
+            self.assertNotIn("durable_name", info["config"])
+
+    def test_without_durable_name(self):
+        names = self.make_three(self.client())
+        for kill in (False, True):
+            client = self.restarted(kill)
+            self.assertEqual(client.must("CONSUMER.NAMES.S")["consumers"], names)
+            self.check_positions(client, names)
+
+    def test_without_durable_name_in_a_backup(self):
+        client = self.client()
+        names = self.make_three(client)
+        about, packed, _ = jetstream_backup.Backup.back_up(client, "S")
+        client.must("STREAM.DELETE.S")
+        subject = client.must("STREAM.RESTORE.S", about)["deliver_subject"]
+        client.request(subject, packed)
+        self.assertNotIn("error", client.request(subject).json())
+        self.check_positions(client, names)
+        client = self.restarted(kill=False)
+        self.assertEqual(client.must("CONSUMER.NAMES.S")["consumers"], names)
+        self.check_positions(client, names)
+
+    def test_inactive_consumer_stays_deleted(self):
+        client = self.client()
+        make_stream(client, "S")
+        make_consumer(client, "S", inactive_threshold=SECOND_NS // 10)
+        self.assertTrue(case.eventually(lambda: not state(client, "S")["consumer_count"], WAIT_S))
+        self.assertEqual(state(self.restarted(kill=False), "S")["consumer_count"], 0)
+
+
+class Removals(Case):
+    @LEAT_ONLY
+    def test_of_messages_that_are_not_durable_yet(self):
+        """The request arrives together with the messages that it removes."""
+        for api, body, left in (("PURGE", {}, 0), ("PURGE", {"filter": "S.b"}, 1),
+                                ("MSG.DELETE", {"seq": 6}, 10)):
+            client = self.client()
+            client.forget_streams()
+            make_stream(client, "S")
+            fill(client, "S.a", 1)
+            sid = client.subscribe("answer")
+            text = json.dumps(body)
+            client.send(("PUB S.b 1\r\nx\r\n" * 10 +
+                         f"PUB $JS.API.STREAM.{api}.S answer {len(text)}\r\n{text}\r\n").encode())
+            self.assertTrue(client.next(sid).json()["success"])
+            self.assertEqual(state(self.restarted(), "S")["messages"], left, (api, body))
+
+    @LEAT_ONLY
+    def test_by_a_limit_that_is_raised_again(self):
+        client = self.client()
+        config = make_stream(client, "S")["config"]
+        fill(client, "S.a", 10)
+        client.must("STREAM.UPDATE.S", {**config, "max_msgs_per_subject": 2})
+        client.must("STREAM.UPDATE.S", config)
+        self.assertEqual(state(self.restarted(), "S")["messages"], 2)
+
+    def test_by_a_rollup(self):
+        client = self.client()
+        config = make_stream(client, "S", allow_rollup_hdrs=True)["config"]
+        fill(client, "S.a", 10)
+        client.request("S.a", "sum", [("Nats-Rollup", "sub")])
+        client.must("STREAM.UPDATE.S", {**config, "allow_rollup_hdrs": False})
+        self.assertEqual(state(self.restarted(), "S")["messages"], 1)
+
+    def test_by_double_acknowledgements(self):
+        """No stored consumer tells the next start that the messages were acknowledged."""
+        for config, is_deleted in (({"mem_storage": True}, False), ({"durable_name": "c"}, True)):
+            client = self.client()
+            client.forget_streams()
+            make_stream(client, "S", retention="workqueue")
+            make_consumer(client, "S", "c", **config)
+            fill(client, "S.a", 5)
+            for message in client.pull("S", "c", 3)[0][1:]:
+                client.request(message.reply, "+ACK")
+            if is_deleted:
+                client.must("CONSUMER.DELETE.S.c")
+            found = state(self.restarted(), "S")
+            self.assertEqual((found["messages"], found["consumer_count"]), (3, 0), config)
+
+    def test_purge_beyond_the_end(self):
+        client = self.client()
+        make_stream(client, "S")
+        make_consumer(client, "S", "c")
+        fill(client, "S.a", 1)
+        self.assertEqual(client.must("STREAM.PURGE.S", {"seq": 1000})["purged"], 1)
+        for restarts in (False, True):
+            client = self.restarted() if restarts else client
+            found = state(client, "S")
+            self.assertEqual((found["first_seq"], found["last_seq"]), (1000, 999))
+        self.assertEqual(client.request("S.a", "next").json()["seq"], 1000)
+        self.assertEqual(client.pull("S", "c", 1, WAIT_S)[0][0].data, b"next")
+        client.must("STREAM.PURGE.S", {"seq": 2000, "filter": "S.a"})
+        self.assertEqual(client.request("S.a", "next").json()["seq"], 1001)
+        client.must("STREAM.PURGE.S", {"seq": 2**33})
+        self.assertEqual(client.request("S.a", "next").json()["seq"], 2**33)
+        self.assertEqual(state(self.restarted(), "S")["first_seq"], 2**33)
+
+
+class Expiry(Case):
+    def test_before_a_message_that_expires_later(self):
+        client = self.client()
+        make_stream(client, "TTL", allow_msg_ttl=True)
+        client.request("TTL.a", "", [("Nats-TTL", "1h")])
+        make_stream(client, "AGE", allow_msg_ttl=True, max_age=HOUR_NS)
+        client.request("AGE.a")
+        client.must("STREAM.CREATE.COPY", {"name": "COPY", "allow_msg_ttl": True,
+                                           "mirror": {"name": "TTL"}})
+        self.wait_for_messages(client, "COPY", 1)
+        for name in ("TTL", "AGE"):
+            client.request(f"{name}.b", "", [("Nats-TTL", "1s")])
+        for name in ("TTL", "AGE", "COPY"):
+            self.wait_for_messages(client, name, 1)
+
+    def test_purged_key_leaves_no_marker(self):
+        client = self.client()
+        make_stream(client, "K", allow_msg_ttl=True, allow_rollup_hdrs=True,
+                    subject_delete_marker_ttl=SECOND_NS)
+        client.request("K.a", "value")
+        client.request("K.a", "", [("KV-Operation", "PURGE"), ("Nats-Rollup", "sub"),
+                                   ("Nats-TTL", "1s")])
+        self.wait_for_messages(client, "K", 0)
+        self.assertEqual(client.request("K.b").json()["seq"], 3)
+
+    def test_advisory_for_an_unacknowledged_message(self):
+        client = self.client()
+        config = make_stream(client, "S")["config"]
+        make_consumer(client, "S", "c")
+        fill(client, "S.a", 1)
+        sid = client.subscribe("$JS.EVENT.ADVISORY.CONSUMER.MSG_TERMINATED.S.c")
+        self.assertEqual(len(client.pull("S", "c", 1)[0]), 1)
+        age_ns = SECOND_NS // 5
+        client.must("STREAM.UPDATE.S", {**config, "max_age": age_ns, "duplicate_window": age_ns})
+        advisory = client.next(sid).json()
+        self.assertEqual((advisory["stream_seq"], advisory["reason"]),
+                         (1, "Unacknowledged message was deleted"))
+
+
+if __name__ == "__main__":
+    unittest.main()
