@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api.h"
 
+#include "jetstream/damage.h"
 #include "jetstream/listing.h"
 #include "jetstream/restore.h"
 

@@ -72,7 +72,8 @@ static void get_one(struct jetstream_request *request, struct jetstream_stream *
     if (wait)
         jetstream_find_unwait(wait);
     if (err) {
-        answer_status(request, "404 Message Not Found");
+        answer_status(request, err == ERR_NOT_FOUND ? "404 Message Not Found"
+                                                    : "500 insufficient resources");
         return;
     }
     text_clear(&request->out);

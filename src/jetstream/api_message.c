@@ -69,7 +69,9 @@ void jetstream_api_message_get(struct jetstream_request *request, struct slice r
     if (wait)
         jetstream_find_unwait(wait);
     if (err)
-        jetstream_api_refuse_with(request, JETSTREAM_ERROR_NO_MESSAGE_FOUND);
+        jetstream_api_refuse_with(request, err == ERR_NOT_FOUND
+                                               ? JETSTREAM_ERROR_NO_MESSAGE_FOUND
+                                               : JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     else
         answer_message(request, seq, &found, asked.no_headers);
 }

@@ -7,6 +7,7 @@
 #include "jetstream/account.h"
 #include "jetstream/bookmark.h"
 #include "jetstream/checkpoint_state.h"
+#include "jetstream/damage.h"
 #include "jetstream/index_steps.h"
 #include "jetstream/limits.h"
 #include "jetstream/load.h"
@@ -458,6 +459,8 @@ static int64_t take(struct jetstream_checkpoint *checkpoint)
     uint64_t seq = state.last_seq + 1;
     if (seq > (uint64_t)stream->keeping.next + 1)
         return -1; /* the log has lost messages */
+    if (jetstream_damage_is_new(stream))
+        return -1; /* records of removals may be missing */
     if (!jetstream_checkpoint_read_rest(checkpoint, mapped))
         return -1;
     jetstream_index_steps_start(stream->index);

@@ -126,6 +126,13 @@ void jetstream_consumer_set_stream(struct jetstream_consumer *consumer,
     consumer->stream = stream;
 }
 
+void jetstream_consumer_set_reader(struct jetstream_consumer *consumer,
+                                   jetstream_consumer_read_fn read, void *arg)
+{
+    consumer->read = read;
+    consumer->read_arg = arg;
+}
+
 const struct jetstream_consumer_config *
 jetstream_consumer_config_of(const struct jetstream_consumer *consumer)
 {
@@ -412,6 +419,9 @@ static enum jetstream_hold try_deliver(struct jetstream_consumer *consumer, uint
         return hold;
     if (consumer->config->replays_original && !is_replay_due(consumer, &next, now_ns))
         return JETSTREAM_HOLD_REPLAY;
+    enum err err = consumer->read ? consumer->read(consumer->read_arg, next.message.seq) : ERR_OK;
+    if (err)
+        return err == ERR_NO_MEMORY ? JETSTREAM_HOLD_MEMORY : JETSTREAM_HOLD_READ;
     *out = (struct jetstream_step){.kind = JETSTREAM_STEP_MESSAGE};
     if (consumer->config->deliver_subject.size == 0) {
         if (!jetstream_consumer_pull_take(consumer, &next, now_ns, out))

@@ -46,6 +46,13 @@ NODISCARD enum err jetstream_consumer_configure(struct jetstream_consumer *consu
 void jetstream_consumer_set_stream(struct jetstream_consumer *consumer,
                                    const struct jetstream_stream_config *stream);
 
+/* Asked before a delivery is counted, unless it is part of a stretch. ERR_OK: the message can be
+ * sent. ERR_NO_MEMORY: the consumer asks again after a pause. After any other result it waits for
+ * the next call of jetstream_consumer_next(). Must not call the consumer. */
+typedef enum err (*jetstream_consumer_read_fn)(void *arg, uint64_t seq);
+void jetstream_consumer_set_reader(struct jetstream_consumer *consumer,
+                                   jetstream_consumer_read_fn read, void *arg);
+
 /* --- What happens --- */
 
 /* A request of CONSUMER.MSG.NEXT: its body is read strictly, and refused with a status. */
@@ -80,7 +87,7 @@ void jetstream_consumer_undelivered(struct jetstream_consumer *consumer,
  * acknowledges all until there. */
 void jetstream_consumer_flow(struct jetstream_consumer *consumer, struct slice subject,
                              const struct jetstream_position *done);
-/* The message was removed from the index, or cannot be read. True: there may be a step now. */
+/* The message was removed from the index. True: there may be a step now. */
 bool jetstream_consumer_removed(struct jetstream_consumer *consumer, uint64_t seq);
 /* A limit of the stream removed all below seq. True: there may be a step now. */
 bool jetstream_consumer_trimmed(struct jetstream_consumer *consumer, uint64_t seq);

@@ -67,6 +67,9 @@ void jetstream_consumer_why(struct jetstream_consumer *consumer, int64_t now_ns,
     case JETSTREAM_HOLD_MESSAGE:
         text_add_text(out, "all messages are delivered");
         break;
+    case JETSTREAM_HOLD_READ:
+        text_add_text(out, "the next message is being read from the disk");
+        break;
     case JETSTREAM_HOLD_DURABLE:
         text_add_text(out, "the next message is not on the disk yet");
         break;

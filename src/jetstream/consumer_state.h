@@ -23,6 +23,7 @@ enum jetstream_hold {
     JETSTREAM_HOLD_UNACKED,    /* max_ack_pending */
     JETSTREAM_HOLD_MESSAGE,    /* all are delivered */
     JETSTREAM_HOLD_DURABLE,    /* the next message is not durable yet */
+    JETSTREAM_HOLD_READ,       /* the next message is being read */
     JETSTREAM_HOLD_RATE,
     JETSTREAM_HOLD_REPLAY,
     JETSTREAM_HOLD_MEMORY,
@@ -91,6 +92,8 @@ struct jetstream_consumer {
     struct slice account;
     jetstream_consumer_wants_fn wants;
     void *wants_arg;
+    jetstream_consumer_read_fn read; /* NULL: every message can be sent */
+    void *read_arg;
     uint64_t random;
     uint64_t version;
 

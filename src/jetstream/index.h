@@ -36,6 +36,10 @@ uint32_t jetstream_index_size_memory(size_t subject_size, size_t header_size, si
  * ERR_NO_MEMORY, also beyond UINT32_MAX messages, ERR_TOO_LARGE: unchanged. */
 NODISCARD enum err jetstream_index_add(struct jetstream_index *index,
                                        const struct jetstream_message *message);
+/* The same, but the budget is charged even beyond its limit: for a message that is stored already.
+ */
+NODISCARD enum err jetstream_index_add_always(struct jetstream_index *index,
+                                              const struct jetstream_message *message);
 /* The same for the next sequence, with the subject and the time of the message before. False:
  * unchanged, and jetstream_index_add() has to do it. */
 NODISCARD bool jetstream_index_add_again(struct jetstream_index *index, uint64_t seq,

@@ -1,7 +1,27 @@
-// Adds a message that has the subject of the one before it, without a search.
+// Special ways to add a message: beyond the budget, and without a search for its subject.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index_state.h"
 #include "jetstream/index_steps.h"
+
+enum err jetstream_index_add_always(struct jetstream_index *index,
+                                    const struct jetstream_message *message)
+{
+    /* A budget without a limit counts what the call allocates and frees. */
+    const size_t before = SIZE_MAX / 2;
+    struct budget *budget = index->budget;
+    struct budget unlimited;
+    budget_init(&unlimited, SIZE_MAX);
+    budget_charge_always(&unlimited, before);
+    index->budget = index->subjects.cells.budget = &unlimited;
+    enum err err = jetstream_index_add(index, message);
+    index->budget = index->subjects.cells.budget = budget;
+    size_t after = budget_used(&unlimited);
+    if (budget && after >= before)
+        budget_charge_always(budget, after - before);
+    else if (budget)
+        budget_release(budget, before - after);
+    return err;
+}
 
 bool jetstream_index_add_again(struct jetstream_index *index, uint64_t seq, uint32_t size)
 {

@@ -15,6 +15,8 @@
 #include "jetstream/stream.h"
 #include "jetstream/zones.h"
 
+#define LOAD_RETRY_NS UINT64_C(1000000000)
+
 /* The stream that the topic is. */
 static struct jetstream_stream *stream_of(struct jetstream *js, const struct broker_topic *topic)
 {
@@ -40,6 +42,8 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
         jetstream_stream_close(stream);
     } else if (after && after->note) {
         jetstream_stream_start(js, after);
+        if ((stream = stream_of(js, after)))
+            stream->is_new = true;
     }
 }
 
@@ -79,6 +83,21 @@ static void forget_topic(struct jetstream *js, const struct broker_topic *topic)
     broker_topic_delete(js->core, &forgetting->delete);
 }
 
+static void unmarked(void *arg, enum err err)
+{
+}
+
+/* The record that ended the restore may be among the damaged ones. */
+static void keep_restored(struct jetstream_stream *stream)
+{
+    struct jetstream_memo_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
+    log_warn(core_logger(stream->js->core), "jetstream",
+             "internal state is damaged and does not show that the stream's restore ended: the "
+             "stream is kept, and may be incomplete stream=%.*s",
+             (int)stream->name.size, (const char *)stream->name.data);
+    jetstream_memo_put(stream, &mark, unmarked, NULL);
+}
+
 /* Streams in memory ended with the last run; restores that it did not end begin anew. */
 static void forget(struct jetstream *js)
 {
@@ -86,10 +105,11 @@ static void forget(struct jetstream *js)
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
         for (; stream; stream = jetstream_stream_after(account, stream->name)) {
-            bool is_over = stream->config->storage == JETSTREAM_STORAGE_MEMORY ||
-                           jetstream_restore_is_cut_off(stream);
-            if (is_over)
+            bool is_cut_off = jetstream_restore_is_cut_off(stream);
+            if (stream->config->storage == JETSTREAM_STORAGE_MEMORY || (is_cut_off && !js->damage))
                 forget_topic(js, stream->topic);
+            else if (is_cut_off)
+                keep_restored(stream);
         }
     }
 }
@@ -111,11 +131,27 @@ static void begin(struct core *core, struct core_task *task)
     jetstream_memo_load(js);
 }
 
+static void load_again(struct core *core, struct core_timer *timer)
+{
+    struct jetstream *js = CONTAINER_OF(timer, struct jetstream, load_timer);
+    if (!js->drained)
+        jetstream_memo_load(js);
+}
+
 void jetstream_memo_loaded(struct jetstream *js, enum err err)
 {
-    if (err && err != ERR_NOT_FOUND) /* there was none yet */
-        log_error(core_logger(js->core), "jetstream",
+    struct core *core = js->core;
+    if (err == ERR_NO_FILES || err == ERR_NO_MEMORY || err == ERR_BUSY) {
+        js->load_err = err;
+        core_timer_set(core, &js->load_timer, core_now_ns(core) + LOAD_RETRY_NS);
+        return;
+    }
+    js->load_err = ERR_OK;
+    if (err && err != ERR_NOT_FOUND) { /* there was none yet */
+        log_error(core_logger(core), "jetstream",
                   "the state of consumers cannot be read, they begin anew error=%s", err_text(err));
+        js->damage = core_random(core) | 1; /* its extent is unknown: no confirmation applies */
+    }
     forget(js);
     begin_end(js);
 }
@@ -141,6 +177,7 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     build_init(&js->build, 0);
     core_task_init(&js->request_task, jetstream_api_run);
     core_task_init(&js->begin_task, begin);
+    core_timer_init(&js->load_timer, load_again);
     jetstream_memo_open(js);
     js->topics.changed = topic_changed;
     broker_topic_listen(core, &js->topics);
@@ -193,6 +230,7 @@ void jetstream_close(struct jetstream *js)
     jetstream_memo_close(js);
     jetstream_zones_close(js);
     core_task_cancel(&js->begin_task);
+    core_timer_cancel(js->core, &js->load_timer);
     core_task_cancel(&js->request_task);
     text_deinit(&js->scratch);
     jetstream_ack_text_deinit(&js->ack_text);

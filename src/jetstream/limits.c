@@ -40,10 +40,11 @@ static void add_hole(struct jetstream_stream *stream, uint64_t seq)
     struct jetstream_sweep *sweep = &stream->sweep;
     if (sweep->count == sweep->capacity) {
         size_t capacity = MAX(sweep->capacity * 2, (size_t)HOLES_MIN);
-        int64_t *holes = reallocarray(sweep->holes, capacity, sizeof(*holes));
+        int64_t *holes = jetstream_memory_grow_always(stream->js->budget, sweep->holes,
+                                                      sweep->capacity * sizeof(*holes),
+                                                      capacity * sizeof(*holes));
         if (!holes)
             return;
-        budget_charge_always(stream->js->budget, (capacity - sweep->capacity) * sizeof(*holes));
         sweep->holes = holes;
         sweep->capacity = capacity;
     }
@@ -56,6 +57,22 @@ void jetstream_limits_tell(struct jetstream_stream *stream, uint64_t seq)
     sweep_soon(stream);
 }
 
+/* The index has lost the message. */
+static void forget_one(struct jetstream_stream *stream, uint64_t seq)
+{
+    if (stream->special.count > 0)
+        (void)map_remove_u64(&stream->special, seq);
+    jetstream_schedules_forget(stream, seq);
+    jetstream_outlet_removed(stream, seq);
+    jetstream_inlet_resume(stream);
+}
+
+void jetstream_limits_lose(struct jetstream_stream *stream, uint64_t seq)
+{
+    if (jetstream_index_remove(stream->index, seq))
+        forget_one(stream, seq);
+}
+
 uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_index_state state;
@@ -64,12 +81,8 @@ uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq)
         return 0;
     if (seq != state.first_seq)
         add_hole(stream, seq);
-    if (stream->special.count > 0)
-        (void)map_remove_u64(&stream->special, seq);
-    jetstream_schedules_forget(stream, seq);
     sweep_soon(stream);
-    jetstream_outlet_removed(stream, seq);
-    jetstream_inlet_resume(stream);
+    forget_one(stream, seq);
     return 1;
 }
 

@@ -9,6 +9,8 @@ void jetstream_limits_tell(struct jetstream_stream *stream, uint64_t seq);
 /* One message, or all below seq; consumers hear of it. Returns the number of messages. */
 uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq);
 uint64_t jetstream_limits_trim(struct jetstream_stream *stream, uint64_t seq);
+/* The log cannot return the message. The index forgets it, as if it were made from the log. */
+void jetstream_limits_lose(struct jetstream_stream *stream, uint64_t seq);
 /* Like _trim, because a client wants it so. */
 uint64_t jetstream_limits_purge(struct jetstream_stream *stream, uint64_t seq);
 /* Removes what max_msgs_per_subject does not allow of the subject, then what max_msgs and max_bytes

@@ -6,6 +6,7 @@
 
 #include "base/endian.h"
 #include "jetstream/account.h"
+#include "jetstream/damage.h"
 #include "jetstream/limits.h"
 #include "jetstream/removals.h"
 #include "jetstream/stream.h"
@@ -58,6 +59,7 @@ struct kept_stream {
 };
 
 static void memo_start(struct jetstream_outlet *outlet);
+static enum err keep(struct jetstream *js, struct slice key, struct slice value);
 
 static void waits_end(struct list *waits, enum err err)
 {
@@ -292,6 +294,9 @@ void jetstream_memo_erase(struct jetstream_outlet *outlet)
         return;
     memo->is_erased = true;
     list_splice_back(&memo->waits, &outlet->acked);
+    if (jetstream_memo_has(outlet->stream,
+                           outlet->name)) /* it replaced one that was not restored */
+        (void)!keep(memo->js, text_slice(&memo->key), SLICE_NULL);
     memo_send(memo);
 }
 
@@ -382,6 +387,7 @@ static void partition_init(struct statelog_partition *partition)
 
 static void partition_loaded(struct statelog_partition *partition, enum err err)
 {
+    js_of(partition->statelog)->damage = partition->damage;
 }
 
 static void all_loaded(struct statelog *log, enum err err)
@@ -457,23 +463,29 @@ void jetstream_memo_restore(struct jetstream_stream *stream)
 {
     struct jetstream *js = stream->js;
     struct slice topic = slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes));
-    struct kept_stream *records = map_remove(&js->kept, topic);
+    struct kept_stream *records = map_get(&js->kept, topic);
     if (!records)
         return;
-    const struct kept *kept;
+    struct kept *kept;
     size_t position = 0;
     while ((kept = map_next(&records->records, &position)) != NULL) {
         bool is_consumer = jetstream_stream_config_is_name(kept->name);
         enum err err = is_consumer ? restore_one(stream, kept) : ERR_OK;
         if (!is_consumer)
             jetstream_removals_judge(stream, kept->name);
-        if (err)
+        if (err) {
+            jetstream_damage_add(stream, kept->name);
             log_error(core_logger(js->core), "jetstream",
                       "a consumer cannot be restored stream=%.*s consumer=%.*s error=%s",
                       (int)stream->config->name.size, (const char *)stream->config->name.data,
                       (int)kept->name.size, (const char *)kept->name.data, err_name(err));
+        } else if (!slice_equal_text(kept->name, JETSTREAM_DAMAGE_RECORD)) {
+            free(map_remove(&records->records, kept->name));
+        }
     }
-    kept_stream_free(records);
+    /* What is left is needed again when the stream is reopened. */
+    if (records->records.count == 0)
+        kept_stream_free(map_remove(&js->kept, topic));
 }
 
 bool jetstream_memo_keep(const struct jetstream_outlet *outlet)

@@ -48,7 +48,7 @@ void jetstream_memo_put(struct jetstream_stream *stream, const struct jetstream_
                         jetstream_memo_done_fn done, void *arg);
 /* Whether the last run has left such a record. */
 bool jetstream_memo_has(const struct jetstream_stream *stream, struct slice name);
-/* Its state, until the stream is open; null: none. */
+/* Its state, until the stream is open (a confirmation: always); null: none. */
 struct slice jetstream_memo_state(const struct jetstream_stream *stream, struct slice name);
 /* Writes what has changed; then done. */
 void jetstream_memo_drain(struct jetstream *js, void (*done)(struct jetstream *js));

@@ -23,3 +23,12 @@ void *jetstream_memory_resize(struct budget *budget, void *memory, size_t size_b
         budget_release(budget, size_before - size);
     return resized;
 }
+
+void *jetstream_memory_grow_always(struct budget *budget, void *memory, size_t size_before,
+                                   size_t size)
+{
+    void *grown = realloc(memory, size);
+    if (grown && budget)
+        budget_charge_always(budget, size - size_before);
+    return grown;
+}

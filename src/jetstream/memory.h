@@ -6,3 +6,7 @@
 
 /* realloc() with the budget (NULL: none); size 0 frees. NULL: refused, the memory is unchanged. */
 void *jetstream_memory_resize(struct budget *budget, void *memory, size_t size_before, size_t size);
+/* Grows memory that the budget must not refuse, because it serves a message that is stored already
+ * or a removal. NULL: the system has no memory. */
+void *jetstream_memory_grow_always(struct budget *budget, void *memory, size_t size_before,
+                                   size_t size);

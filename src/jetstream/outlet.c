@@ -70,6 +70,8 @@ bool jetstream_outlet_is_needed(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_message message;
     const struct interest_match *match = NULL;
+    if (stream->is_suspended)
+        return true; /* perhaps by a consumer that was lost */
     bool is_known = stream->concerns && jetstream_index_get(stream->index, seq, &message) &&
                     jetstream_concern_find(stream, message.subject, &match);
     for (uint32_t i = 0; is_known && i < match->plain_count; i++)
@@ -173,43 +175,16 @@ static void finish(struct jetstream_outlet *outlet)
     }
 }
 
-/* Texts of a step are valid until the next call of its consumer. */
-static bool keep_step(struct jetstream_outlet *outlet)
+static enum err read_message(void *arg, uint64_t seq)
 {
-    struct jetstream_step *step = &outlet->step;
-    struct slice *const parts[] = {&step->to, &step->pin_id};
-    size_t at = 0;
-    if (outlet->has_step)
-        return true;
-    text_clear(&outlet->texts);
-    for (size_t i = 0; i < COUNT_OF(parts); i++)
-        text_add(&outlet->texts, *parts[i]);
-    if (outlet->texts.failed)
-        return false;
-    for (size_t i = 0; i < COUNT_OF(parts); i++) {
-        if (parts[i]->data)
-            *parts[i] = slice_make(outlet->texts.data + at, parts[i]->size);
-        at += parts[i]->size;
-    }
-    outlet->has_step = true;
-    return true;
-}
-
-/* False: the message must be read first. */
-static bool do_message(struct jetstream_outlet *outlet)
-{
-    struct jetstream_found found;
-    uint64_t seq = outlet->step.delivery.stream_seq;
+    struct jetstream_outlet *outlet = arg;
     list_remove(&outlet->wait.node);
-    enum err err = jetstream_read_get(outlet->stream, seq, true, &outlet->wait, &found);
-    if (err == ERR_AGAIN && keep_step(outlet))
-        return false;
-    outlet->has_step = false;
-    if (err == ERR_OK)
-        send_message(outlet, &found);
+    enum err err = jetstream_read_get(outlet->stream, seq, true, &outlet->wait, &outlet->found);
+    if (err == ERR_AGAIN)
+        outlet->read_ns = jetstream_state_now_ns(outlet->stream->js);
     else if (err == ERR_NOT_FOUND)
-        jetstream_consumer_removed(outlet->consumer, seq);
-    return true; /* out of memory: it is redelivered */
+        outlet->lost_seq = seq;
+    return err;
 }
 
 static void do_status(struct jetstream_outlet *outlet)
@@ -224,13 +199,14 @@ static void do_status(struct jetstream_outlet *outlet)
     (void)exchange->ops->publish(exchange, &letter);
 }
 
-/* False: it waits, or the outlet is gone. */
+/* False: the outlet is gone. */
 static bool do_step(struct jetstream_outlet *outlet)
 {
     const struct jetstream_step *step = &outlet->step;
     switch (step->kind) {
     case JETSTREAM_STEP_MESSAGE:
-        return do_message(outlet);
+        send_message(outlet, &outlet->found);
+        return true;
     case JETSTREAM_STEP_STATUS:
         do_status(outlet);
         return true;
@@ -327,7 +303,10 @@ static void outlet_run(struct core *core, struct core_task *task)
     struct jetstream_outlet *outlet = CONTAINER_OF(task, struct jetstream_outlet, task);
     struct jetstream *js = outlet->stream->js;
     struct exchange *exchange = js->exchange;
-    int64_t now_ns = jetstream_state_now_ns(js);
+    /* A request gets the message that was being read for it, even if it has expired meanwhile. */
+    bool has_read = outlet->read_ns > 0;
+    int64_t now_ns = has_read ? outlet->read_ns : jetstream_state_now_ns(js);
+    outlet->read_ns = 0;
     if (!jetstream_stream_is_free(outlet->stream))
         return; /* it is woken then */
     if (!jetstream_outlet_is_counted(outlet)) {
@@ -338,17 +317,23 @@ static void outlet_run(struct core *core, struct core_task *task)
     jetstream_ack_text_reset(&js->ack_text);
     size_t left = JETSTREAM_STRETCH_ANY;
     for (unsigned i = 1;; i++) {
-        bool has_stretch = !outlet->has_step && jetstream_stretch_send(outlet, now_ns, &left) > 0;
+        /* Only a single step deals with a read that is under way or has failed. */
+        bool is_single = (has_read && i == 1) || !list_empty(&outlet->wait.node);
+        bool has_stretch = !is_single && jetstream_stretch_send(outlet, now_ns, &left) > 0;
         if (left == 0 || ((has_stretch || i % LOOK_EVERY == 0) && core_time_is_up(core))) {
             core_task_post(core, task);
             exchange->ops->flush(exchange);
             jetstream_memo_soon(outlet); /* a client that always asks ahead leaves it no rest */
             return;
         }
-        if (!outlet->has_step &&
-            !jetstream_consumer_next(outlet->consumer, outlet->stream->durable_seq, now_ns,
-                                     &outlet->step))
-            break;
+        if (!jetstream_consumer_next(outlet->consumer, outlet->stream->durable_seq, now_ns,
+                                     &outlet->step)) {
+            if (outlet->lost_seq == 0)
+                break;
+            jetstream_limits_lose(outlet->stream, outlet->lost_seq);
+            outlet->lost_seq = 0;
+            continue;
+        }
         if (!do_step(outlet)) {
             exchange->ops->flush(exchange);
             return;
@@ -362,7 +347,7 @@ static void outlet_run(struct core *core, struct core_task *task)
 
 void jetstream_outlet_wake(struct jetstream_outlet *outlet)
 {
-    /* A step that waits for its message goes on when that is read. */
+    /* An outlet that waits for a message goes on when that is read. */
     if (list_empty(&outlet->wait.node))
         core_task_post(outlet->stream->js->core, &outlet->task);
 }
@@ -448,7 +433,7 @@ struct jetstream_outlet *jetstream_outlet_new(struct jetstream_stream *stream,
     outlet->name = jetstream_consumer_config_of(take_consumer)->name;
     outlet->created_ns = created_ns;
     outlet->wait.ready = message_ready;
-    text_init(&outlet->texts);
+    jetstream_consumer_set_reader(take_consumer, read_message, outlet);
     list_init(&outlet->wait.node);
     list_init(&outlet->watch.node);
     list_init(&outlet->hungry);
@@ -469,6 +454,7 @@ void jetstream_outlet_close(struct jetstream_outlet *outlet, const char *status)
     struct jetstream_stream *stream = outlet->stream;
     struct exchange *exchange = stream->js->exchange;
     if (status) {
+        jetstream_consumer_set_reader(outlet->consumer, NULL, NULL);
         jetstream_consumer_end(outlet->consumer, status);
         while (jetstream_consumer_next(outlet->consumer, 0, jetstream_state_now_ns(stream->js),
                                        &outlet->step))
@@ -488,7 +474,6 @@ void jetstream_outlet_close(struct jetstream_outlet *outlet, const char *status)
         stream->js->ack_outlet = NULL;
     tree_remove(&stream->outlets, &outlet->node);
     jetstream_consumer_free(outlet->consumer);
-    text_deinit(&outlet->texts);
     free(outlet);
     jetstream_stream_unref(stream);
 }

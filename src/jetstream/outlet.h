@@ -17,12 +17,13 @@ struct jetstream_outlet {
     struct exchange_watch watch; /* the deliver subject of a push consumer */
     uint64_t guard_generation;   /* of the ACLs that were asked; 0: none yet */
     struct jetstream_maker maker;
-    bool is_denied;             /* to a push consumer: who made it may not read the stream */
-    struct jetstream_wait wait; /* for the message of step */
-    struct jetstream_step step; /* being carried out; its texts are in texts */
-    struct text texts;
-    bool has_step;
-    struct jetstream_memo *memo; /* on its way to the log of consumers, or NULL */
+    bool is_denied;               /* to a push consumer: who made it may not read the stream */
+    struct jetstream_wait wait;   /* for the next message */
+    struct jetstream_step step;   /* being carried out */
+    struct jetstream_found found; /* the message of step */
+    int64_t read_ns;              /* when the wait began; 0: there was none since the last run */
+    uint64_t lost_seq;            /* a message that the index has and the log does not; 0: none */
+    struct jetstream_memo *memo;  /* on its way to the log of consumers, or NULL */
     struct core_task memo_task;
     struct core_timer memo_timer;
     uint64_t version_stored; /* of the consumer's state there */

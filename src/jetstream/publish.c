@@ -213,6 +213,13 @@ static void publish_run(struct core *core, struct core_task *task)
     struct jetstream_batch *batch = NULL;
     struct jetstream_item item = {.header_size = 0};
     size_t at = 0;
+    if (stream->stage == JETSTREAM_STAGE_BROKEN) {
+        struct jetstream_fault fault;
+        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_OFFLINE_REASON, "%s",
+                               err_text(stream->failure));
+        jetstream_publish_refuse_all(stream, &fault);
+        return;
+    }
     jetstream_publish_expire(stream);
     while (at < stream->inbox_count && take(stream, &stream->inbox[at], &item, &batch)) {
         tell(stream, &stream->inbox[at], NULL);

@@ -19,7 +19,7 @@ struct jetstream_window {
     int64_t first;    /* offsets of the window: first to next - 1 */
     int64_t next;
     int64_t at;   /* all records below this offset were passed in the walk */
-    enum err err; /* why the window has nothing but its first offset */
+    enum err err; /* why the window has no records */
 };
 
 static void window_free(struct jetstream_window *window)
@@ -54,8 +54,8 @@ static void read_done(struct broker_call *call)
     struct broker_read *read = &window->read;
     window->is_reading = false;
     window->err = read->call.err ? read->call.err : jetstream_walk_start(&window->walk, read);
-    window->next =
-        window->err ? window->first + 1 : MAX(read->store.offset_next, window->first + 1);
+    bool has_range = !window->err || window->err == ERR_CORRUPT;
+    window->next = has_range ? MAX(read->store.offset_next, window->first + 1) : window->first + 1;
     wake(window->js->core, &window->task);
 }
 
@@ -125,21 +125,23 @@ static enum err window_get(struct jetstream_window *window, int64_t offset,
 {
     struct jetstream_walk *walk = &window->walk;
     struct record record;
+    if (window->err == ERR_CORRUPT)
+        return ERR_NOT_FOUND;
     if (window->err) { /* the next one who asks reads again */
         window->next = window->first;
-        return window->err == ERR_NO_MEMORY || window->err == ERR_BUSY ? ERR_NO_MEMORY
-                                                                       : ERR_NOT_FOUND;
+        return window->err == ERR_OUT_OF_RANGE || window->err == ERR_NOT_FOUND ? ERR_NOT_FOUND
+                                                                               : ERR_NO_MEMORY;
     }
     bool is_next = walk->batch.data && offset >= window->at && offset - window->at < NEAR &&
                    offset <= batch_last_offset(&walk->header);
-    if (!is_next && !jetstream_walk_seek(walk, offset))
-        return ERR_NOT_FOUND;
+    enum err err = is_next ? ERR_OK : jetstream_walk_seek(walk, offset);
     for (;;) {
-        enum err err = jetstream_walk_next(walk, &record);
+        if (!err)
+            err = jetstream_walk_next(walk, &record);
         int64_t found = err ? INT64_MAX : jetstream_walk_offset(walk, &record);
         window->at = err ? INT64_MAX : found + 1;
         if (err || found > offset)
-            return ERR_NOT_FOUND;
+            return err == ERR_NO_MEMORY ? err : ERR_NOT_FOUND;
         if (found == offset)
             return window_take(window, &record, out);
     }

@@ -15,7 +15,8 @@ struct jetstream_found {
 
 /* The message with the sequence, once it is durable. OK: *out is valid until the next call for any
  * stream. ERR_AGAIN: wait->ready follows. ERR_NOT_FOUND: it is gone, or damaged. is_ahead: the
- * following messages will be wanted, too. ERR_NO_MEMORY. */
+ * following messages will be wanted, too. ERR_NO_MEMORY: it cannot be read now, for lack of memory
+ * or descriptors or after an error of the disk. */
 NODISCARD enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
                                       struct jetstream_wait *wait, struct jetstream_found *out);
 /* Right after a call of _get or _next that has returned a message: the message with the next

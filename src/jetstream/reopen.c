@@ -10,7 +10,11 @@
 /* What clients of nats-server take as a reason to ask for messages again. */
 #define STATUS "409 Leadership Change"
 
-#define LOOK_NS UINT64_C(10000000) /* between two looks whether writes of a stream have ended */
+/* Between two checks whether the writes of a stream have ended. */
+#define LOOK_NS UINT64_C(10000000)
+
+#define RETRY_NS            UINT64_C(100000000) /* after the first failure to read the log */
+#define RETRY_DOUBLINGS_MAX 6U
 
 static void close_outlets(struct jetstream_stream *stream)
 {
@@ -45,8 +49,12 @@ void jetstream_reopen(struct jetstream_stream *stream)
     jetstream_stream_close(stream);
     jetstream_stream_start(js, topic);
     struct jetstream_stream *again = jetstream_stream_find(stream->account, stream->name);
-    if (again)
+    if (again) {
         move_inbox(stream, again);
+        again->is_new = stream->is_new;
+        again->failures = stream->failures;
+        again->failure = stream->failure;
+    }
     jetstream_stream_unref(stream);
     broker_topic_unref(topic);
 }
@@ -70,6 +78,21 @@ void jetstream_reopen_soon(struct jetstream_stream *stream)
              (int)stream->name.size, (const char *)stream->name.data);
     stream->stage = JETSTREAM_STAGE_STALE;
     core_timer_set(core, &stream->reopen_timer, core_now_ns(core));
+}
+
+void jetstream_reopen_later(struct jetstream_stream *stream, enum err err)
+{
+    struct core *core = stream->js->core;
+    if (stream->failures == 0 || err != stream->failure)
+        log_error(
+            core_logger(core), "jetstream",
+            "stream cannot be read and is offline until a retry succeeds stream=%.*s error=%s",
+            (int)stream->name.size, (const char *)stream->name.data, err_text(err));
+    uint64_t pause_ns = RETRY_NS << MIN(stream->failures, RETRY_DOUBLINGS_MAX);
+    stream->stage = JETSTREAM_STAGE_BROKEN;
+    stream->failures++;
+    stream->failure = err;
+    core_timer_set(core, &stream->reopen_timer, core_now_ns(core) + pause_ns);
 }
 
 void jetstream_reopen_init(struct jetstream_stream *stream)

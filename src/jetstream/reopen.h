@@ -10,4 +10,7 @@ void jetstream_reopen(struct jetstream_stream *stream);
 /* The log has lost messages that the index has. Publishes and requests wait from now on; the stream
  * is reopened when nothing of it is on its way to the disk any more. */
 void jetstream_reopen_soon(struct jetstream_stream *stream);
+/* The log cannot be read. The stream is offline, and is reopened after a pause that grows with each
+ * failure. */
+void jetstream_reopen_later(struct jetstream_stream *stream, enum err err);
 void jetstream_reopen_init(struct jetstream_stream *stream);

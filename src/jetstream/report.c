@@ -225,6 +225,31 @@ static int fault_not_found(struct text *out, struct slice account, struct slice 
     return 404;
 }
 
+static int fault_offline(const struct jetstream_stream *stream, struct text *out)
+{
+    add_quoted(out, "JetStream stream ", stream->name);
+    add_quoted(out, " cannot be read on account ", stream->account->name);
+    return 503;
+}
+
+static int fault_of_account(const struct jetstream_account *account, struct text *out)
+{
+    const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+    for (; stream; stream = jetstream_stream_after(account, stream->name))
+        if (stream->failures > 0)
+            return fault_offline(stream, out);
+    return 0;
+}
+
+static int fault_of_all(const struct jetstream *js, struct text *out)
+{
+    const struct jetstream_account *account = jetstream_account_after(js, NULL);
+    int status = 0;
+    for (; account && !status; account = jetstream_account_after(js, account))
+        status = fault_of_account(account, out);
+    return status;
+}
+
 int jetstream_report_fault(const struct jetstream *js, struct slice name, struct slice stream_name,
                            struct slice consumer, struct text *out)
 {
@@ -236,21 +261,27 @@ int jetstream_report_fault(const struct jetstream *js, struct slice name, struct
         text_add_text(out, "\"stream\" must not be empty when checking consumer health");
         return 400;
     }
+    if (js->load_err) {
+        text_add_format(out, "JetStream consumers cannot be read: %s", err_text(js->load_err));
+        return 503;
+    }
     if (!name.size)
-        return 0;
+        return fault_of_all(js, out);
     const struct jetstream_account *account = jetstream_account_after(js, NULL);
     while (account && !slice_equal(account->name, name))
         account = jetstream_account_after(js, account);
     if (!account)
         return fault_not_found(out, name, SLICE_NULL, SLICE_NULL);
     if (!stream_name.size)
-        return 0;
+        return fault_of_account(account, out);
     const struct jetstream_stream *stream = jetstream_stream_find(account, stream_name);
     if (!stream)
         return fault_not_found(out, name, stream_name, SLICE_NULL);
-    if (stream->stage == JETSTREAM_STAGE_BROKEN) {
+    if (stream->failures > 0)
+        return fault_offline(stream, out);
+    if (stream->is_suspended) {
         add_quoted(out, "JetStream stream ", stream_name);
-        add_quoted(out, " cannot be read on account ", name);
+        add_quoted(out, " may have lost consumers and awaits STREAM.CONFIRM on account ", name);
         return 503;
     }
     if (consumer.size && is_open(stream) && !jetstream_outlet_find(stream, consumer))

@@ -18,7 +18,6 @@
 #include "jetstream/stream.h"
 #include "jetstream/transfer.h"
 
-#define MARK        ".restoring" /* no consumer has such a name */
 #define BATCH_SIZE  ((size_t)1 << 20)
 #define BATCH_MAX   ((size_t)80 << 20)
 #define FILL_MAX    64 /* missing sequences within a record batch */
@@ -458,7 +457,7 @@ static void finish(struct jetstream_restore *restore)
     } else if (!list_empty(&restore->consumers)) {
         keep_consumer(restore, LIST_ENTRY(restore->consumers.next, struct consumer, node));
     } else {
-        struct jetstream_memo_record mark = {.name = SLICE_LITERAL(MARK)};
+        struct jetstream_memo_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
         call_goes_out(restore);
         jetstream_memo_put(restore->stream, &mark, mark_is_gone, restore);
     }
@@ -592,7 +591,7 @@ int64_t jetstream_restore_start(const struct jetstream_stream *stream)
 
 bool jetstream_restore_is_cut_off(const struct jetstream_stream *stream)
 {
-    return jetstream_memo_has(stream, SLICE_LITERAL(MARK));
+    return jetstream_memo_has(stream, SLICE_LITERAL(JETSTREAM_RESTORE_MARK));
 }
 
 /* The client may begin. */
@@ -642,8 +641,9 @@ bool jetstream_restore_take(struct jetstream_stream *stream)
     if (!restore || restore->stream)
         return false;
     restore->stream = jetstream_stream_ref(stream);
-    struct jetstream_memo_record mark = {
-        .name = SLICE_LITERAL(MARK), .config = SLICE_LITERAL("{}"), .state = SLICE_LITERAL("")};
+    struct jetstream_memo_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK),
+                                         .config = SLICE_LITERAL("{}"),
+                                         .state = SLICE_LITERAL("")};
     call_goes_out(restore);
     jetstream_memo_put(stream, &mark, mark_is_there, restore);
     return true;

@@ -8,6 +8,9 @@
 
 #include "jetstream/state.h"
 
+/* Name of the record that a stream has during its restore; no consumer has such a name. */
+#define JETSTREAM_RESTORE_MARK ".restoring"
+
 struct jetstream_restore;
 
 /* A stream has its partition. True: a restore goes on with it; else the stream is opened. */

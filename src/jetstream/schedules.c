@@ -79,7 +79,7 @@ enum err jetstream_schedules_add(struct jetstream_stream *stream,
     struct schedule *old = find(stream, slice_make(entry->subject, entry->subject_size));
     if (old)
         schedule_free(stream, old);
-    struct schedule *schedule = jetstream_memory_resize(budget, NULL, 0, size);
+    struct schedule *schedule = jetstream_memory_grow_always(budget, NULL, 0, size);
     if (!schedule)
         return ERR_NO_MEMORY;
     *schedule = (struct schedule){

@@ -63,7 +63,10 @@ struct jetstream {
     struct broker_topic_listener topics;
     struct statelog log; /* records of consumers: memo.c */
     struct map kept;     /* of streams that have not opened yet, by topic id */
-    size_t holds;        /* a drain waits for */
+    uint64_t damage;     /* fingerprint of the records that cannot be read (damage.h); 0: none */
+    struct core_timer load_timer; /* after a temporary error, the records are read again */
+    enum err load_err;            /* that error; ERR_OK once they are read */
+    size_t holds;                 /* a drain waits for */
     void (*memos_drained)(struct jetstream *js); /* NULL: no drain */
     void (*drained)(void *arg);
     void *drained_arg;
@@ -208,8 +211,13 @@ struct jetstream_stream {
     struct broker_keeper_set keeping;
     struct core_timer keep_timer;
     struct core_timer reopen_timer;
-    bool is_kept;    /* the partition has the keeper */
-    bool is_deleted; /* the topic is being deleted */
+    bool is_kept;      /* the partition has the keeper */
+    bool is_deleted;   /* the topic is being deleted */
+    bool is_new;       /* created after the start: none of its records can have been lost */
+    bool is_suspended; /* retention by consumers removes nothing: damage.h */
+    uint64_t damage;   /* fingerprint of its consumers that cannot be restored */
+    unsigned failures; /* attempts in a row that could not read the log */
+    enum err failure;  /* of the last one */
     enum jetstream_stage stage;
     struct jetstream_load *load; /* while it is loading */
     struct jetstream_index *index;

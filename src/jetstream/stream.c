@@ -16,6 +16,7 @@
 #include "jetstream/batch.h"
 #include "jetstream/bookmark.h"
 #include "jetstream/checkpoint.h"
+#include "jetstream/damage.h"
 #include "jetstream/fast.h"
 #include "jetstream/inlet.h"
 #include "jetstream/limits.h"
@@ -112,7 +113,7 @@ uint32_t jetstream_stream_size(const struct jetstream_stream *stream, size_t sub
 
 bool jetstream_stream_keeps(const struct jetstream_stream *stream, struct slice subject)
 {
-    return stream->config->retention != JETSTREAM_RETENTION_INTEREST ||
+    return stream->config->retention != JETSTREAM_RETENTION_INTEREST || stream->is_suspended ||
            jetstream_outlet_is_wanted(stream, subject);
 }
 
@@ -121,6 +122,15 @@ bool jetstream_stream_only_counts(const struct jetstream_stream *stream)
     const struct jetstream_stream_config *config = stream->config;
     return !stream->has_republish && !config->allow_schedules &&
            config->retention != JETSTREAM_RETENTION_INTEREST && config->max_msgs_per_subject <= 0;
+}
+
+/* A message in the log is stored, and the index must have it. An open stream admits none while the
+ * budget is full; a loading one may use half of the spare memory, for what it had admitted last. */
+static bool may_overdraw(const struct jetstream_stream *stream)
+{
+    const struct budget *budget = stream->js->budget;
+    return stream->stage == JETSTREAM_STAGE_OPEN ||
+           budget_used(budget) < budget->size_max - budget->spare_size / 2;
 }
 
 enum err jetstream_stream_add(struct jetstream_stream *stream, const struct jetstream_news *news)
@@ -140,13 +150,16 @@ enum err jetstream_stream_add(struct jetstream_stream *stream, const struct jets
         err = jetstream_schedules_take(stream, news);
     if (!err)
         err = jetstream_index_add(stream->index, &message);
+    if (err == ERR_NO_MEMORY && may_overdraw(stream))
+        err = jetstream_index_add_always(stream->index, &message);
     if (err) {
         jetstream_schedules_forget(stream, news->seq);
-        log_error(core_logger(stream->js->core), "jetstream",
-                  "no memory for a message stream=%.*s seq=%llu: it is not delivered until a "
-                  "restart",
-                  (int)stream->name.size, (const char *)stream->name.data,
-                  (unsigned long long)news->seq);
+        if (stream->stage == JETSTREAM_STAGE_OPEN) /* a failed load reports itself */
+            log_error(core_logger(stream->js->core), "jetstream",
+                      "no memory for a message stream=%.*s seq=%llu: it is not delivered until a "
+                      "restart",
+                      (int)stream->name.size, (const char *)stream->name.data,
+                      (unsigned long long)news->seq);
         jetstream_index_skip_to(stream->index, news->seq + 1);
         return err;
     }
@@ -188,7 +201,8 @@ enum err jetstream_stream_take(struct jetstream_stream *stream, const struct jet
     stream->next_seq = news.seq + 1;
     if (asked.has_source && is_ours)
         jetstream_bookmark_seen(stream, news.seq, parts.header);
-    return err ? err : jetstream_stream_add(stream, &news);
+    /* Without memory for its id, the message is still stored; only a duplicate is not detected. */
+    return err && !may_overdraw(stream) ? err : jetstream_stream_add(stream, &news);
 }
 
 /* --- the keeper ------------------------------------------------------------------------------- */
@@ -293,15 +307,16 @@ void jetstream_stream_opened(struct jetstream_stream *stream, enum err err)
     if (stream->stage != JETSTREAM_STAGE_LOADING)
         return;
     if (err) {
-        struct jetstream_fault fault;
-        log_error(core_logger(js->core), "jetstream", "stream cannot be read stream=%.*s error=%s",
-                  (int)stream->name.size, (const char *)stream->name.data, err_text(err));
-        stream->stage = JETSTREAM_STAGE_BROKEN;
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_OFFLINE_REASON, "%s", err_text(err));
-        jetstream_publish_refuse_all(stream, &fault);
+        jetstream_reopen_later(stream, err);
+        jetstream_publish_resume(stream);
         answer_waiting(stream);
+        jetstream_stream_load_next(js);
         return;
     }
+    if (stream->failures > 0)
+        log_info(core_logger(js->core), "jetstream", "stream is online again stream=%.*s",
+                 (int)stream->name.size, (const char *)stream->name.data);
+    stream->failures = 0;
     stream->stage = JETSTREAM_STAGE_OPEN;
     stream->next_seq = MAX(stream->next_seq, (uint64_t)stream->keeping.next + 1);
     stream->durable_seq = stream->next_seq - 1;
@@ -310,6 +325,7 @@ void jetstream_stream_opened(struct jetstream_stream *stream, enum err err)
     jetstream_prune_limits(stream);
     jetstream_schedules_watch(stream);
     jetstream_memo_restore(stream);
+    jetstream_damage_check(stream);
     jetstream_release_open(stream);
     jetstream_publish_resume(stream);
     jetstream_inlet_opened(stream);

@@ -18,8 +18,8 @@ enum err jetstream_ttl_add(struct jetstream_ttl *ttl, struct budget *budget, uin
     if (ttl->count == ttl->capacity) {
         size_t capacity = MAX(ttl->capacity * 2, (size_t)CAPACITY_MIN);
         size_t size = sizeof(*ttl->entries);
-        struct jetstream_ttl_entry *entries =
-            jetstream_memory_resize(budget, ttl->entries, ttl->capacity * size, capacity * size);
+        struct jetstream_ttl_entry *entries = jetstream_memory_grow_always(
+            budget, ttl->entries, ttl->capacity * size, capacity * size);
         if (!entries)
             return ERR_NO_MEMORY;
         ttl->entries = entries;

@@ -141,7 +141,7 @@ static void pass(struct jetstream_walk *walk, int64_t offset)
     }
 }
 
-bool jetstream_walk_seek(struct jetstream_walk *walk, int64_t offset)
+enum err jetstream_walk_seek(struct jetstream_walk *walk, int64_t offset)
 {
     bool is_here = walk->batch.data && offset >= walk->header.base_offset;
     if (!is_here) {
@@ -152,13 +152,11 @@ bool jetstream_walk_seek(struct jetstream_walk *walk, int64_t offset)
     while (!walk->batch.data || batch_last_offset(&walk->header) < offset) {
         if (!next_batch(walk)) {
             walk->batch = SLICE_NULL;
-            return false;
+            return ERR_NOT_FOUND;
         }
     }
-    if (walk->header.base_offset > offset)
-        return false;
-    if (open_batch(walk) != ERR_OK)
-        return false;
-    pass(walk, offset);
-    return true;
+    enum err err = walk->header.base_offset > offset ? ERR_NOT_FOUND : open_batch(walk);
+    if (!err)
+        pass(walk, offset);
+    return err;
 }

@@ -32,8 +32,8 @@ void jetstream_walk_end(struct jetstream_walk *walk);
  * records of one batch cannot be read; the next call goes on behind it. */
 NODISCARD enum err jetstream_walk_next(struct jetstream_walk *walk, struct record *out);
 /* Goes to the batch that holds the offset, so that _next returns the record with the offset, or one
- * before it. False: the read has no such batch. */
-bool jetstream_walk_seek(struct jetstream_walk *walk, int64_t offset);
+ * before it. ERR_NOT_FOUND: the read has no such batch. ERR_CORRUPT, ERR_NO_MEMORY. */
+NODISCARD enum err jetstream_walk_seek(struct jetstream_walk *walk, int64_t offset);
 
 /* Asks the processor for records some way ahead: each length is known only from the one before.
  * gcc drops calls of a function that only prefetches, unless it is inlined first. */

@@ -69,9 +69,9 @@ void nats_audit_request(const struct nats_conn *conn, struct slice subject)
 {
     /* Consumers come and go with their clients, as members of Kafka's groups do. */
     static const char *const changes[] = {
-        "STREAM.CREATE.",  "STREAM.UPDATE.",     "STREAM.DELETE.",
-        "STREAM.PURGE.",   "STREAM.MSG.DELETE.", "STREAM.RESTORE.",
-        "CONSUMER.PAUSE.", "CONSUMER.RESET.",    "ACCOUNT.PURGE.",
+        "STREAM.CREATE.",     "STREAM.UPDATE.",  "STREAM.DELETE.",  "STREAM.PURGE.",
+        "STREAM.MSG.DELETE.", "STREAM.RESTORE.", "CONSUMER.PAUSE.", "CONSUMER.RESET.",
+        "ACCOUNT.PURGE.",     "STREAM.CONFIRM.",
     };
     struct text event;
     struct slice stream, consumer = SLICE_NULL;

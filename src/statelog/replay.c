@@ -10,12 +10,20 @@
 
 static void replay_read(struct statelog_partition *partition);
 
+static void note_damage(struct statelog_partition *partition, int64_t offset)
+{
+    partition->damage =
+        ((partition->damage + (uint64_t)offset) * UINT64_C(0x9e3779b97f4a7c15) >> 1) + 1;
+}
+
 static enum err replay_record(struct statelog_partition *partition,
                               const struct batch_header *header, const struct record *record)
 {
     enum err err = partition->statelog->ops->record(partition, header, record);
     if (err == ERR_NO_MEMORY)
         return err;
+    if (err)
+        note_damage(partition, statelog_offset(header, record));
     if (err)
         log_warn(core_logger(partition->statelog->core), "broker",
                  "skipped a record of internal state: %s topic=%.*s partition=%u offset=%lld",
@@ -49,12 +57,14 @@ static enum err replay_bytes(struct statelog_partition *partition, struct slice 
            batch_header_read(bytes, &header) == ERR_OK && header.size <= bytes.size) {
         err = replay_batch(partition, slice_make(bytes.data, header.size), &scratch);
         partition->read_bytes += header.size;
-        if (err && err != ERR_NO_MEMORY)
+        if (err && err != ERR_NO_MEMORY) {
+            note_damage(partition, header.base_offset);
             log_error(core_logger(partition->statelog->core), "broker",
                       "skipped a batch of internal state: %s topic=%.*s partition=%u offset=%lld",
                       err_text(err), (int)statelog_topic(partition)->name.size,
                       (const char *)statelog_topic(partition)->name.data, partition->index,
                       (long long)header.base_offset);
+        }
         bytes = slice_make(bytes.data + header.size, bytes.size - header.size);
     }
     codec_output_deinit(&scratch);
@@ -102,6 +112,8 @@ static enum err replay_take(struct statelog_partition *partition)
                   (int)statelog_topic(partition)->name.size,
                   (const char *)statelog_topic(partition)->name.data, partition->index,
                   (long long)read->offset, (long long)read->store.offset_next);
+        note_damage(partition, read->offset);
+        note_damage(partition, read->store.offset_next);
         read->offset = read->store.offset_next;
         return ERR_OK;
     }
@@ -149,5 +161,6 @@ void statelog_replay_start(struct statelog_partition *partition)
 {
     partition->read.offset = 0;
     partition->read_bytes = 0;
+    partition->damage = 0;
     replay_read(partition);
 }

@@ -63,6 +63,7 @@ struct statelog_partition {
     struct statelog_queue parked;
     struct broker_read read; /* while loading; then read.offset is the end of what was read */
     uint64_t read_bytes;     /* of the batches read */
+    uint64_t damage; /* fingerprint of the offsets that the loading skipped; 0: it skipped none */
     void (*read_done)(struct statelog_partition *partition, enum err err);
     struct statelog_batch *gather; /* records of this turn (batch.h), or NULL */
 };

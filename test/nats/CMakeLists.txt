@@ -34,6 +34,8 @@ leat_talk(NAME talk_nats_jetstream_backup SCRIPT jetstream_backup.py LABEL talk 
 leat_talk(NAME talk_nats_jetstream_batches SCRIPT jetstream_batches.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_details SCRIPT jetstream_details.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_imports SCRIPT jetstream_imports.py LABEL talk TIMEOUT 240)
+leat_talk(NAME talk_nats_jetstream_damage SCRIPT jetstream_damage.py LABEL talk TIMEOUT 240)
+leat_talk(NAME talk_nats_jetstream_durable SCRIPT jetstream_durable.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_many SCRIPT jetstream_many.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_large SCRIPT jetstream_large.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_runs SCRIPT jetstream_runs.py LABEL talk TIMEOUT 240)

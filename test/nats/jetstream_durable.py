@@ -5,6 +5,7 @@ import json
 import unittest
 
 import jetstream_backup
+
 from lib import case
 from lib import jetstream
 

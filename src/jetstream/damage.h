@@ -1,0 +1,21 @@
+// Suspends retention by consumers while a stream's stored consumers may be incomplete.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A damaged record of __jetstream may have been the only record of any consumer. An interest or
+// work-queue stream therefore keeps all messages until an operator confirms its consumers. The
+// confirmation is a record with the fingerprint of the damage: it holds across restarts, and new
+// damage needs a new one.
+#pragma once
+
+#include "jetstream/state.h"
+
+#define JETSTREAM_DAMAGE_RECORD "*confirmed" /* no consumer has such a name */
+
+/* Whether records of the stream may have been lost since its last confirmation. */
+bool jetstream_damage_is_new(const struct jetstream_stream *stream);
+/* A stored consumer of the stream cannot be restored. */
+void jetstream_damage_add(struct jetstream_stream *stream, struct slice consumer);
+/* After the consumers are restored and before anything is released: sets stream->is_suspended. */
+void jetstream_damage_check(struct jetstream_stream *stream);
+/* Serves STREAM.CONFIRM. */
+void jetstream_damage_confirm(struct jetstream_request *request, struct slice rest);

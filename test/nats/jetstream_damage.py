@@ -1,0 +1,199 @@
+#!/usr/bin/env python3
+"""Streams with damaged files, and short of descriptors or memory: nothing more is lost."""
+# SPDX-License-Identifier: Apache-2.0
+import contextlib
+import http.client
+import json
+import os
+import resource
+import time
+import unittest
+
+import jetstream_backup
+from jetstream_durable import WAIT_S
+from jetstream_durable import fill
+from jetstream_durable import make_consumer
+from jetstream_durable import make_stream
+from jetstream_durable import state
+
+from lib import batch
+from lib import case
+from lib import jetstream
+from lib import leatd
+
+
+class Case(jetstream.StreamCase):
+    """Each test has a server of its own, because damage stays."""
+
+    def setUp(self):
+        self.tearDownClass()
+        self.http_port = leatd.free_port()
+        type(self).config = f"http: 127.0.0.1:{self.http_port}\n"
+        self.serve(cores=1)
+        super().setUp()
+
+    def http(self):
+        connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=WAIT_S)
+        self.addCleanup(connection.close)
+        return connection
+
+    def health(self, query="", connection=None):
+        connection = connection or self.http()
+        connection.request("GET", f"/healthz{query}")
+        answer = connection.getresponse()
+        answer.read()
+        return answer.status
+
+    @contextlib.contextmanager
+    def limited(self, kind, value):
+        """Lowers a resource limit of the running server."""
+        pid = self.server.process.pid
+        limits = resource.prlimit(pid, kind)
+        resource.prlimit(pid, kind, (value, limits[1]))
+        try:
+            yield
+        finally:
+            resource.prlimit(pid, kind, limits)
+
+    def segment_with(self, text):
+        path, = (path for path in self.server.data.glob("logs/*/*.log")
+                 if text in path.read_bytes())
+        return path
+
+    def flip(self, text, last=False):
+        """Flips a bit of the first or last record with the text; returns a new client."""
+        self.assertEqual(self.server.stop(), 0)
+        path = self.segment_with(text)
+        data = bytearray(path.read_bytes())
+        data[data.rindex(text) if last else data.index(text)] ^= 1
+        path.write_bytes(data)
+        self.server.start()
+        return self.client()
+
+    def said(self, words):
+        return sum(words in line for line in self.server.lines)
+
+
+class ConsumerRecords(Case):
+    def test_retention_waits_for_a_confirmation(self):
+        client = self.client()
+        for name, retention in (("I", "interest"), ("W", "workqueue")):
+            make_stream(client, name, retention=retention)
+        make_consumer(client, "I", "billing", durable_name="billing", filter_subject="I.a")
+        make_consumer(client, "W", "worker", durable_name="worker")
+        fill(client, "I.a", 10)
+        fill(client, "W.a", 3)
+        client = self.flip(b"billing")
+        self.assertEqual(state(client, "I")["consumer_count"], 0)
+        fill(client, "I.b", 2)
+        client.request(client.pull("W", "worker", 1)[0][0].reply, "+ACK")
+        make_stream(client, "NEW", retention="interest")
+        make_consumer(client, "NEW", "auditor", filter_subject="NEW.a")
+        fill(client, "NEW.b", 1)
+
+        def counts():
+            return [state(client, name)["messages"] for name in ("I", "W", "NEW")]
+        self.assertEqual(counts(), [12, 3, 0])
+        self.assertTrue(case.eventually(lambda: self.said("$JS.API.STREAM.CONFIRM.I"), WAIT_S))
+        self.assertEqual((self.health(), self.health("?account=$G&stream=I")), (200, 503))
+        self.server.restart(kill=True)
+        client = self.client()
+        self.assertEqual(counts(), [12, 3, 0])
+
+        make_consumer(client, "I", "billing", durable_name="billing", filter_subject="I.a")
+        for name in ("I", "W"):
+            self.assertTrue(client.must(f"STREAM.CONFIRM.{name}")["success"])
+        for restarts in (False, True):
+            if restarts:
+                self.server.restart(kill=True)
+                client = self.client()
+            fill(client, "I.b", 1)
+            fill(client, "NEW.b", 1)
+            case.eventually(lambda: counts() == [10, 2, 0], WAIT_S)
+            self.assertEqual(counts(), [10, 2, 0])
+            self.assertEqual(self.health("?account=$G&stream=I"), 200)
+
+        fill(client, "NEW.a", 4)
+        client = self.flip(b"auditor")  # no confirmation covers new damage
+        self.assertEqual(counts(), [10, 2, 4])
+
+    def test_restored_stream_is_not_taken_for_an_unfinished_one(self):
+        client = self.client()
+        about, packed = jetstream_backup.Backup.recorded("2.15")
+        subject = client.must("STREAM.RESTORE.ORDERS", about)["deliver_subject"]
+        client.request(subject, packed)
+        self.assertNotIn("error", client.request(subject).json())
+        client = self.flip(b".restoring", last=True)
+        self.assertEqual(state(client, "ORDERS")["messages"], about["state"]["messages"])
+
+
+class Messages(Case):
+    def test_consumers_pass_over_a_damaged_batch(self):
+        """The stream is large enough for a checkpoint, which still has the damaged messages."""
+        client = self.client()
+        make_stream(client, "S")
+        for part, count in (("before", 100), ("victim", 1), ("after", 10_000)):
+            client.send(f"PUB S.a {len(part)}\r\n{part}\r\n".encode() * (count - 1))
+            client.request("S.a", part)
+        client = self.flip(b"victim")
+        make_consumer(client, "S", "pull", ack_policy="none")
+        messages, status = client.pull("S", "pull", 200, WAIT_S)
+        self.assertEqual((len(messages), status), (200, ""))
+        numbers = [[int(token) for token in message.reply.split(".")[-4:-2]]
+                   for message in messages]
+        self.assertEqual(numbers, [[seq + (seq > 100), seq] for seq in range(1, 201)])
+        self.assertEqual(state(client, "S")["messages"], 10_100)
+
+
+class Shortage(Case):
+    def test_stream_is_online_again_with_descriptors(self):
+        """A topic becomes a stream, whose log is then opened for the first time in this run."""
+        self.make_topic(name="T")
+        records = batch.build([(None, b"x")], int(time.time() * 1000))
+        self.assertEqual(self.raw().produce("T", 0, records)[0], 0)
+        self.server.restart()
+        client, connection = self.client(), self.http()
+        make_stream(client, "OTHER")  # opens the files of the catalogue
+        self.assertEqual(self.health(connection=connection), 200)
+        with self.limited(resource.RLIMIT_NOFILE, 3):
+            answer = client.api("STREAM.CREATE.T", {"name": "T", "subjects": ["t"]})
+            self.assertEqual(answer["error"]["description"], "stream is offline")
+            self.assertEqual(client.request("t").json()["error"]["err_code"], 10194)
+            self.assertEqual(self.health(connection=connection), 503)
+        self.assertTrue(case.eventually(lambda: self.health(connection=connection) == 200, WAIT_S))
+        self.assertEqual(client.request("t").json()["seq"], 2)
+
+    def test_removal_that_failed_does_not_succeed_when_repeated(self):
+        client = self.client()
+        make_stream(client, "S")
+        fill(client, "S.a", 5)
+        fill(client, "S.b", 5)
+        with self.limited(resource.RLIMIT_FSIZE, 0):
+            for _ in range(2):
+                purge = client.api("STREAM.PURGE.S", {"filter": "S.b"})
+                self.assertEqual(purge.get("error", {}).get("err_code"), 10110, purge)
+                delete = client.api("STREAM.MSG.DELETE.S", {"seq": 3})
+                self.assertEqual(delete["error"]["err_code"], 10057, delete)
+        self.server.kill()
+
+
+class Memory(Case):
+    memory = "32mib"
+
+    def test_refused_publishes_are_not_stored(self):
+        client = self.client()
+        make_stream(client, "S")
+        sid = client.subscribe("answers")
+        stored, errors = 0, []
+        while not errors:
+            for _ in range(100):
+                client.publish(f"S.{os.urandom(1500).hex()}", reply="answers")
+            answers = [json.loads(client.next(sid).data) for _ in range(100)]
+            errors = [answer for answer in answers if "error" in answer]
+            stored += len(answers) - len(errors)
+        self.server.restart(kill=True)
+        self.assertEqual(state(self.client(), "S")["messages"], stored)
+
+
+if __name__ == "__main__":
+    unittest.main()
