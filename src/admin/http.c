@@ -87,6 +87,8 @@ enum err admin_http_parse(struct slice input, struct admin_http_request *out)
     struct slice rest = slice_make(input.data, MIN(input.size, (size_t)ADMIN_HTTP_HEAD_SIZE_MAX));
     struct slice head;
     struct slice line;
+    if (input.size > 0 && input.data[0] == 0x16)
+        return ERR_INVALID; /* a TLS handshake, whose client would wait for an answer */
     if (!cut(&rest, "\r\n\r\n", &head))
         return input.size >= ADMIN_HTTP_HEAD_SIZE_MAX ? ERR_TOO_LARGE : ERR_AGAIN;
     *out = (struct admin_http_request){.head_size = head.size + 4};

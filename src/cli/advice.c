@@ -21,13 +21,18 @@ static bool is_wildcard(const char *host)
 
 static void add_setting(const struct cli_advice_case *found, struct text *fix)
 {
+    static const char *const protocols[2][2] = {{"PLAINTEXT", "SASL_PLAINTEXT"},
+                                                {"SSL", "SASL_SSL"}};
+    const char *protocol = protocols[found->dialled.secure != NULL][found->dialled.login != NULL];
     bool bracket = strchr(found->dialled.host, ':') != NULL;
     text_add_format(fix,
                     "on the server, set in the kafka block of leat.conf: advertised.listeners: "
-                    "\"PLAINTEXT://%s%s%s:%s\" and restart it (or leave advertised.listeners "
-                    "out: then leatd answers with the address that a client dialled)",
-                    bracket ? "[" : "", found->dialled.host, bracket ? "]" : "",
-                    found->dialled.port);
+                    "\"%s://%s%s%s:%s\" and restart it%s",
+                    protocol, bracket ? "[" : "", found->dialled.host, bracket ? "]" : "",
+                    found->dialled.port,
+                    found->dialled.secure ? "; the certificate must contain that host"
+                                          : " (or leave advertised.listeners out: then leatd "
+                                            "answers with the address that a client dialled)");
 }
 
 static void explain(const struct cli_advice_case *found, struct text *what)
@@ -42,7 +47,7 @@ static void explain(const struct cli_advice_case *found, struct text *what)
         text_add_text(
             what,
             "the name does not resolve here; it may belong to a container or to another network");
-    else if (found->err == ERR_CLOSED)
+    else if (found->err == ERR_CLOSED && !(found->words && strstr(found->words, "TLS")))
         text_add_text(what, "no server listens there; the port may be mapped to another one");
     else if (found->err == ERR_TIMEOUT)
         text_add_text(

@@ -111,6 +111,8 @@ static void check_node(struct checkup *c, const struct cli_cluster_node *node)
                                       cli->cluster->secure, cli->cluster->login};
     struct cli_advice_case found = {
         .dialled = c->dialled, .host = address.host, .port = node->port, .words = diag.text};
+    found.dialled.secure = address.secure;
+    found.dialled.login = address.login;
     found.err = cli_ask_open(&address, cli->timeout_ms, &ask, &diag);
     if (!found.err) {
         struct kafka_metadata_request request;

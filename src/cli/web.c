@@ -100,7 +100,13 @@ static enum cli_exit greet(struct cli_web *web)
                           "nothing says which certificates to trust");
     address.secure = secure;
     if (!result && cli_link_secure(&web->link, &address, cli->timeout_ms, &diag))
-        result = unreachable(web, diag.text);
+        result =
+            cli_fail(cli, CLI_UNREACHABLE,
+                     cli_words(cli,
+                               "the setting https of leatd turns on TLS for this port; if the port "
+                               "has no TLS, add --http http://HOST:%s",
+                               web->port),
+                     "cannot ask the server at https://%s:%s: %s", web->host, web->port, diag.text);
     cli_secure_close(secure);
     return result;
 }

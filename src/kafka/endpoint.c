@@ -8,7 +8,9 @@
 
 #include "kafka/conn.h"
 #include "kafka/state.h"
+#include "security/certificate.h"
 
+/* The host at which the client has reached this address. */
 static bool text_of(struct kafka_request *request, int family, const void *address,
                     struct slice *out)
 {
@@ -17,8 +19,16 @@ static bool text_of(struct kafka_request *request, int family, const void *addre
         return false;
     if (!inet_ntop(family, address, text, INET6_ADDRSTRLEN))
         text[0] = '\0';
+    /* A TLS client compares the advertised host with the certificate. */
+    const struct ssl_st *tls = conn_tls(kafka_conn_conn(request->conn));
+    struct slice name = tls ? security_certificate_host(tls, text) : SLICE_NULL;
     *out = slice_text(text);
-    return true;
+    if (!name.data)
+        return true;
+    text = kafka_request_alloc(request, name.size, 1);
+    if (text)
+        *out = slice_make(memcpy(text, name.data, name.size), name.size);
+    return text != NULL;
 }
 
 bool kafka_endpoint_of(struct kafka_request *request, struct kafka_endpoint *out)

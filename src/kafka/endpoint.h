@@ -18,8 +18,9 @@ struct kafka_endpoint {
 };
 
 /* What is advertised on the listener that the client came through, else the address at which the
- * client dialled us. Text lives as long as the request. While the connection is there: call it
- * before anything asynchronous. False: the request has been rejected. */
+ * client dialled us, or the host name that it sent by TLS if the certificate lacks that address.
+ * Text lives as long as the request. While the connection is there: call it before anything
+ * asynchronous. False: the request has been rejected. */
 bool kafka_endpoint_of(struct kafka_request *request, struct kafka_endpoint *out);
 
 /* "192.0.2.1:4711", "[2001:db8::1]:4711"; returns the port. */

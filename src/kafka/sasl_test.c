@@ -37,7 +37,10 @@ static struct door *door_new(void)
     map_init(&door->by_name, 1);
     for (size_t i = 0; i < COUNT_OF(door->users); i++)
         assert_true(map_put(&door->by_name, door->users[i].name, &door->users[i], NULL));
+    static const struct slice audience = SLICE_LITERAL("leat");
     door->bearer.skew_ms = 30000;
+    door->bearer.audiences = &audience;
+    door->bearer.audience_count = 1;
     assert_int_equal(
         security_bearer_load(&door->bearer, SLICE_LITERAL(BEARER_SAMPLE_SET), &door->arena, &diag),
         ERR_OK);

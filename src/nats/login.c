@@ -108,29 +108,44 @@ static bool find_user(void *arg, struct slice name)
     return search->user != NULL;
 }
 
-/* As it is written, or else with its parts in another order. */
-static void find_subject(struct search *search, struct slice subject)
+static void find_like(struct search *search, const struct text *subject,
+                      bool (*is_like)(struct slice a, struct slice b))
 {
-    const struct nats_config *config = search->config;
-    if (find_user(search, subject))
-        return;
     const struct nats_user *user;
     size_t position = 0;
-    while (!search->user && (user = map_next(&config->users, &position)) != NULL)
-        if (security_certificate_is_same(user->name, subject))
+    while (!search->user && !subject->failed &&
+           (user = map_next(&search->config->users, &position)) != NULL)
+        if (is_like(user->name, text_slice(subject)))
             (void)find_user(search, user->name);
+}
+
+/* The whole subject comes first: as it is written, spelled differently, or in another order. */
+static void find_subject(struct search *search, const struct ssl_st *ssl)
+{
+    static const enum security_certificate_form forms[] = {
+        SECURITY_CERTIFICATE_WORDS, SECURITY_CERTIFICATE_SHORT_DC, SECURITY_CERTIFICATE_SHORT};
+    struct text subject;
+    text_init(&subject);
+    if (security_certificate_name(ssl, &subject) && !subject.failed)
+        (void)find_user(search, text_slice(&subject));
+    find_like(search, &subject, security_certificate_is_equal);
+    find_like(search, &subject, security_certificate_is_same);
+    for (size_t i = 0; i < COUNT_OF(forms) && !search->user && !subject.failed; i++) {
+        text_clear(&subject);
+        security_certificate_form(ssl, forms[i], &subject);
+        find_like(search, &subject, security_certificate_is_equal);
+        if (forms[i] == SECURITY_CERTIFICATE_WORDS)
+            find_like(search, &subject, security_certificate_is_same);
+    }
+    text_deinit(&subject);
 }
 
 const struct security_principal *
 nats_login_certificate(struct nats_config *config, const struct ssl_st *ssl, struct slice password)
 {
     struct search search = {.config = config};
-    struct text subject;
-    text_init(&subject);
-    if (!security_certificate_find(ssl, find_user, &search) &&
-        security_certificate_name(ssl, &subject) && !subject.failed)
-        find_subject(&search, text_slice(&subject));
-    text_deinit(&subject);
+    if (!security_certificate_find(ssl, find_user, &search))
+        find_subject(&search, ssl);
     return search.user && security_password_check(search.user->password, password)
                ? admit(config, search.user, SECURITY_LOGIN_CERTIFICATE)
                : NULL;

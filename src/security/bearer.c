@@ -463,6 +463,8 @@ static const char *check_claims(const struct security_bearer *bearer, struct sli
         return "it does not count yet (nbf)";
     if (bearer->issuer.data && !slice_equal(text_of(&members[ISS]), bearer->issuer))
         return "another one issued it (iss)";
+    if (bearer->audience_count == 0 && members[AUD].kind != WIRE_NATS_JSON_NULL)
+        return "it names an audience (aud), but sasl.oauthbearer.expected.audience is not set";
     if (bearer->audience_count > 0 && !is_for_us(bearer, &members[AUD], arena))
         return "it is meant for others (aud)";
     if (is_blank(text_of(&members[SUB])))

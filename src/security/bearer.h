@@ -19,7 +19,7 @@ struct security_bearer {
     size_t key_count;
     struct slice issuer;           /* null: any */
     const struct slice *audiences; /* one of them */
-    size_t audience_count;         /* 0: any */
+    size_t audience_count;         /* 0: a token must name none (RFC 7519, 4.1.3) */
     struct slice subject_claim;    /* null: sub */
     int64_t skew_ms;               /* how far clocks may differ */
 };

@@ -8,7 +8,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct slice all = slice_make(data, size), token = all, other;
-    struct security_bearer bearer = {.skew_ms = 30000}, made = {0};
+    static const struct slice audience = SLICE_LITERAL("leat");
+    struct security_bearer bearer = {.skew_ms = 30000, .audiences = &audience, .audience_count = 1},
+                           made = {0};
     struct security_bearer_claims claims;
     struct arena arena;
     struct diag diag;

@@ -20,9 +20,10 @@ struct fixture {
 
 static int setup(void **state)
 {
+    static const struct slice audience = SLICE_LITERAL("leat");
     static struct fixture f;
     struct diag diag;
-    f = (struct fixture){.bearer.skew_ms = 30000};
+    f = (struct fixture){.bearer = {.skew_ms = 30000, .audiences = &audience, .audience_count = 1}};
     arena_init(&f.arena, 1 << 20);
     assert_int_equal(
         security_bearer_load(&f.bearer, SLICE_LITERAL(BEARER_SAMPLE_SET), &f.arena, &diag), ERR_OK);
@@ -69,6 +70,10 @@ static void test_meant_for_others(void **state)
 {
     static const struct slice audiences[] = {SLICE_LITERAL("nobody"), SLICE_LITERAL("leat")};
     struct fixture *f = *state;
+    f->bearer.audience_count = 0;
+    assert_string_equal(
+        why_not(f, BEARER_SAMPLE_OTHERS, BEGAN_MS),
+        "it names an audience (aud), but sasl.oauthbearer.expected.audience is not set");
     f->bearer.audiences = audiences;
     f->bearer.audience_count = 2;
     f->bearer.issuer = SLICE_LITERAL("https://idp.example");

@@ -39,6 +39,13 @@ static const char *word_of(int nid)
     }
 }
 
+static const char *go_word_of(int nid)
+{
+    return nid == NID_serialNumber ? "SERIALNUMBER"
+           : nid == NID_postalCode ? "POSTALCODE"
+                                   : word_of(nid);
+}
+
 static void add_value(struct slice value, struct text *out)
 {
     static const char special[] = ",=+<>#;\"\\";
@@ -72,9 +79,9 @@ static void add_encoded(const X509_NAME_ENTRY *entry, struct text *out)
     OPENSSL_free(bytes);
 }
 
-static void add_entry(const X509_NAME_ENTRY *entry, struct text *out)
+static void add_entry(const X509_NAME_ENTRY *entry, const char *(*words)(int nid), struct text *out)
 {
-    const char *word = word_of(OBJ_obj2nid(X509_NAME_ENTRY_get_object(entry)));
+    const char *word = words(OBJ_obj2nid(X509_NAME_ENTRY_get_object(entry)));
     uint8_t *value = NULL;
     int size = word ? ASN1_STRING_to_UTF8(&value, X509_NAME_ENTRY_get_data(entry)) : -1;
     if (size < 0) {
@@ -86,9 +93,8 @@ static void add_entry(const X509_NAME_ENTRY *entry, struct text *out)
     OPENSSL_free(value);
 }
 
-void security_certificate_subject(const struct x509_st *certificate, struct text *out)
+static void add_name(const X509_NAME *name, const char *(*words)(int nid), struct text *out)
 {
-    const X509_NAME *name = X509_get_subject_name(certificate);
     for (int end = X509_NAME_entry_count(name), begin; end > 0; end = begin) {
         /* the last part first, but several values of one part in their order */
         begin = end - 1;
@@ -97,9 +103,64 @@ void security_certificate_subject(const struct x509_st *certificate, struct text
             begin--;
         for (int i = begin; i < end; i++) {
             text_add_text(out, i > begin ? "+" : end < X509_NAME_entry_count(name) ? "," : "");
-            add_entry(X509_NAME_get_entry(name, i), out);
+            add_entry(X509_NAME_get_entry(name, i), words, out);
         }
     }
+}
+
+void security_certificate_subject(const struct x509_st *certificate, struct text *out)
+{
+    add_name(X509_get_subject_name(certificate), word_of, out);
+}
+
+/* The values of one attribute form one part. Of CN and SERIALNUMBER only the last one counts.
+ * Domain components are parts of their own. */
+static void add_attribute(const X509_NAME *name, int nid, size_t begin, struct text *out)
+{
+    bool is_single = nid == NID_commonName || nid == NID_serialNumber;
+    const char *separator = out->size > begin ? "," : "";
+    for (int at = X509_NAME_get_index_by_NID(name, nid, -1), next; at >= 0; at = next) {
+        next = X509_NAME_get_index_by_NID(name, nid, at);
+        if (is_single && next >= 0)
+            continue;
+        text_add_text(out, separator);
+        add_entry(X509_NAME_get_entry(name, at), go_word_of, out);
+        separator = nid == NID_domainComponent ? "," : "+";
+    }
+}
+
+void security_certificate_form(const struct ssl_st *ssl, enum security_certificate_form form,
+                               struct text *out)
+{
+    static const int common[] = {
+        NID_serialNumber,     NID_commonName,          NID_organizationalUnitName,
+        NID_organizationName, NID_postalCode,          NID_streetAddress,
+        NID_localityName,     NID_stateOrProvinceName, NID_countryName,
+    };
+    const X509 *certificate = SSL_get0_peer_certificate(ssl);
+    size_t begin = out->size;
+    if (!certificate)
+        return;
+    const X509_NAME *name = X509_get_subject_name(certificate);
+    if (form == SECURITY_CERTIFICATE_WORDS) {
+        add_name(name, go_word_of, out);
+        return;
+    }
+    for (size_t i = 0; i < COUNT_OF(common); i++)
+        add_attribute(name, common[i], begin, out);
+    if (form == SECURITY_CERTIFICATE_SHORT_DC && out->size > begin)
+        add_attribute(name, NID_domainComponent, begin, out);
+}
+
+struct slice security_certificate_host(const struct ssl_st *ssl, const char *address)
+{
+    X509 *own = SSL_get_certificate(ssl);
+    const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+    if (!name && (strcmp(address, "127.0.0.1") == 0 || strcmp(address, "::1") == 0))
+        name = "localhost"; /* Java sends no server name that has no dot */
+    if (!own || !name || X509_check_ip_asc(own, address, 0) == 1)
+        return SLICE_NULL;
+    return X509_check_host(own, name, 0, 0, NULL) == 1 ? slice_text(name) : SLICE_NULL;
 }
 
 bool security_certificate_name(const struct ssl_st *ssl, struct text *out)
@@ -165,12 +226,15 @@ static void add_pem(X509 *certificate, struct text *out)
     BIO_free(memory);
 }
 
+bool security_certificate_is_verified(const struct ssl_st *ssl)
+{
+    return SSL_get0_peer_certificate(ssl) && SSL_get_verify_result(ssl) == X509_V_OK;
+}
+
 bool security_certificate_chain(const struct ssl_st *ssl, struct text *out)
 {
     STACK_OF(X509) *chain =
-        SSL_get0_peer_certificate(ssl) && SSL_get_verify_result(ssl) == X509_V_OK
-            ? SSL_get0_verified_chain(ssl)
-            : NULL;
+        security_certificate_is_verified(ssl) ? SSL_get0_verified_chain(ssl) : NULL;
     if (!chain)
         return false;
     text_add_text(out, "[");
@@ -196,13 +260,17 @@ static struct slice trim(struct slice part)
 {
     while (part.size > 0 && part.data[0] == ' ')
         part = slice_make(part.data + 1, part.size - 1);
-    while (part.size > 1 && part.data[part.size - 1] == ' ' && part.data[part.size - 2] != '\\')
-        part.size--;
-    return part;
+    size_t end = 0;
+    for (size_t i = 0; i < part.size; i++) {
+        bool is_escape = part.data[i] == '\\' && i + 1 < part.size;
+        i += is_escape;
+        end = is_escape || part.data[i] != ' ' ? i + 1 : end;
+    }
+    return slice_make(part.data, end);
 }
 
-/* Cuts at commas without a backslash; 0: this is no name. A name writes its zero bytes as "\00". */
-static size_t cut(struct slice name, struct slice parts[PARTS_MAX])
+/* Cuts at separators without a backslash; 0: this is no name. A name writes zero bytes as "\00". */
+static size_t cut(struct slice name, char separator, struct slice parts[PARTS_MAX])
 {
     size_t count = 0, begin = 0;
     for (size_t i = 0; i <= name.size; i++) {
@@ -211,7 +279,7 @@ static size_t cut(struct slice name, struct slice parts[PARTS_MAX])
                 return 0;
             continue;
         }
-        if (i < name.size && name.data[i] != ',')
+        if (i < name.size && name.data[i] != separator)
             continue;
         struct slice part = trim(slice_make(name.data + begin, i - begin));
         if (count == PARTS_MAX || part.size == 0 || !memchr(part.data, '=', part.size) ||
@@ -223,27 +291,71 @@ static size_t cut(struct slice name, struct slice parts[PARTS_MAX])
     return count;
 }
 
-/* "cn=alice" is "CN=alice", but not "CN=Alice". */
-static bool is_same_part(struct slice a, struct slice b)
+/* The next byte of a value, with "\," and "\2C" decoded. */
+static int next_byte(struct slice value, size_t *position)
 {
-    size_t word = (size_t)((const uint8_t *)memchr(a.data, '=', a.size) - a.data);
-    return a.size == b.size && strncasecmp((const char *)a.data, (const char *)b.data, word) == 0 &&
-           memcmp(a.data + word, b.data + word, a.size - word) == 0;
+    const uint8_t *at = value.data + *position;
+    size_t left = value.size - *position;
+    int high = left >= 3 && at[0] == '\\' ? OPENSSL_hexchar2int(at[1]) : -1;
+    int low = high >= 0 ? OPENSSL_hexchar2int(at[2]) : -1;
+    size_t size = low >= 0 ? 3 : left >= 2 && at[0] == '\\' ? 2 : 1;
+    *position += size;
+    return low >= 0 ? high << 4 | low : at[size - 1];
 }
 
-bool security_certificate_is_same(struct slice a, struct slice b)
+/* Returns the type of an attribute, which becomes its value. */
+static struct slice take_type(struct slice *attribute)
+{
+    const uint8_t *start = attribute->data;
+    size_t size = (size_t)((const uint8_t *)memchr(start, '=', attribute->size) - start);
+    *attribute = trim(slice_make(start + size + 1, attribute->size - size - 1));
+    return trim(slice_make(start, size));
+}
+
+/* "cn = alice" is "CN=alice", but not "CN=Alice". */
+static bool is_same_attribute(struct slice a, struct slice b)
+{
+    struct slice type = take_type(&a), other = take_type(&b);
+    size_t in_a = 0, in_b = 0;
+    if (type.size != other.size ||
+        strncasecmp((const char *)type.data, (const char *)other.data, type.size) != 0)
+        return false;
+    while (in_a < a.size && in_b < b.size)
+        if (next_byte(a, &in_a) != next_byte(b, &in_b))
+            return false;
+    return in_a == a.size && in_b == b.size;
+}
+
+static bool has_same(struct slice a, struct slice b, char separator, bool is_ordered,
+                     bool (*is_same)(struct slice a, struct slice b))
 {
     struct slice parts[PARTS_MAX], others[PARTS_MAX];
-    size_t count = cut(a, parts);
-    if (count == 0 || cut(b, others) != count)
+    size_t count = cut(a, separator, parts);
+    if (count == 0 || cut(b, separator, others) != count)
         return false;
     for (size_t i = 0; i < count; i++) {
         size_t at = i;
-        while (at < count && !is_same_part(parts[i], others[at]))
-            at++;
+        while (at < count && !is_same(parts[i], others[at]))
+            at = is_ordered ? count : at + 1;
         if (at == count)
             return false;
         others[at] = others[i]; /* each counts once */
     }
     return true;
+}
+
+/* The attributes of one part have no order. */
+static bool is_same_part(struct slice a, struct slice b)
+{
+    return has_same(a, b, '+', false, is_same_attribute);
+}
+
+bool security_certificate_is_equal(struct slice a, struct slice b)
+{
+    return has_same(a, b, ',', true, is_same_part);
+}
+
+bool security_certificate_is_same(struct slice a, struct slice b)
+{
+    return has_same(a, b, ',', false, is_same_part);
 }

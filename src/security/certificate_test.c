@@ -23,6 +23,20 @@ static void test_order_does_not_count(void **state)
     assert_true(is_same("DC=a,DC=b,DC=a", "DC=a,DC=a,DC=b"));
 }
 
+static void test_spelling_does_not_count(void **state)
+{
+    assert_true(is_same("CN = app, O = Shop\\, Inc.", "CN=app,O=Shop\\2c Inc."));
+    assert_true(is_same("CN=gr\\C3\\B6", "CN=gr\xc3\xb6"));
+    assert_true(is_same("CN=a,O=users+DC=dev", "CN=a,DC=dev + O=users"));
+    assert_true(is_same("CN=a\\\\ ,O=x", "CN=a\\5c,O=x"));
+    assert_false(is_same("CN=a\\ ", "CN=a"));
+    assert_false(is_same("CN=a\\+O=x", "CN=a+O=x"));
+    assert_false(is_same("CN=a\\00b", "CN=a"));
+    assert_false(is_same("OU=a+OU=a", "OU=a+OU=b"));
+    assert_true(security_certificate_is_equal(slice_text("DC=a, DC=b"), slice_text("DC=a,DC=b")));
+    assert_false(security_certificate_is_equal(slice_text("DC=b,DC=a"), slice_text("DC=a,DC=b")));
+}
+
 /* CVE-2026-33248 was a match that let one of these through. */
 static void test_everything_else_counts(void **state)
 {
@@ -40,6 +54,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_order_does_not_count),
+        cmocka_unit_test(test_spelling_does_not_count),
         cmocka_unit_test(test_everything_else_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

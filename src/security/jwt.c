@@ -285,8 +285,7 @@ static bool contains(struct slice network, const char *address)
            (left == 0 || (a[bits / 8] ^ b[bits / 8]) >> (8 - left) == 0);
 }
 
-/* Of networks with commas between them. */
-static bool one_contains(struct slice networks, const char *address)
+bool security_jwt_networks_contain(struct slice networks, const char *address)
 {
     const uint8_t *end = networks.data + networks.size;
     for (const uint8_t *at = networks.data, *comma; at < end; at = comma + 1) {
@@ -308,7 +307,7 @@ bool security_jwt_allows_source(const struct security_claim *claims, const char 
     const struct security_claim *networks = security_jwt_get(claims, "src");
     const struct security_claim *item = networks ? networks->first : NULL;
     if (networks && networks->text.size > 0 && networks->kind == WIRE_NATS_JSON_STRING)
-        return one_contains(networks->text, address);
+        return security_jwt_networks_contain(networks->text, address);
     if (!item)
         return true;
     while (item && !contains(item->text, address))

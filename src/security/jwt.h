@@ -80,3 +80,5 @@ bool security_jwt_allows_source(const struct security_claim *claims, const char 
 /* Whether the member times allows a login now. out_until_ms: end of the permitted time; 0: none. */
 bool security_jwt_allows_time(const struct security_claim *claims, int64_t now_ms,
                               int64_t *out_until_ms);
+/* Whether one of the networks, such as "10.0.0.0/8,fd00::/8", contains the address. */
+bool security_jwt_networks_contain(struct slice networks, const char *address);

@@ -5,6 +5,7 @@
 #include <ctype.h>
 
 #include "base/regex.h"
+#include "security/letter_case.h"
 
 #define PARTS_MAX 3 /* realm, first part, second part */
 #define SHOWN     ((size_t)200)
@@ -291,9 +292,8 @@ enum err security_kerberos_rules_apply(struct slice rules, struct slice realm,
         text_clear(&name);
         err = take_rule(text, &rule) ? apply_rule(&rule, parts, realm, &name) : ERR_INVALID;
     }
-    for (size_t i = 0; !err && rule.to_case && i < name.size; i++)
-        name.data[i] = (char)(rule.to_case == 'L' ? tolower((uint8_t)name.data[i])
-                                                  : toupper((uint8_t)name.data[i]));
+    if (!err && rule.to_case)
+        security_letter_case_change(&name, 0, rule.to_case == 'U');
     if (err == ERR_NOT_FOUND)
         (void)refuse(principal, "fits no rule of sasl.kerberos.principal.to.local.rules", diag);
     else if (!err && name.size > 0 &&

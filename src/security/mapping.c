@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/regex.h"
+#include "security/letter_case.h"
 
 #define RULES_MAX 64
 #define RULE      "RULE:"
@@ -157,9 +158,8 @@ enum err security_mapping_apply(struct security_mapping *mapping, struct slice n
             replace(rule, groups, out);
         else
             text_add(out, name);
-        for (size_t at = begin; rule->to_case && at < out->size; at++)
-            out->data[at] = (char)(rule->to_case == 'L' ? tolower((uint8_t)out->data[at])
-                                                        : toupper((uint8_t)out->data[at]));
+        if (rule->to_case)
+            security_letter_case_change(out, begin, rule->to_case == 'U');
         return out->failed ? ERR_NO_MEMORY : ERR_OK;
     }
     return ERR_NOT_FOUND;

@@ -58,16 +58,35 @@ static int verify(int is_fine, X509_STORE_CTX *store)
     return 0;
 }
 
-static enum err trust(SSL_CTX *context, const struct tls_keys *trusted)
+static bool has_issuer(const struct tls_keys *trusted, X509 *certificate)
+{
+    for (int i = 0; i < sk_X509_num(trusted->certificates); i++)
+        if (X509_check_issued(sk_X509_value(trusted->certificates, i), certificate) == X509_V_OK)
+            return true;
+    return false;
+}
+
+/* Java and Go trust every certificate of a store; OpenSSL needs a flag for those that are no roots.
+ * It is set only where needed, because a chain that ends early hides its upper part from OCSP. */
+static enum err add_anchors(SSL_CTX *context, const struct tls_keys *trusted)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(context);
     for (int i = 0; i < sk_X509_num(trusted->certificates); i++) {
         X509 *certificate = sk_X509_value(trusted->certificates, i);
-        if (!X509_STORE_add_cert(store, certificate) ||
-            !SSL_CTX_add_client_CA(context, certificate))
+        if (!X509_STORE_add_cert(store, certificate))
             return ERR_NO_MEMORY;
+        if (X509_self_signed(certificate, 0) != 1 && !has_issuer(trusted, certificate))
+            (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     }
     return ERR_OK;
+}
+
+static enum err trust(SSL_CTX *context, const struct tls_keys *trusted)
+{
+    for (int i = 0; i < sk_X509_num(trusted->certificates); i++)
+        if (!SSL_CTX_add_client_CA(context, sk_X509_value(trusted->certificates, i)))
+            return ERR_NO_MEMORY;
+    return add_anchors(context, trusted);
 }
 
 static enum err ask_clients(SSL_CTX *context, const struct security_tls_options *options,
@@ -114,10 +133,8 @@ static enum err ask_servers(SSL_CTX *context, const struct security_tls_options 
     if (!options->trusted.certificates.data)
         return SSL_CTX_set_default_verify_paths(context) ? ERR_OK : ERR_NO_MEMORY;
     enum err err = security_tls_keys_read(&options->trusted, false, &trusted, diag);
-    for (int i = 0; !err && i < sk_X509_num(trusted.certificates); i++)
-        if (!X509_STORE_add_cert(SSL_CTX_get_cert_store(context),
-                                 sk_X509_value(trusted.certificates, i)))
-            err = ERR_NO_MEMORY;
+    if (!err)
+        err = add_anchors(context, &trusted);
     security_tls_keys_free(&trusted);
     return err;
 }

@@ -23,7 +23,7 @@ class Authority:
 
     def sign(self, name, subject=None, names="DNS:localhost,IP:127.0.0.1", extensions=()):
         """Makes name.key, name.crt and name.pem, which has both; returns the last."""
-        openssl("req", *CURVE, "-nodes", "-subj", subject or f"/CN={name}",
+        openssl("req", *CURVE, "-nodes", "-utf8", "-subj", subject or f"/CN={name}",
                 "-keyout", f"{name}.key", "-out", f"{name}.csr", folder=self.folder)
         (self.folder / f"{name}.ext").write_text(
             "\n".join((f"subjectAltName={names}", *extensions)) + "\n", encoding="ascii")
