@@ -18,6 +18,7 @@
 #include "wire/kafka_describe_cluster.h"
 #include "wire/kafka_elect_leaders.h"
 #include "wire/kafka_fetch.h"
+#include "wire/kafka_fetch_snapshot.h"
 #include "wire/kafka_frame.h"
 
 #define BROKERS             3
@@ -32,6 +33,9 @@
 #define ENDPOINT_NAME       "PLAINTEXT"
 #define METADATA_SIZE_MAX   ((size_t)16 << 20)
 #define CODE_NOT_CONTROLLER 41
+#define CODE_NO_SNAPSHOT    98
+#define CONTROL_HEADER      3 /* of a snapshot */
+#define CONTROL_FOOTER      4
 
 static const struct uuid topic_id = {{7, 7, 7}};
 static const struct uuid folder_lost = {{[15] = 2}};
@@ -73,7 +77,10 @@ struct controller {
     struct list links;
     int32_t epoch;
     struct codec_output log;
-    int64_t end; /* of the metadata log, */
+    int64_t end;                  /* of the metadata log, */
+    struct codec_output snapshot; /* the newest one; empty: there is none */
+    int64_t snapshot_end;
+    int32_t snapshot_epoch;
     void (*on_grown)(struct controller *c);
     struct build build;
     struct model_broker brokers[BROKERS + 1]; /* by id */
@@ -127,6 +134,39 @@ static inline void feature_add(struct controller *c, const char *name, int16_t l
     record.feature_level.name = slice_text(name);
     record.feature_level.feature_level = level;
     record_add(c, &record);
+}
+
+/* A default of all brokers; NULL deletes it. */
+static inline void default_add(struct controller *c, const char *name, const char *value)
+{
+    struct cluster_record record = {.type = CLUSTER_RECORD_CONFIG};
+    kafka_config_record_init(&record.config);
+    record.config.resource_type = CLUSTER_RESOURCE_BROKER;
+    record.config.name = slice_text(name);
+    record.config.value = slice_text(value);
+    record_add(c, &record);
+}
+
+static inline void snapshot_mark_add(struct controller *c, uint8_t type)
+{
+    const uint8_t key[] = {0, 0, 0, type};
+    struct build_record record = {.timestamp_ms = 1, .key = slice_make(key, sizeof(key))};
+    c->build.header.attributes = BATCH_CONTROL;
+    ENSURE(c->host.world, build_add(&c->build, &record) == ERR_OK &&
+                              build_finish(&c->build, &c->snapshot) == ERR_OK);
+    build_reset(&c->build);
+}
+
+/* Nodes that start, or are behind, read it in place of the log so far. It repeats all records. */
+static inline void snapshot_make(struct controller *c)
+{
+    c->snapshot.size = 0;
+    snapshot_mark_add(c, CONTROL_HEADER);
+    ENSURE(c->host.world,
+           codec_output_add(&c->snapshot, slice_make(c->log.data, c->log.size)) == ERR_OK);
+    snapshot_mark_add(c, CONTROL_FOOTER);
+    c->snapshot_end = c->end;
+    c->snapshot_epoch = c->epoch;
 }
 
 static inline void broker_add(struct controller *c, int32_t id)

@@ -4,6 +4,8 @@
 
 #include "server/cluster_model_controller.h"
 
+#define SNAPSHOT_PIECE_BYTES ((size_t)4000)
+
 /* A node's connection. */
 struct link {
     struct list node;
@@ -55,7 +57,10 @@ static inline void metadata_answer(struct link *link, const struct wire_kafka_fr
     partition.error_code = error;
     partition.current_leader.leader_id = CONTROLLER_ID;
     partition.current_leader.leader_epoch = c->epoch;
-    if (!error) {
+    if (!error && offset < c->snapshot_end) {
+        partition.snapshot_id.end_offset = c->snapshot_end;
+        partition.snapshot_id.epoch = c->snapshot_epoch;
+    } else if (!error) {
         partition.high_watermark = c->end;
         partition.records.bytes = log_from(c, offset);
         partition.records.size = partition.records.bytes.size;
@@ -84,6 +89,41 @@ static inline void on_metadata(struct link *link, const struct wire_kafka_frame 
     }
 }
 
+/* In pieces, so that a newer snapshot can interrupt it. */
+static inline void on_snapshot(struct link *link, const struct wire_kafka_frame *frame,
+                               struct arena *arena)
+{
+    struct controller *c = link->controller;
+    struct kafka_fetch_snapshot_request request;
+    struct kafka_fetch_snapshot_response response;
+    struct kafka_fetch_snapshot_response_topic_snapshot topic;
+    struct kafka_fetch_snapshot_response_partition_snapshot partition;
+    ENSURE(c->host.world,
+           kafka_fetch_snapshot_request_decode(frame->body, frame->header.request_api_version,
+                                               arena, &request) == ERR_OK);
+    const struct kafka_fetch_snapshot_request_partition_snapshot *asked =
+        &request.topics[0].partitions[0];
+    kafka_fetch_snapshot_response_init(&response);
+    kafka_fetch_snapshot_response_topic_snapshot_init(&topic);
+    kafka_fetch_snapshot_response_partition_snapshot_init(&partition);
+    response.topics = &topic;
+    response.topics_count = 1;
+    topic.name = request.topics[0].name;
+    topic.partitions = &partition;
+    topic.partitions_count = 1;
+    if (asked->snapshot_id.end_offset == c->snapshot_end) {
+        size_t position = (size_t)asked->position;
+        partition.position = asked->position;
+        partition.size = (int64_t)c->snapshot.size;
+        partition.unaligned_records.size = MIN(c->snapshot.size - position, SNAPSHOT_PIECE_BYTES);
+        partition.unaligned_records.bytes =
+            slice_make(c->snapshot.data + position, partition.unaligned_records.size);
+    } else {
+        partition.error_code = CODE_NO_SNAPSHOT;
+    }
+    link_answer(link, frame, &kafka_fetch_snapshot_response_codec, &response);
+}
+
 static inline void links_answer(struct controller *c, bool is_all)
 {
     list_for_each (node, &c->links) {
@@ -109,6 +149,7 @@ static inline void on_versions(struct link *link, const struct wire_kafka_frame 
         {KAFKA_API_ELECT_LEADERS, 0, 2},    {KAFKA_API_ALTER_PARTITION, 2, 3},
         {KAFKA_API_DESCRIBE_CLUSTER, 0, 2}, {KAFKA_API_BROKER_REGISTRATION, 0, 4},
         {KAFKA_API_BROKER_HEARTBEAT, 0, 2}, {KAFKA_API_ASSIGN_REPLICAS_TO_DIRS, 0, 0},
+        {KAFKA_API_FETCH_SNAPSHOT, 0, 1},
     };
     struct kafka_api_versions_response response;
     kafka_api_versions_response_init(&response);
@@ -158,6 +199,9 @@ static inline void link_take(struct link *link, const struct wire_kafka_frame *f
         return;
     case KAFKA_API_FETCH:
         on_metadata(link, frame, arena);
+        return;
+    case KAFKA_API_FETCH_SNAPSHOT:
+        on_snapshot(link, frame, arena);
         return;
     case KAFKA_API_ELECT_LEADERS:
         on_elections(link, frame);
@@ -242,15 +286,13 @@ static inline void controller_timer_run(struct core *core, struct core_timer *ti
 /* The first records: features, the rule for replicas in sync, and a topic that nobody leads yet. */
 static inline void metadata_begin(struct controller *c)
 {
-    struct cluster_record config = {.type = CLUSTER_RECORD_CONFIG};
     struct cluster_record topic = {.type = CLUSTER_RECORD_TOPIC};
     feature_add(c, "metadata.version", 30);
     feature_add(c, "eligible.leader.replicas.version", 1);
-    kafka_config_record_init(&config.config);
-    config.config.resource_type = CLUSTER_RESOURCE_BROKER;
-    config.config.name = SLICE_LITERAL("min.insync.replicas");
-    config.config.value = SLICE_LITERAL("2");
-    record_add(c, &config);
+    default_add(c, "min.insync.replicas", "2");
+    records_write(c);
+    if (dice(c->host.world, 2)) /* the topic is newer than the snapshot */
+        snapshot_make(c);
     kafka_topic_record_init(&topic.topic);
     topic.topic.name = SLICE_LITERAL(TOPIC_NAME);
     topic.topic.topic_id = topic_id;
@@ -273,6 +315,7 @@ static inline void controller_open(struct controller *c, struct world *world)
     struct diag diag;
     list_init(&c->links);
     codec_output_init(&c->log, METADATA_SIZE_MAX);
+    codec_output_init(&c->snapshot, METADATA_SIZE_MAX);
     build_init(&c->build, METADATA_SIZE_MAX);
     c->epoch = 1;
     c->on_grown = links_wake;
@@ -291,6 +334,7 @@ static inline void controller_close(struct controller *c)
     host_settle(&c->host);
     host_halt(&c->host);
     codec_output_deinit(&c->log);
+    codec_output_deinit(&c->snapshot);
     build_deinit(&c->build);
 }
 

@@ -2,8 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Each seed is one history: producers and consumers work while machines lose their power, stand
-// still, fill their disks, and links between them break. LEAT_SEED=<n> runs that one seed,
-// LEAT_SEEDS=<n> so many from it; LEAT_TEST_LOG=1 shows what the nodes say.
+// still, fill their disks, and links between them break. The controller makes snapshots and changes
+// the defaults of all brokers. LEAT_SEED=<n> runs that one seed, LEAT_SEEDS=<n> so many from it;
+// LEAT_TEST_LOG=1 shows what the nodes say.
 #include <errno.h>
 
 #include "server/cluster_model_clients.h"
@@ -41,6 +42,7 @@ struct trial {
     struct controller controller;
     struct node nodes[BROKERS + 1]; /* by id */
     struct clients clients;
+    bool keeps_all; /* by a default of all brokers, whatever the nodes' files say */
     uint64_t until_ns[BROKERS + 1][FAULT_COUNT];
     uint64_t cut_until_ns[HOSTS_MAX + 1][HOSTS_MAX + 1]; /* 0: the link is whole */
 };
@@ -204,8 +206,23 @@ static void replicas_move(struct trial *t)
                       (double)t->world.now_ns / 1e9, "controller", partition, target);
 }
 
+static void metadata_change(struct trial *t)
+{
+    static const char *const limits[] = {NULL, "-1", "150000", "400000"};
+    struct controller *c = &t->controller;
+    if (dice(&t->world, 2)) {
+        snapshot_make(c);
+        return;
+    }
+    const char *limit = limits[dice(&t->world, COUNT_OF(limits))];
+    default_add(c, t->keeps_all ? "log.index.interval.bytes" : "log.retention.bytes", limit);
+    records_write(c);
+}
+
 static void fault(struct trial *t)
 {
+    if (dice(&t->world, 6) == 0)
+        metadata_change(t);
     if (dice(&t->world, 10) == 0) {
         replicas_move(t);
         return;
@@ -477,6 +494,7 @@ static void log_check_all(struct trial *t, int32_t partition, struct codec_outpu
 {
     struct tally tally = {.t = t, .partition = partition};
     struct span span = logs_read(t, partition, logs);
+    ENSURE(&t->world, !t->keeps_all || span.from == 0);
     struct slice first = slice_make(logs[1].data, logs[1].size);
     for (int32_t id = 2; id <= BROKERS; id++) {
         struct slice other = slice_make(logs[id].data, logs[id].size);
@@ -517,10 +535,13 @@ static struct trial *trial_new(uint64_t seed)
     struct trial *t = calloc(1, sizeof(*t));
     world_init(&t->world, seed);
     controller_open(&t->controller, &t->world);
-    int64_t retention = dice(&t->world, 2) ? -1 : 4 * SEGMENT_BYTES;
+    t->keeps_all = dice(&t->world, 2);
+    if (t->keeps_all)
+        default_add(&t->controller, "log.retention.bytes", "-1");
+    records_write(&t->controller);
     for (int32_t id = 1; id <= BROKERS; id++) {
         node_init(&t->nodes[id], &t->world, id, &t->controller.host);
-        t->nodes[id].settings.log_retention_bytes = retention;
+        t->nodes[id].settings.log_retention_bytes = 4 * SEGMENT_BYTES;
         t->clients.nodes[id] = &t->nodes[id].host;
         ENSURE(&t->world, node_start(&t->nodes[id]));
     }

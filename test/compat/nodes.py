@@ -1,9 +1,11 @@
 """Several leatd, and Kafka's own brokers, under one Java controller, with links that can be cut."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
+import contextlib
 import os
 import pathlib
 import subprocess
+import time
 
 import load
 from confluent_kafka import admin
@@ -11,9 +13,12 @@ from member import Member
 
 from cluster import START_S
 from cluster import Kafka
+from lib import api
+from lib import batch
 from lib import case
 from lib import leatd
 from lib import links
+from lib import raw
 
 CONTROLLER_ID = 100
 SESSION_S = 6
@@ -28,6 +33,7 @@ listeners=CONTROLLER://127.0.0.1:{port}
 advertised.listeners=CONTROLLER://127.0.0.1:{door}
 listener.security.protocol.map=CONTROLLER:PLAINTEXT
 broker.session.timeout.ms={session_ms}
+metadata.log.max.snapshot.interval.ms=15000
 log.dirs={folder}/controller
 """
 BROKER = """process.roles=broker
@@ -82,7 +88,8 @@ class Cluster(Kafka):
 
     session_s, lag_ms, rate = SESSION_S, LAG_MS, 400  # rate: records a second
 
-    def __init__(self, folder, leat_count=3, broker_count=3, partitions=6):
+    def __init__(self, folder, leat_count=3, broker_count=3, partitions=6, leat_settings=""):
+        self.leat_settings = leat_settings
         self.folder = pathlib.Path(folder)
         self.processes, self.partitions = {}, partitions
         self.links = links.Links()
@@ -102,6 +109,7 @@ class Cluster(Kafka):
             self.brokers[node] = make(node, door)
         self.servers = ",".join(f"127.0.0.1:{port}" for port in self.doors.values())
         self.load = self.reader = None
+        self.singles = {}  # topic: the broker of its only replica
 
     def format(self, name, text):
         """As kafka-storage.sh does for a broker, without starting Java for that."""
@@ -119,7 +127,8 @@ class Cluster(Kafka):
         broker.write(f"127.0.0.1:{controller}", "broker", node,
                      f"advertised.listeners=INTERNAL://127.0.0.1:{self.doors[node]}\n"
                      f"replica.lag.time.max.ms={self.lag_ms}\n"
-                     f"broker.session.timeout.ms={self.session_s * 1000}\n{more}")
+                     f"broker.session.timeout.ms={self.session_s * 1000}\n"
+                     f"{self.leat_settings}{more}")
         return broker
 
     def java_broker(self, node, controller):
@@ -139,8 +148,8 @@ class Cluster(Kafka):
 
     # --- its life ---------------------------------------------------------------------------------
 
-    def start_all(self):
-        """With a topic whose partitions begin on one broker after another."""
+    def start_all(self, defaults=None):
+        """With defaults of all brokers, and a topic whose partitions begin on one after another."""
         self.controller.start()
         for broker in self.brokers.values():
             broker.start()
@@ -151,6 +160,8 @@ class Cluster(Kafka):
             return [each for each in self.report().get("brokers", ()) if not each["fenced"]]
         if not case.eventually(lambda: len(live()) == wanted, START_S, 0.1):
             raise AssertionError(f"not all brokers live: {self.report()}")
+        if defaults:
+            self.set_defaults(defaults)
         assignment = [[nodes[(i + k) % wanted] for k in range(wanted)]
                       for i in range(self.partitions)]
         self.create_topic(TOPIC, assignment, min(2, wanted))
@@ -165,6 +176,51 @@ class Cluster(Kafka):
         topic = admin.NewTopic(name, len(assignment), replica_assignment=assignment,
                                config={"min.insync.replicas": str(in_sync_min)})
         client.create_topics([topic], request_timeout=START_S)[name].result()
+
+    def insist(self, node, code_of, name, version, **fields):
+        """Repeats a request to a broker until code_of finds no error in the answer."""
+        answers = []
+
+        def succeeds():
+            try:
+                with contextlib.closing(api.Client(self.brokers[node].port)) as client:
+                    answers.append(client.ask(name, version, **fields))
+            except (OSError, raw.Closed):
+                return False
+            return not code_of(answers[-1])
+        if not case.eventually(succeeds, START_S, 0.2):
+            raise AssertionError(f"{name} fails at broker {node}: {answers[-1:]}")
+        return answers[-1]
+
+    def set_defaults(self, settings):
+        """Of all brokers."""
+        self.insist(1, lambda answer: answer["responses"][0]["error_code"],
+                    "IncrementalAlterConfigs", 1, resources=[
+                        {"resource_type": 4, "resource_name": "", "configs": [
+                            {"name": name, "config_operation": 0, "value": str(value)}
+                            for name, value in settings.items()]}])
+
+    def add_single(self, node):
+        """Creates a topic whose only replica is on the broker, and writes a record to it."""
+        name = f"single-{len(self.singles)}"
+        self.insist(node, lambda answer: answer["topics"][0]["error_code"] not in (0, 36),
+                    "CreateTopics", 7, timeout_ms=10000, topics=[
+                        {"name": name, "num_partitions": -1, "replication_factor": -1,
+                         "assignments": [{"partition_index": 0, "broker_ids": [node]}]}])
+        records = batch.build([(None, name.encode(), ())], int(time.time() * 1000))
+        self.insist(node, lambda answer: answer["responses"][0]["partition_responses"][0][
+            "error_code"], "Produce", 12, acks=-1, timeout_ms=10000, topic_data=[
+                {"name": name, "partition_data": [{"index": 0, "records": records}]}])
+        self.singles[name] = node
+
+    def singles_lost(self):
+        def part_of(answer):
+            return answer["responses"][0]["partitions"][0]
+        return [f"broker {node} has lost the record of {name}"
+                for name, node in self.singles.items() if name.encode() not in (part_of(self.insist(
+                    node, lambda answer: part_of(answer)["error_code"] not in (0, 1), "Fetch", 12,
+                    replica_id=-1, session_epoch=-1, topics=[{"topic": name, "partitions": [
+                        {"partition": 0, "partition_max_bytes": 1 << 20}]}]))["records"] or b"")]
 
     def report(self, node=None, query="?topics=1"):
         """What a leatd says of the cluster, the first that answers unless it is named."""
@@ -200,7 +256,7 @@ class Cluster(Kafka):
         self.wait_in_sync()
         scans = load.scan(self.servers, TOPIC, self.partitions)
         self.reader.stop()
-        return load.judge(self.load, self.reader, scans) + self.differences()
+        return load.judge(self.load, self.reader, scans) + self.singles_lost() + self.differences()
 
     def log_folder(self, node, partition):
         if not isinstance(self.brokers[node], Member):

@@ -17,6 +17,11 @@ from lib.seed import SEED
 FAULTS_IN_A_RUN = 24
 FAULTS_IN_A_ROW = 4  # then producers must get on
 DISK_BYTES = 320 << 20
+DAY_MS = 86_400_000
+# Only the defaults of all brokers keep the records: leatd's own file would delete them.
+FORGETFUL = "log.retention.ms=2000\nlog.retention.check.interval.ms=1000\n"
+DEFAULTS = {"log.retention.ms": (-1, DAY_MS, 30 * DAY_MS), "log.roll.ms": (5000, 20000, DAY_MS),
+            "log.segment.bytes": (1 << 20, 1 << 30), "message.max.bytes": (1 << 20, 5 << 20)}
 KEPT = pathlib.Path(__file__).resolve().parents[2] / "build/soak"
 
 
@@ -102,7 +107,8 @@ class Fill(Fault):
 class Soak:
     def __init__(self, folder, seed, leat_count=3):
         self.random = random.Random(seed)
-        self.cluster = nodes.Cluster(folder, leat_count)
+        self.cluster = nodes.Cluster(folder, leat_count, leat_settings=FORGETFUL)
+        self.leat_count = leat_count
         self.disks = {}
         self.under_way = []  # (when it ends, fault)
         self.begun_s = time.monotonic()
@@ -132,6 +138,18 @@ class Soak:
             brokers = [each for each in brokers if each in self.disks]
         return kind(self, self.random.choice(brokers)) if brokers else None
 
+    def defaults(self):
+        return {name: self.random.choice(values) for name, values in DEFAULTS.items()}
+
+    def change_metadata(self):
+        """While no fault is under way: other defaults, and a replica that is newer than the
+        controller's snapshot. Returns the fault that restarts its broker."""
+        defaults, node = self.defaults(), self.random.randint(1, self.leat_count)
+        self.say(f"a new topic on broker {node}; all brokers get {defaults}")
+        self.cluster.set_defaults(defaults)
+        self.cluster.add_single(node)
+        return self.random.choice((Kill, Stop))(self, node)
+
     def end_some(self, now_s):
         """Those whose time is up."""
         for entry in sorted(self.under_way, key=lambda each: each[0]):
@@ -151,7 +169,7 @@ class Soak:
             while len(self.under_way) > 1:
                 self.end_some(time.monotonic())
                 time.sleep(0.05)
-            fault = self.pick()
+            fault = self.pick() if i % (2 * FAULTS_IN_A_ROW) else self.change_metadata()
             if fault:
                 length_s = self.random.uniform(0.2, fault.longest_s)
                 self.say(f"{fault} for {length_s:.1f} s")
@@ -179,7 +197,7 @@ def run_once(count, seed, leat_count):
         soak = Soak(folder, seed, leat_count)
         found = ["it did not come to an end"]
         try:
-            soak.cluster.start_all()
+            soak.cluster.start_all(soak.defaults())
             soak.say(f"{leat_count} of 3 brokers are leatd, seed {seed}")
             found = soak.run(count)
             load = soak.cluster.load
