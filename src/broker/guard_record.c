@@ -25,8 +25,7 @@ void broker_guard_record_encode(const struct uuid *id, const struct security_acl
     broker_metadata_add_varint(out, 0);
 }
 
-enum err broker_guard_record_decode(struct slice value, struct uuid *out_id,
-                                    struct security_acl *out)
+static enum err fields_read(struct slice value, struct uuid *out_id, struct security_acl *out)
 {
     uint8_t resource, pattern, operation, permission;
     struct slice id;
@@ -45,5 +44,24 @@ enum err broker_guard_record_decode(struct slice value, struct uuid *out_id,
     out->pattern = (enum security_acl_pattern)pattern;
     out->operation = (enum security_acl_operation)operation;
     out->permission = (enum security_acl_permission)permission;
-    return security_acl_check(out, NULL) == ERR_OK ? ERR_OK : ERR_CORRUPT;
+    return ERR_OK;
+}
+
+enum err broker_guard_record_decode(struct slice value, struct uuid *out_id,
+                                    struct security_acl *out)
+{
+    return fields_read(value, out_id, out) || security_acl_check(out, NULL) ? ERR_CORRUPT : ERR_OK;
+}
+
+enum err broker_guard_record_adopt(struct slice value, struct uuid *out_id,
+                                   struct security_acl *out)
+{
+    if (fields_read(value, out_id, out) || security_acl_check_kinds(out, NULL) ||
+        MAX(out->name.size, MAX(out->principal.size, out->host.size)) > UINT16_MAX)
+        return ERR_CORRUPT;
+    if (out->pattern == SECURITY_ACL_PREFIXED && out->name.size == 0) { /* every name has it */
+        out->pattern = SECURITY_ACL_LITERAL;
+        out->name = SLICE_LITERAL("*");
+    }
+    return ERR_OK;
 }

@@ -187,8 +187,8 @@ static void timer_run(struct core *core, struct core_timer *timer)
 static void fence(struct cluster *cluster)
 {
     bool is_idle = cluster->is_assigned && !cluster->leads;
-    cluster_membership_fence(cluster->membership,
-                             cluster->has_stopped || cluster->has_failed || is_idle);
+    cluster_membership_fence(cluster->membership, cluster->has_stopped || cluster->has_failed ||
+                                                      cluster->lacks_acls || is_idle);
 }
 
 /* Others lead from now on, and nobody waits for this node: it can be looked at in peace. */
@@ -233,6 +233,20 @@ static void acls_follow(struct cluster *cluster, const struct cluster_image *ima
         cluster->options.adopt_acls(cluster->options.adopt_arg, image) ? image : NULL;
     if (!cluster->image_adopted)
         cluster_replicas_again(cluster->options.replicas);
+    /* Such a node serves nobody, or serves by old rights: others must lead. */
+    cluster->lacks_acls = !cluster->image_adopted;
+    fence(cluster);
+}
+
+static void quotas_follow(struct cluster *cluster, const struct cluster_image *image)
+{
+    uint64_t changes = cluster_image_quota_changes(image);
+    if (!cluster->options.adopt_quotas || cluster->quota_changes == changes)
+        return;
+    if (cluster->options.adopt_quotas(cluster->core, image))
+        cluster->quota_changes = changes;
+    else
+        cluster_replicas_again(cluster->options.replicas);
 }
 
 static void on_copies(void *arg)
@@ -243,6 +257,7 @@ static void on_copies(void *arg)
     if (!image)
         return;
     acls_follow(cluster, image);
+    quotas_follow(cluster, image);
     replicas_follow(cluster, image);
 }
 
@@ -314,6 +329,7 @@ static void on_change(void *arg)
     if (image) {
         cordon_check(cluster, image);
         acls_follow(cluster, image);
+        quotas_follow(cluster, image);
         connections_follow(cluster);
         replicas_follow(cluster, image);
     }

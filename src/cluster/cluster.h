@@ -46,6 +46,8 @@ struct cluster_options {
     /* Called when the metadata is there, and after each change of its ACLs. False: again, soon. */
     bool (*adopt_acls)(void *arg, const struct cluster_image *image);
     void *adopt_arg;
+    /* The same for client quotas. NULL: they are not enforced. */
+    bool (*adopt_quotas)(struct core *core, const struct cluster_image *image);
     /* The effective settings of a topic's logs: the topic's own, then this broker's, then those of
      * all brokers, then the file's. On core 0. False: no memory. */
     bool (*log_config)(void *arg, const struct cluster_image *image, struct slice topic,

@@ -113,5 +113,7 @@ uint64_t cluster_image_default_changes(const struct cluster_image *image);
 uint64_t cluster_image_here_changes(const struct cluster_image *image);
 /* Another number after each change of an ACL. */
 uint64_t cluster_image_acl_changes(const struct cluster_image *image);
+/* Another number after each change of a client quota. */
+uint64_t cluster_image_quota_changes(const struct cluster_image *image);
 /* The finalized level of a feature; 0: not set. */
 int16_t cluster_image_feature(const struct cluster_image *image, const char *name);

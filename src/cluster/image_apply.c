@@ -416,6 +416,7 @@ static enum err client_quota(struct cluster_image *image, struct cluster_record 
         cluster_image_key_text(image, slice_or_empty(quota->entity[i].entity_name));
     }
     wire_writer_append(&image->key, quota->key);
+    image->quota_changes++;
     return quota->remove ? remove_found(image) : cluster_image_put(image, record);
 }
 

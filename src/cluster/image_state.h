@@ -21,6 +21,7 @@ struct cluster_image {
     struct uuid topics_changed[IMAGE_CHANGES_KEPT]; /* a ring, by the change's number */
     uint64_t here_changes;
     uint64_t acl_changes;
+    uint64_t quota_changes;
     uint64_t default_changes;
     struct wire_writer key; /* of the entry that is looked for or changed */
     struct wire_writer value;

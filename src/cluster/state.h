@@ -49,7 +49,8 @@ struct cluster {
     uint64_t here_changes;                             /* up to this change */
     const struct cluster_image *image_adopted;         /* whose ACLs are in force, */
     uint64_t acl_changes;                              /* likewise */
-    struct list creations;                             /* cluster/create.c: of topics, under way */
+    uint64_t quota_changes;    /* cluster_image_quota_changes() of the quotas in force */
+    struct list creations;     /* cluster/create.c: of topics, under way */
     struct diag creation_told; /* why the last one failed; empty: it did not */
     struct cluster_producer_ids producer_ids;
     struct kafka_describe_cluster_request request;
@@ -66,6 +67,7 @@ struct cluster {
     bool is_cordon_told; /* the log has said that the controllers ignore the cordon */
     bool is_leaving;
     bool has_stopped; /* the metadata cannot be followed any more */
+    bool lacks_acls;  /* the cluster's newest ACLs are not in force */
     bool has_failed;  /* a log that this node led */
     bool is_assigned; /* replicas are assigned to this node */
     char name[16];

@@ -7,6 +7,8 @@
 
 #include "broker/account.h"
 #include "kafka/conn.h"
+#include "kafka/fetch_state.h"
+#include "kafka/state.h"
 #include "quota/quota.h"
 
 /* NULL: there are no rules, or the connection has gone. */
@@ -39,6 +41,18 @@ static void throttle(struct kafka_request *request, uint64_t delay_ms)
     request->throttle_ms = MAX(request->throttle_ms, delay_ms);
 }
 
+/* Replication, markers and the state of share groups are exempt from quotas, as in Kafka. */
+static bool is_of_broker(const struct kafka_request *request)
+{
+    int16_t key = request->frame.api->key;
+    if (!kafka_core(request->core)->kafka->cluster)
+        return false;
+    if (key == KAFKA_API_FETCH)
+        return request->state && ((const struct fetch *)request->state)->replica;
+    return key == KAFKA_API_WRITE_TXN_MARKERS || (key >= KAFKA_API_INITIALIZE_SHARE_GROUP_STATE &&
+                                                  key <= KAFKA_API_READ_SHARE_GROUP_STATE_SUMMARY);
+}
+
 void kafka_quota_answer(struct kafka_request *request, void *response)
 {
     struct core *core = request->core;
@@ -48,7 +62,7 @@ void kafka_quota_answer(struct kafka_request *request, void *response)
         return;
     if (api->key == KAFKA_API_PRODUCE)
         throttle(request, quota_client_add(core, client, QUOTA_PRODUCE, request->bytes.size));
-    if (quota_is_set(core, QUOTA_REQUEST))
+    if (quota_is_set(core, QUOTA_REQUEST) && !is_of_broker(request))
         throttle(request, quota_client_add(core, client, QUOTA_REQUEST, time_spent_ns(request)));
     if (!response || request->throttle_ms == 0 || api->throttle_offset == SIZE_MAX)
         return;

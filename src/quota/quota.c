@@ -186,6 +186,37 @@ void quota_alter(struct core *core, struct quota_alter *alter)
     broker_call_to_owner(core, &alter->call, alter_serve);
 }
 
+enum err quota_adopt(struct core *core, const struct quota_change *changes, size_t count)
+{
+    struct table_entry **entries = reallocarray(NULL, count + 1, sizeof(*entries));
+    struct quota_entry *rule = NULL;
+    size_t made = 0;
+    enum err err = entries ? ERR_OK : ERR_NO_MEMORY;
+    for (size_t i = 0; i < count && !err; i++) {
+        uint8_t bytes[QUOTA_KEY_SIZE_MAX];
+        struct slice key = slice_make(bytes, quota_facts_key(&changes[i].entity, bytes));
+        if (!rule || !slice_equal(rule->entry.key, key)) {
+            rule = quota_table_entry_new(core, key);
+            if (!rule) {
+                err = ERR_NO_MEMORY;
+                break;
+            }
+            entries[made++] = &rule->entry;
+        }
+        for (size_t j = 0; j < changes[i].op_count; j++) {
+            rule->face.set |= 1u << changes[i].ops[j].key;
+            rule->face.limits[changes[i].ops[j].key] = changes[i].ops[j].limit;
+        }
+        rule->entry.flags = rule->face.set;
+    }
+    for (size_t i = 0; err && i < made; i++)
+        broker_table_entry_unref(entries[i]);
+    if (!err)
+        err = broker_table_adopt(core, &quota_table, entries, made);
+    free(entries);
+    return err;
+}
+
 const struct quota_rule *quota_next(struct core *core, size_t *position)
 {
     const struct quota_entry *rule = broker_table_next(core, BROKER_TABLE_QUOTA, position);

@@ -61,6 +61,11 @@ struct quota_alter {
 };
 void quota_alter(struct core *core, struct quota_alter *alter);
 
+/* At a member of a cluster, on core 0: replaces the rules in memory with the cluster's. Each change
+ * sets limits and has passed quota_check(); the changes of one entity are adjacent. ERR_NO_MEMORY.
+ */
+NODISCARD enum err quota_adopt(struct core *core, const struct quota_change *changes, size_t count);
+
 /* The rules in force, in no particular order; start with 0. Valid for this turn. */
 const struct quota_rule *quota_next(struct core *core, size_t *position);
 

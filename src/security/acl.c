@@ -278,7 +278,8 @@ static void masks_add(struct security_acl_set *set, struct masks *masks,
     if (!slice_equal_text(acl->host, "*")) {
         struct host *host = &set->hosts[set->host_count];
         *host = (struct host){.next = masks->hosts};
-        CHECK(security_acl_address(acl->host, host->address));
+        if (!security_acl_address(acl->host, host->address))
+            return; /* a name or a network matches nobody */
         masks->hosts = set->host_count++;
         allow = &host->allow;
         deny = &host->deny;
@@ -417,13 +418,23 @@ static void prefix_note(struct security_acl_set *set, unsigned resource, struct 
                 set->starts[resource]->lengths[at][byte] |= length_bit(prefix.size);
 }
 
+static bool is_prefix_of(const struct pattern *pattern, unsigned resource)
+{
+    return pattern->resource == resource && pattern->kind == SECURITY_ACL_PREFIXED;
+}
+
 static bool lengths_add(struct security_acl_set *set, unsigned resource)
 {
-    bool has[SECURITY_ACL_NAME_SIZE_MAX + 1] = {false};
-    uint32_t count = 0;
+    uint32_t count = 0, size_max = 0;
+    for (uint32_t i = 0; i < set->pattern_count; i++)
+        if (is_prefix_of(&set->patterns[i], resource))
+            size_max = MAX(size_max, set->patterns[i].name_size);
+    bool *has = arena_alloc_array(&set->arena, size_max + 1, sizeof(*has));
+    if (!has)
+        return false;
     for (uint32_t i = 0; i < set->pattern_count; i++) {
         const struct pattern *pattern = &set->patterns[i];
-        if (pattern->resource != resource || pattern->kind != SECURITY_ACL_PREFIXED)
+        if (!is_prefix_of(pattern, resource))
             continue;
         count += !has[pattern->name_size];
         has[pattern->name_size] = true;
@@ -434,11 +445,11 @@ static bool lengths_add(struct security_acl_set *set, unsigned resource)
         return false;
     set->lengths[resource] = lengths;
     set->starts[resource] = starts;
-    for (uint16_t size = 0; size <= SECURITY_ACL_NAME_SIZE_MAX; size++)
+    for (uint32_t size = 0; size <= size_max; size++)
         if (has[size])
-            lengths[set->length_count[resource]++].size = size;
+            lengths[set->length_count[resource]++].size = (uint16_t)size;
     for (uint32_t i = 0; i < set->pattern_count; i++)
-        if (set->patterns[i].resource == resource && set->patterns[i].kind == SECURITY_ACL_PREFIXED)
+        if (is_prefix_of(&set->patterns[i], resource))
             prefix_note(set, resource, name_of(&set->patterns[i]));
     return true;
 }

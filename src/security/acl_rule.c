@@ -31,9 +31,8 @@ static enum err complain(struct diag *diag, const char *words)
     return ERR_INVALID;
 }
 
-enum err security_acl_check(const struct security_acl *acl, struct diag *diag)
+enum err security_acl_check_kinds(const struct security_acl *acl, struct diag *diag)
 {
-    uint8_t address[SECURITY_ACL_ADDRESS_SIZE];
     if (acl->resource < SECURITY_ACL_TOPIC || acl->resource >= SECURITY_ACL_RESOURCE_END)
         return complain(diag, "Unknown resource type");
     if (acl->pattern != SECURITY_ACL_LITERAL && acl->pattern != SECURITY_ACL_PREFIXED)
@@ -42,6 +41,15 @@ enum err security_acl_check(const struct security_acl *acl, struct diag *diag)
         return complain(diag, "Unknown operation");
     if (acl->permission != SECURITY_ACL_DENY && acl->permission != SECURITY_ACL_ALLOW)
         return complain(diag, "The permission type must be ALLOW or DENY");
+    return ERR_OK;
+}
+
+enum err security_acl_check(const struct security_acl *acl, struct diag *diag)
+{
+    uint8_t address[SECURITY_ACL_ADDRESS_SIZE];
+    enum err err = security_acl_check_kinds(acl, diag);
+    if (err)
+        return err;
     if (acl->name.size == 0 || acl->name.size > SECURITY_ACL_NAME_SIZE_MAX)
         return complain(diag, "The resource name must have 1 to 1024 bytes");
     if (acl->resource == SECURITY_ACL_CLUSTER &&

@@ -8,6 +8,7 @@
 #include "broker/guard.h"
 #include "broker/lead.h"
 #include "kafka/kafka.h"
+#include "server/cluster_quotas.h"
 #include "server/settings_cluster.h"
 
 /* Kafka's defaults. */
@@ -59,6 +60,7 @@ enum err server_cluster_open(const struct server_options *options,
         .leads = wanted->holds_partitions ? &broker_lead_ops : NULL,
         .leads_arg = parts->broker,
         .adopt_acls = broker_guard_adopt,
+        .adopt_quotas = server_cluster_quotas_adopt,
         .adopt_arg = parts->broker,
         .log_config = broker_cluster_log_config,
         .log_config_arg = parts->broker,

@@ -13,6 +13,7 @@ from lib import controller
 from lib import leatd
 
 DAY_MS = 86_400_000
+AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
 
 
 class MetadataCase(unittest.TestCase):
@@ -31,8 +32,8 @@ class MetadataCase(unittest.TestCase):
     def wait(self, check):
         self.assertTrue(case.eventually(check, 20 * leatd.SLOWER))
 
-    def ask(self, *request, **fields):
-        client = api.Client(self.member.port)
+    def ask(self, *request, client_id="test", **fields):
+        client = api.Client(self.member.port, client_id=client_id)
         try:
             return client.ask(*request, **fields)
         finally:
@@ -193,6 +194,56 @@ class SettingsTest(MetadataCase):
         self.assertEqual(len(warnings), 2, warnings)
         self.assertRegex(warnings[0], "broker settings .*max.connections")
         self.assertRegex(warnings[1], "topic assigned .*: remote.storage.enable\\. ")
+
+
+class RightsTest(MetadataCase):
+    def acl(self, number, **fields):
+        """Unless the fields say otherwise, it denies everybody to write to the topic."""
+        self.controller.add(controller.record(18, "access_control_entry", 0, **{
+            "id": bytes([number]) * 16, "resource_type": 2, "resource_name": "assigned",
+            "pattern_type": 3, "principal": "User:*", "host": "*", "operation": 4,
+            "permission_type": 2, **fields}))
+
+    def test_a_node_that_cannot_apply_the_acls_is_fenced(self):
+        self.start(AUTHORIZER)
+        self.wait(lambda: self.member.report()["state"] == "running")
+        self.acl(1, pattern_type=99)
+        self.controller.wait(lambda c: c.is_fenced)
+        self.controller.add(controller.record(19, "remove_access_control_entry", 0, id=b"\1" * 16))
+        self.controller.wait(lambda c: not c.is_fenced)
+
+    def quota(self, key, value, client="slow"):
+        self.controller.add(controller.record(
+            14, "client_quota", 0, key=key, value=value or 0.0, remove=not value,
+            entity=[{"entity_type": "client-id", "entity_name": client}]))
+
+    def test_quotas_of_the_cluster(self):
+        def is_throttled(client_id):
+            data = batch.build([(None, bytes(20000), ())], int(time.time() * 1000))
+            topic = {"topic_id": controller.ASSIGNED,
+                     "partition_data": [{"index": 0, "records": data}]}
+            return self.ask("Produce", 13, client_id=client_id, acks=1,
+                            topic_data=[topic])["throttle_time_ms"] > 0
+        self.quota("consumer_byte_rate", 1e9)
+        self.quota("producer_byte_rate", 100.0)
+        self.quota("request_percentage", 1e6)
+        self.quota("producer_byte_rate", 1e9, client=None)
+        self.start()
+        self.lead()
+        self.wait(lambda: is_throttled("slow"))
+        self.assertFalse(is_throttled("other"))
+        self.quota("producer_byte_rate", None)
+        self.wait(lambda: not is_throttled("slow"))
+
+    def test_replication_is_exempt_from_quotas(self):
+        def is_throttled(replica_id):
+            return self.ask("Fetch", 18, max_wait_ms=0, session_epoch=-1, replica_state={
+                "replica_id": replica_id, "replica_epoch": 1}, topics=[])["throttle_time_ms"] > 0
+        self.start()
+        self.lead()
+        self.quota("request_percentage", 1e-9, client=None)
+        self.wait(lambda: is_throttled(-1))
+        self.assertFalse(is_throttled(1))
 
 
 if __name__ == "__main__":

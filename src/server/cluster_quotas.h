@@ -1,0 +1,11 @@
+// Puts the client quotas of a cluster's metadata in force on this node.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include <stdbool.h>
+
+struct cluster_image;
+struct core;
+
+/* cluster_options.adopt_quotas. */
+bool server_cluster_quotas_adopt(struct core *core, const struct cluster_image *image);
