@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define REPLACEMENT 0xfffd
+
 void exposition_family(struct text *out, const char *name, const char *type, const char *help)
 {
     text_add_format(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
@@ -29,17 +31,19 @@ void exposition_gauge(struct text *out, const char *name, const char *help, uint
 
 void exposition_label(struct text *out, struct slice value)
 {
-    bool is_text = text_is_utf8(value);
     text_add_text(out, "\"");
-    for (size_t i = 0; i < value.size; i++) {
-        uint8_t c = value.data[i];
-        if (c == '\n')
+    for (size_t at = 0; at < value.size;) {
+        size_t start = at;
+        int32_t code = text_utf8_next(value, &at);
+        if (code == '\n')
             text_add_text(out, "\\n");
-        else if (c == '"' || c == '\\')
-            text_add_format(out, "\\%c", c);
+        else if (code == '"' || code == '\\')
+            text_add_format(out, "\\%c", code);
+        else if (code >= ' ' && code != 127 && code != REPLACEMENT)
+            text_add(out, slice_make(value.data + start, at - start));
         else
-            text_add(out, (is_text || c < 128) && c >= ' ' && c != 127 ? slice_make(&c, 1)
-                                                                       : SLICE_LITERAL("?"));
+            for (; start < at; start++)
+                text_add_format(out, "\ufffd%02x", value.data[start]);
     }
     text_add_text(out, "\"");
 }

@@ -9,8 +9,9 @@ void exposition_family(struct text *out, const char *name, const char *type, con
 /* A family with one value and no labels. */
 void exposition_counter(struct text *out, const char *name, const char *help, uint64_t value);
 void exposition_gauge(struct text *out, const char *name, const char *help, uint64_t value);
-/* Adds "..." for a label's value: escapes quotes, backslashes and line ends; replaces other control
- * characters, and non-ASCII bytes of invalid UTF-8 text, by '?'. */
+/* Adds "..." for a label's value: escapes quotes, backslashes and line ends. Each byte of another
+ * control character, of invalid UTF-8 and of U+FFFD becomes U+FFFD and two hexadecimal digits, so
+ * that different values never become the same label. */
 void exposition_label(struct text *out, struct slice value);
 /* Adds lines ("name{labels} value") in any order, grouped by name with its family header and help;
  * of duplicate series the last one is kept. Names ending in _total are counters. False: out of

@@ -27,9 +27,10 @@ static void no_label_breaks_its_line(void **state)
         {"", "\"\""},
         {"plain", "\"plain\""},
         {"a\"b\\c\nd", "\"a\\\"b\\\\c\\nd\""},
-        {"\t\x7f\x01", "\"???\""},
+        {"\t\x7f\x01", "\"\ufffd09\ufffd7f\ufffd01\""},
         {"\xc3\xa9", "\"\xc3\xa9\""},
-        {"\xc3\xa9 \xff", "\"?? ?\""},
+        {"\xc3\xa9 \xff", "\"\xc3\xa9 \ufffdff\""},
+        {"\ufffd09", "\"\ufffdef\ufffdbf\ufffdbd09\""},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct text text;
