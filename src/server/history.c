@@ -19,6 +19,16 @@
 /* Of the server itself. */
 enum measure { WRITTEN, SENT, RECEIVED, COMMIT, CONNECTIONS, FREE, MEASURE_COUNT };
 
+/* Columns of the table of topics. */
+enum {
+    TOPIC_NAME,
+    TOPIC_ID,
+    TOPIC_RECORDS = 3,
+    TOPIC_INTERNAL = 5,
+    TOPIC_WRITTEN = 7,
+    TOPIC_CLUSTER
+};
+
 /* Of a topic what is written, of a group and its partitions the lag. */
 struct entry {
     struct server_series series;
@@ -34,7 +44,8 @@ struct entry {
 /* What a topic had when topics were looked at last. */
 struct total {
     uint64_t key;
-    int64_t written;
+    uint64_t id;     /* a hash of the topic's id; 0: not known yet */
+    int64_t written; /* -1: not known yet */
     uint64_t step;
 };
 
@@ -63,7 +74,8 @@ struct server_history {
     bool is_full[2];  /* in this step nothing makes room */
     bool has_begun;   /* the first look only tells where numbers start */
     bool has_lost;
-    bool has_gaps; /* this step lacks numbers for want of memory */
+    bool knows_cluster; /* an earlier look had the topics of a cluster */
+    bool has_gaps;      /* this step lacks numbers, so the next one looks again */
     bool is_stopped;
 };
 
@@ -239,32 +251,49 @@ static void lag_is_there(void *arg, const struct query_rows *rows)
                history);
 }
 
-/* Records that the topic got in each of the seconds since topics were looked at. */
-static double written_of(struct server_history *history, struct slice name, int64_t written,
+/* NULL: out of memory. */
+static struct total *total_add(struct server_history *history, struct slice name)
+{
+    struct total *total = malloc(sizeof(*total));
+    if (!total)
+        return NULL;
+    *total = (struct total){.key = hash_siphash(history->seed, name), .written = -1};
+    if (map_put_u64(&history->totals, total->key, total, NULL))
+        return total;
+    free(total);
+    return NULL;
+}
+
+/* Records that the topic got in each of the seconds since topics were looked at. All records of a
+ * topic that was created meanwhile count; but the topics of a cluster appear only when its metadata
+ * arrives, and are older. */
+static double written_of(struct server_history *history, const struct query_rows *rows, size_t row,
                          double seconds)
 {
-    uint64_t key = hash_siphash(history->seed, name);
-    struct total *total = map_get_u64(&history->totals, key);
-    double rate = 0;
-    if (written < 0) { /* a partition does not answer: the next step knows more */
-        if (total)
-            total->step = history->step;
-        return NAN;
-    }
-    if (total && written > total->written)
-        rate = (double)(written - total->written) / seconds;
-    if (!total && (total = calloc(1, sizeof(*total)))) {
-        total->key = key;
-        if (!map_put_u64(&history->totals, key, total, NULL)) {
-            free(total);
-            total = NULL;
-        }
-    }
+    struct slice name = query_look_text(rows, row, TOPIC_NAME);
+    struct total *total = map_get_u64(&history->totals, hash_siphash(history->seed, name));
+    uint64_t id = hash_siphash(history->seed, query_look_text(rows, row, TOPIC_ID)) | 1;
+    int64_t written = query_look_integer(rows, row, TOPIC_WRITTEN);
+    bool is_new = total ? total->id && total->id != id
+                        : history->knows_cluster || !query_look_integer(rows, row, TOPIC_CLUSTER);
+    if (!total)
+        total = total_add(history, name);
     if (!total)
         return NAN;
-    total->written = written;
     total->step = history->step;
-    return rate;
+    total->id = id;
+    if (is_new) /* the offsets of a stream need not begin at 0 */
+        total->written = written < 0 ? 0 : written - query_look_integer(rows, row, TOPIC_RECORDS);
+    if (written < 0) /* a partition does not answer: the next step knows more */
+        return NAN;
+    int64_t count = total->written < 0 ? 0 : MAX(written - total->written, (int64_t)0);
+    if (count > 0 &&
+        !history->has_begun) { /* the first look is no step: the next one counts them */
+        history->has_gaps = true;
+        return 0;
+    }
+    total->written = written;
+    return (double)count / seconds;
 }
 
 /* Forgets topics that are gone. */
@@ -283,12 +312,14 @@ static void topics_are_there(void *arg, const struct query_rows *rows)
 {
     struct server_history *history = arg;
     double seconds = (double)(history->now_ns - history->counted_ns) / (double)NS_PER_S;
+    bool has_cluster = false;
     for (size_t i = 0; i < query_look_count(rows); i++) {
-        struct slice name = query_look_text(rows, i, 0);
-        double rate = written_of(history, name, query_look_integer(rows, i, 7), seconds);
-        entry_set(history, TOPIC, name, rate);
-        history->own[WRITTEN].value += query_look_integer(rows, i, 5) ? 0 : rate;
+        double rate = written_of(history, rows, i, seconds);
+        entry_set(history, TOPIC, query_look_text(rows, i, TOPIC_NAME), rate);
+        history->own[WRITTEN].value += query_look_integer(rows, i, TOPIC_INTERNAL) ? 0 : rate;
+        has_cluster |= query_look_integer(rows, i, TOPIC_CLUSTER) > 0;
     }
+    history->knows_cluster |= has_cluster;
     if (query_look_failed(rows)) {
         entries_lack(history, true);
         history->own[WRITTEN].value = NAN;
@@ -498,6 +529,10 @@ enum err server_history_open(const struct server_history_options *options,
     history->stepped_ns = history->counted_ns = core_now_ns(core);
     map_init(&history->entries, core_random(core));
     map_init(&history->totals, core_random(core));
+    /* What the topics have now was written before the start. */
+    for (const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL); topic;
+         topic = broker_topic_after(core, topic->name))
+        (void)total_add(history, topic->name);
     core_timer_init(&history->timer, step_begin);
     core_timer_set(core, &history->timer, history->stepped_ns + NS_PER_S);
     *out = history;

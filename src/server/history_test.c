@@ -49,6 +49,7 @@ static void topics_fill(void *arg, struct core *core, struct query_rows *rows)
         query_rows_add_integer(rows, numbers[i]);
     query_rows_add_text(rows, SLICE_NULL);
     query_rows_add_integer(rows, world->written);
+    query_rows_add_integer(rows, 0);
     if (world->is_short)
         query_rows_fail(rows);
     query_rows_end(rows);
@@ -148,8 +149,8 @@ static void open_fn(struct core *core, void *arg)
     static struct query_table tables[3];
     struct world *world = arg;
     tables[0] = (struct query_table){
-        "topics", "name, id, partitions, records, size, internal, subjects, written", topics_fill,
-        world};
+        "topics", "name, id, partitions, records, size, internal, subjects, written, cluster",
+        topics_fill, world};
     tables[1] = (struct query_table){"behind", "type, group_name, topic, partition, lag, places",
                                      behind_fill, world};
     tables[2] = (struct query_table){"connections", "id", connections_fill, world};
@@ -179,6 +180,7 @@ static void without_memory_there_is_a_gap(void **state)
     sem_init(&world.stepped, 0, 0);
     text_init(&world.text);
     world.f = fixture_with(&os);
+    assert_int_equal(fixture_create(world.f, 0, "orders", 1), ERR_OK);
     fixture_on(world.f, 0, open_fn, &world);
     step(&world); /* tells where numbers begin */
     world.written += 100;
