@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/state.h"
+#include "wire/kafka_consumer.h"
 #include "wire/kafka_consumer_group_describe.h"
 #include "wire/kafka_describe_groups.h"
 #include "wire/kafka_describe_share_group_offsets.h"
@@ -53,11 +54,73 @@ static struct cluster_group *group_find(struct cluster_visit *visit, struct slic
 
 /* --- members ---------------------------------------------------------------------------------- */
 
-static void members_take(struct cluster_visit *visit, struct slice id, int16_t code, size_t count)
+/* False: the answer says nothing about a group of the list. */
+static bool members_take(struct cluster_visit *visit, struct slice id, int16_t code, size_t count)
 {
-    struct cluster_group *group = group_find(visit, id);
-    if (group && code == CLUSTER_CODE_NONE)
+    struct cluster_group *group = code == CLUSTER_CODE_NONE ? group_find(visit, id) : NULL;
+    if (group)
         group->member_count = (int64_t)count;
+    return group != NULL;
+}
+
+/* To the group that was found last. */
+static void topic_add(void *arg, struct slice name, int32_t partition)
+{
+    struct cluster_visit *visit = arg;
+    struct cluster_group *group = &visit->list[visit->found];
+    if (group->topics && slice_equal(group->topics->name, name))
+        return;
+    struct cluster_group_topic *topic = arena_alloc(&visit->groups->arena, sizeof(*topic));
+    struct slice copy = arena_copy(&visit->groups->arena, name);
+    if (!topic || !copy.data) {
+        visit->groups->fault.failed = true;
+        return;
+    }
+    *topic = (struct cluster_group_topic){group->topics, copy};
+    group->topics = topic;
+}
+
+static void describe_groups_topics(struct cluster_visit *visit,
+                                   const struct kafka_describe_groups_response_group *from)
+{
+    for (size_t i = 0; slice_equal_text(from->protocol_type, "consumer") && i < from->members_count;
+         i++) {
+        (void)wire_kafka_consumer_subscription(from->members[i].member_metadata, topic_add, visit);
+        (void)wire_kafka_consumer_assignment(from->members[i].member_assignment, topic_add, visit);
+    }
+}
+
+static void
+consumer_group_describe_topics(struct cluster_visit *visit,
+                               const struct kafka_consumer_group_describe_response_group *from)
+{
+    for (size_t i = 0; i < from->members_count; i++) {
+        const struct kafka_consumer_group_describe_response_member *member = &from->members[i];
+        for (size_t t = 0; t < member->subscribed_topic_names_count; t++)
+            topic_add(visit, member->subscribed_topic_names[t], -1);
+        for (size_t t = 0; t < member->assignment.topic_partitions_count; t++)
+            topic_add(visit, member->assignment.topic_partitions[t].topic_name, -1);
+    }
+}
+
+/* A share group has no lag in a partition until it has a start offset there. */
+static void share_group_describe_topics(struct cluster_visit *visit, const void *from)
+{
+}
+
+static void
+streams_group_describe_topics(struct cluster_visit *visit,
+                              const struct kafka_streams_group_describe_response_group *from)
+{
+    size_t count = from->topology && from->members_count ? from->topology->subtopologies_count : 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct kafka_streams_group_describe_response_subtopology *part =
+            &from->topology->subtopologies[i];
+        for (size_t t = 0; t < part->source_topics_count; t++)
+            topic_add(visit, part->source_topics[t], -1);
+        for (size_t t = 0; t < part->repartition_source_topics_count; t++)
+            topic_add(visit, part->repartition_source_topics[t].name, -1);
+    }
 }
 
 /* The four kinds of groups have APIs of their own, which are alike. */
@@ -73,8 +136,9 @@ static void members_take(struct cluster_visit *visit, struct slice id, int16_t c
     {                                                                                              \
         const struct kafka_##api##_response *response = message;                                   \
         for (size_t i = 0; i < response->groups_count; i++)                                        \
-            members_take(visit, response->groups[i].group_id, response->groups[i].error_code,      \
-                         response->groups[i].members_count);                                       \
+            if (members_take(visit, response->groups[i].group_id, response->groups[i].error_code,  \
+                             response->groups[i].members_count))                                   \
+                api##_topics(visit, &response->groups[i]);                                         \
     }
 
 DESCRIBE(describe_groups, groups, groups_count)
@@ -267,7 +331,7 @@ static void visit_go_on(struct cluster_visit *visit)
 {
     for (; visit->stage < COUNT_OF(stages); visit->stage++, visit->next = 0) {
         const struct stage *stage = &stages[visit->stage];
-        if ((stage->is_of_members && !visit->groups->has_members) || !stage_fill(visit, stage))
+        if (!stage_fill(visit, stage))
             continue;
         visit->inquiry.done = stage_answered;
         visit_ask(visit, stage->request, stage->response, stage->version_min);

@@ -14,12 +14,18 @@ struct cluster_group_place {
     int64_t committed; /* of a share group where it begins; -1: nothing */
 };
 
+struct cluster_group_topic {
+    struct cluster_group_topic *next;
+    struct slice name;
+};
+
 struct cluster_group {
     struct slice id;
-    struct slice type;    /* classic, consumer, share, streams */
-    struct slice state;   /* Stable, Empty, ... */
-    int64_t member_count; /* -1: not known */
-    bool has_places;      /* false: its coordinator does not say them */
+    struct slice type;                  /* classic, consumer, share, streams */
+    struct slice state;                 /* Stable, Empty, ... */
+    int64_t member_count;               /* -1: not known */
+    struct cluster_group_topic *topics; /* that members subscribe to, perhaps repeated */
+    bool has_places;                    /* false: its coordinator does not say them */
     struct cluster_group_place *places;
     size_t place_count;
 };
@@ -27,7 +33,6 @@ struct cluster_group {
 /* Each coordinator is asked in a few requests, however many groups it has. */
 struct cluster_groups {
     void (*done)(struct cluster_groups *groups); /* once, perhaps inside the call */
-    bool has_members;                            /* the number of members is asked for */
     struct arena arena;                          /* the caller's, of all that follows */
     struct cluster_group *list;                  /* out */
     size_t count;

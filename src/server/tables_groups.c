@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/arena.h"
+#include "base/map.h"
 #include "broker/look.h"
 #include "broker/tenant.h"
 #include "cluster/groups.h"
@@ -13,6 +14,7 @@
 #include "query/json.h"
 #include "queue/share.h"
 #include "server/tables.h"
+#include "wire/kafka_consumer.h"
 
 #define ARENA_SIZE_MAX ((size_t)64 << 20)
 #define STEP_PLACES    256 /* asked about at once */
@@ -21,7 +23,13 @@
 struct place {
     struct slice topic;
     int32_t partition;
-    int64_t committed;
+    int64_t committed; /* -1: nothing */
+};
+
+struct subscribed {
+    struct slice name;
+    uint32_t partition_count;
+    bool has_commit[]; /* of each partition */
 };
 
 enum view {
@@ -53,6 +61,7 @@ struct walk {
     } describe;
     int64_t members;    /* -1: not known */
     struct arena arena; /* of places */
+    struct map topics;  /* that its members subscribe to, by name: struct subscribed */
     struct place *places;
     size_t place_count;
     size_t place;
@@ -103,6 +112,7 @@ static void begin_group(struct walk *walk, struct slice name, struct slice type,
     walk->lag = 0;
     walk->has_unknown = false;
     arena_init(&walk->arena, ARENA_SIZE_MAX);
+    map_init(&walk->topics, core_random(walk->core));
 }
 
 static void add_behind(const struct walk *walk, struct slice name, struct slice type,
@@ -124,7 +134,7 @@ static void add_lag(const struct walk *walk, struct slice name, const struct pla
     query_rows_add_name(walk->rows, name);
     query_rows_add_name(walk->rows, place->topic);
     query_rows_add_integer(walk->rows, place->partition);
-    query_rows_add_integer(walk->rows, place->committed);
+    add_number(walk->rows, place->committed);
     query_rows_add_integer(walk->rows, end);
     query_rows_add_integer(walk->rows, lag);
 }
@@ -240,6 +250,7 @@ static void group_end(struct walk *walk)
 {
     if (walk->view == GROUPS)
         add_group(walk, walk->name, walk->type, walk->state, walk->has_unknown ? -1 : walk->lag);
+    map_deinit(&walk->topics);
     arena_deinit(&walk->arena);
     group_next(walk);
 }
@@ -288,8 +299,48 @@ static void place_next(struct walk *walk)
         group_end(walk);
 }
 
+/* A partition of a subscribed topic has lag before the group's first commit in it, too. */
+static void subscribe(struct walk *walk, const struct broker_topic *topic)
+{
+    if (!topic || map_get(&walk->topics, topic->name))
+        return;
+    struct subscribed *subscribed =
+        arena_alloc_array(&walk->arena, 1, sizeof(*subscribed) + topic->partition_count);
+    if (subscribed) {
+        subscribed->name = arena_copy(&walk->arena, topic->name);
+        subscribed->partition_count = topic->partition_count;
+    }
+    if (!subscribed || !subscribed->name.data ||
+        !map_put(&walk->topics, subscribed->name, subscribed, NULL))
+        query_rows_fail(walk->rows);
+}
+
+/* Members of classic groups tell each other the names that topics have in their account. */
+static void subscribe_plain(void *arg, struct slice name, int32_t partition)
+{
+    struct walk *walk = arg;
+    uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    struct broker_account account;
+    struct arena arena;
+    struct slice owner = broker_account_of(
+        slice_make(walk->name.data, MIN(walk->name.size, sizeof(memory))), memory);
+    arena_init(&arena, 0);
+    if (owner.data)
+        name = broker_account_init(&account, owner, &arena)
+                   ? broker_account_topic(&account, name, &arena)
+                   : SLICE_NULL;
+    if (name.data && broker_account_is_shared(walk->name, name))
+        subscribe(walk, broker_look_topic(walk->core, name));
+    arena_deinit(&arena);
+}
+
+/* With room for the partitions of subscribed topics. */
 static void places_make(struct walk *walk, size_t count)
 {
+    const struct subscribed *subscribed;
+    size_t position = 0;
+    while ((subscribed = map_next(&walk->topics, &position)))
+        count += subscribed->partition_count;
     walk->places = arena_alloc_array(&walk->arena, count, sizeof(*walk->places));
     walk->place = walk->place_count = 0;
     if (!walk->places)
@@ -299,8 +350,23 @@ static void places_make(struct walk *walk, size_t count)
 static void place_add(struct walk *walk, struct slice topic, int32_t partition, int64_t committed)
 {
     struct slice copy = arena_copy(&walk->arena, topic);
-    if (copy.data && committed >= 0)
-        walk->places[walk->place_count++] = (struct place){copy, partition, committed};
+    struct subscribed *subscribed = map_get(&walk->topics, topic);
+    if (!copy.data || committed < 0)
+        return;
+    walk->places[walk->place_count++] = (struct place){copy, partition, committed};
+    if (subscribed && (uint32_t)partition < subscribed->partition_count)
+        subscribed->has_commit[partition] = true;
+}
+
+static void places_add_uncommitted(struct walk *walk)
+{
+    const struct subscribed *subscribed;
+    size_t position = 0;
+    while (walk->places && (subscribed = map_next(&walk->topics, &position)))
+        for (uint32_t i = 0; i < subscribed->partition_count; i++)
+            if (!subscribed->has_commit[i])
+                walk->places[walk->place_count++] =
+                    (struct place){subscribed->name, (int32_t)i, -1};
 }
 
 /* The list is valid in here only. */
@@ -314,6 +380,8 @@ static void offsets_are_there(struct broker_call *call)
     for (size_t i = 0; i < count && walk->places; i++)
         place_add(walk, fetch->offsets[i].topic, fetch->offsets[i].partition,
                   fetch->offsets[i].offset);
+    if (!call->err)
+        places_add_uncommitted(walk);
     arena_deinit(&fetch->arena);
     place_next(walk);
 }
@@ -338,7 +406,6 @@ static void starts_are_there(struct broker_call *call)
 static void ask_offsets(struct walk *walk)
 {
     const struct group_listed *group = &walk->list.groups[walk->group++];
-    begin_group(walk, group->group_id, slice_text(group->type), slice_text(group->state));
     if (strcmp(group->type, "share") == 0) {
         walk->offsets.starts = (struct share_start_call){
             .call.done = starts_are_there, .group_id = group->group_id, .is_all = true};
@@ -357,7 +424,13 @@ static void ask_offsets(struct walk *walk)
 static void group_is_described(struct broker_call *call)
 {
     struct walk *walk = CONTAINER_OF(call, struct walk, describe.group.call);
-    walk->members = call->err ? 0 : (int64_t)walk->describe.group.member_count;
+    const struct group_describe *from = &walk->describe.group;
+    walk->members = call->err ? 0 : (int64_t)from->member_count;
+    for (int64_t i = 0; i < walk->members && slice_equal_text(from->protocol_type, "consumer");
+         i++) {
+        (void)wire_kafka_consumer_subscription(from->members[i].metadata, subscribe_plain, walk);
+        (void)wire_kafka_consumer_assignment(from->members[i].assignment, subscribe_plain, walk);
+    }
     arena_deinit(&walk->describe.group.arena);
     ask_offsets(walk);
 }
@@ -366,6 +439,13 @@ static void consumers_are_described(struct broker_call *call)
 {
     struct walk *walk = CONTAINER_OF(call, struct walk, describe.consumer.call);
     walk->members = call->err ? 0 : (int64_t)walk->describe.consumer.member_count;
+    for (int64_t i = 0; i < walk->members; i++) {
+        const struct group_beat_member *member = &walk->describe.consumer.members[i];
+        for (size_t t = 0; t < member->topic_count; t++)
+            subscribe(walk, broker_look_topic(walk->core, member->topics[t]));
+        for (size_t p = 0; p < member->assignment_count; p++)
+            subscribe(walk, broker_look_topic_with_id(walk->core, &member->assignment[p].topic));
+    }
     arena_deinit(&walk->describe.consumer.arena);
     ask_offsets(walk);
 }
@@ -382,12 +462,21 @@ static void streams_are_described(struct broker_call *call)
 {
     struct walk *walk = CONTAINER_OF(call, struct walk, describe.streams.call);
     walk->members = call->err ? 0 : (int64_t)walk->describe.streams.member_count;
+    const struct streams_topology *topology = &walk->describe.streams.topology;
+    for (size_t i = 0; walk->members > 0 && i < topology->count; i++) {
+        const struct streams_subtopology *part = &topology->items[i];
+        for (size_t t = 0; t < part->source_count; t++)
+            subscribe(walk, broker_look_topic(walk->core, part->sources[t]));
+        for (size_t t = 0; t < part->repartition_count; t++)
+            subscribe(walk, broker_look_topic(walk->core, part->repartitions[t].name));
+    }
     arena_deinit(&walk->describe.streams.arena);
     ask_offsets(walk);
 }
 
 static void ask_members(struct walk *walk, const struct group_listed *group)
 {
+    begin_group(walk, group->group_id, slice_text(group->type), slice_text(group->state));
     if (strcmp(group->type, "share") == 0) {
         walk->describe.share =
             (struct share_describe){.call.done = share_is_described, .group_id = group->group_id};
@@ -418,10 +507,14 @@ static void far_begin(struct walk *walk, const struct cluster_group *group)
     begin_group(walk, group->id, group->type, group->state);
     walk->members = group->member_count;
     walk->has_unknown = !group->has_places;
+    for (const struct cluster_group_topic *topic = group->topics; topic; topic = topic->next)
+        subscribe_plain(walk, topic->name, -1);
     places_make(walk, group->place_count);
     for (size_t i = 0; i < group->place_count && walk->places; i++)
         place_add(walk, group->places[i].topic, group->places[i].partition,
                   group->places[i].committed);
+    if (group->has_places)
+        places_add_uncommitted(walk);
     place_next(walk);
 }
 
@@ -452,7 +545,6 @@ static bool far_ask(struct walk *walk)
     if (walk->far.done || walk->view == BEHIND)
         return false;
     walk->far.done = far_is_there;
-    walk->far.has_members = walk->view == GROUPS;
     arena_init(&walk->far.arena, ARENA_SIZE_MAX);
     return broker_cluster_groups_ask(walk->core, &walk->far);
 }
@@ -482,10 +574,7 @@ static void group_next(struct walk *walk)
         const struct group_listed *group = &walk->list.groups[walk->group];
         if (!may_describe(walk, SECURITY_ACL_GROUP, group->group_id))
             continue;
-        if (walk->view == GROUPS)
-            ask_members(walk, group);
-        else
-            ask_offsets(walk);
+        ask_members(walk, group);
         return;
     }
     if (!far_ask(walk))

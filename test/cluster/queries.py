@@ -258,6 +258,13 @@ class TwoNodesTest(Case):
         self.assertEqual(self.there.post("/api/v1/groups/offsets", b"0 3", group="g",
                                          topic="orders")[0], 200)
         self.assertEqual(self.here.rows("SELECT lag FROM sys.lag"), [(0,), (0,)])
+        beat = self.clients[0].ask(
+            "ConsumerGroupHeartbeat", 1, group_id="new", member_id="m", rebalance_timeout_ms=60000,
+            subscribed_topic_names=["orders"], topic_partitions=[])
+        self.assertEqual(beat["error_code"], 0, beat)
+        for node in (self.here, self.there):  # partitions without a commit have lag, too
+            self.assertEqual(node.rows(f"{lag} WHERE group_name = 'new' ORDER BY partition"),
+                             [("new", "orders", 0, None, 3, 3), ("new", "orders", 1, None, 2, 2)])
         self.here.kill()
         status, lines = self.there.post("/api/v1/sql", json.dumps(
             {"sql": "SELECT name FROM sys.groups", "stats": True}))

@@ -1,0 +1,109 @@
+"""The lag of groups, rates of topics and metrics agree with what was written and read."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import time
+import unittest
+import urllib.request
+
+import confluent_kafka
+
+from lib import batch
+from lib import case
+from lib import command
+from lib import exposition
+from lib import flex
+from lib import sql
+
+TIMEOUT_S = 60 * case.SLOWER
+
+
+class MonitoringCase(sql.SqlCase, command.CommandCase):
+    def write(self, topic, partition, count):
+        records = batch.build([(None, b"x", ())] * count, int(time.time() * 1000))
+        with self.raw() as client:
+            self.assertEqual(client.produce(topic, partition, records)[0], 0)
+
+    def commit(self, group, topic, offsets):
+        with flex.Client(self.server.port) as client:
+            topic_id = client.topic_id(topic)
+            for partition, offset in offsets.items():
+                self.assertTrue(case.eventually(
+                    lambda p=partition, o=offset: client.commit(group, "", -1, topic_id, p, o) == 0,
+                    TIMEOUT_S))
+
+    def metrics(self, page="/metrics"):
+        """Values by the name and the labels of their series."""
+        url = f"http://127.0.0.1:{self.http_port}{page}"
+        with urllib.request.urlopen(url, timeout=TIMEOUT_S) as answer:
+            families = exposition.read(answer.read().decode())
+        return {series: value for family in families.values()
+                for series, value in family.series.items()}
+
+
+class LagTest(MonitoringCase):
+    kafka = "group.initial.rebalance.delay.ms: 0"
+
+    def fill(self, group):
+        """A topic with 30 records, of which the group has committed 4 in one partition."""
+        topic = self.make_topic(3)
+        for partition in range(3):
+            self.write(topic, partition, 10)
+        self.commit(group, topic, {1: 4})
+        return topic
+
+    def expect_all_partitions(self, group):
+        places = self.rows("SELECT partition, committed, lag FROM sys.lag WHERE group_name = :name "
+                           "ORDER BY 1", name=group)
+        self.assertEqual([tuple(row.values()) for row in places],
+                         [(0, None, 10), (1, 4, 6), (2, None, 10)])
+        self.assertEqual(self.rows("SELECT lag FROM sys.groups WHERE name = :name", name=group),
+                         [{"lag": 26}])
+        self.assertEqual([row["lag"] for row in self.leat_json("group", "lag", group)], [26])
+
+    def test_partitions_without_a_commit_in_a_classic_group(self):
+        topic = self.fill("classic")
+        consumer = confluent_kafka.Consumer({
+            **case.connect(self.server.address), "group.id": "classic",
+            "enable.auto.commit": False, "auto.offset.reset": "earliest"})
+        self.addCleanup(consumer.close)
+        consumer.subscribe([topic])
+        self.assertIsNotNone(consumer.poll(TIMEOUT_S))
+        self.expect_all_partitions("classic")
+
+    def test_partitions_without_a_commit_in_a_consumer_group(self):
+        topic = self.fill("modern")
+        with flex.Client(self.server.port) as client:
+            beat = client.heartbeat("modern", "m", 0, topics=[topic], owned={}, rebalance_ms=60000)
+            self.assertEqual(beat["code"], 0, beat)
+            self.expect_all_partitions("modern")
+
+    def test_names_with_control_characters_have_their_own_series(self):
+        topic = self.make_topic(1)
+        for number, group in enumerate(("a\tb", "a\x01b", "a?b")):
+            self.commit(group, topic, {0: number})
+        offsets = [value for (name, labels), value in self.metrics().items()
+                   if name == "leat_group_committed_offset" and ("topic", topic) in labels]
+        self.assertCountEqual(offsets, [0, 1, 2])
+
+
+class RatesTest(MonitoringCase):
+    def written(self):
+        """The records of each topic that the history has counted, once it has counted some."""
+        query = ("SELECT name, numbers FROM sys.history "
+                 "WHERE measure = 'written' AND type = 'topic' AND seconds = 10")
+        self.assertTrue(case.eventually(lambda: self.rows(query), TIMEOUT_S))
+        return {row["name"]: json.loads(row["numbers"]) for row in self.rows(query)}
+
+    def test_the_first_records_of_a_new_topic_count(self):
+        """Those of a topic from before the start do not."""
+        old = self.make_topic(1)
+        self.write(old, 0, 500)
+        self.server.restart()
+        new = self.make_topic(1)
+        self.write(new, 0, 500)
+        self.assertTrue(case.eventually(lambda: new in self.written(), TIMEOUT_S))
+        self.assertNotIn(old, self.written())
+
+
+if __name__ == "__main__":
+    unittest.main()
