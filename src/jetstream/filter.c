@@ -28,6 +28,10 @@ enum {
     SUBJECTS_FEW = 32768,
     /* Messages that are looked at ahead of a reader. */
     RUN_MAX = 64,
+    /* So many texts with wildcards are tried one by one. */
+    TEXTS_FEW = 4,
+    /* Branches that a search has postponed; each halves the texts that it continues with. */
+    BRANCHES_MAX = 64,
 };
 
 struct verdicts {
@@ -110,6 +114,80 @@ void jetstream_filter_free(struct jetstream_filter *filter)
 
 /* --- Verdicts --- */
 
+/* Sorted texts whose first `at` bytes are the same, and match the subject up to rest. */
+struct branch {
+    const struct slice *texts;
+    size_t count;
+    size_t at;
+    struct slice rest;
+};
+
+/* The number of texts that continue with less than piece, or also with piece. */
+static size_t count_below(const struct branch *branch, struct slice piece, bool with_equal)
+{
+    size_t low = 0, high = branch->count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        struct slice text = branch->texts[middle];
+        int order = slice_compare(
+            slice_make(text.data + branch->at, MIN(text.size - branch->at, piece.size)), piece);
+        if (order < 0 || (order == 0 && with_equal))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* The texts that continue with piece. */
+static struct branch narrow(const struct branch *branch, struct slice piece, struct slice rest)
+{
+    size_t low = count_below(branch, piece, false);
+    return (struct branch){branch->texts + low, count_below(branch, piece, true) - low,
+                           branch->at + piece.size, rest};
+}
+
+/* Whether a text ends with the token. */
+static bool ends_with(const struct branch *branch, struct slice token)
+{
+    size_t low = count_below(branch, token, false);
+    return low < branch->count && branch->texts[low].size == branch->at + token.size &&
+           memcmp(branch->texts[low].data + branch->at, token.data, token.size) == 0;
+}
+
+/* Follows the subject's tokens, and "*" for each of them, through sorted texts. */
+static bool matches_any(const struct slice *texts, size_t count, struct slice name)
+{
+    struct branch stack[BRANCHES_MAX];
+    size_t depth = 0;
+    stack[depth++] = (struct branch){texts, count, 0, name};
+    while (depth > 0) {
+        struct branch branch = stack[--depth];
+        struct slice rest = branch.rest;
+        if (branch.count <= TEXTS_FEW) {
+            for (size_t i = 0; i < branch.count; i++)
+                if (subject_matches(name, branch.texts[i]))
+                    return true;
+            continue;
+        }
+        const uint8_t *dot = rest.size > 0 ? memchr(rest.data, '.', rest.size) : NULL;
+        if (ends_with(&branch, SLICE_LITERAL(">")) ||
+            (!dot && (ends_with(&branch, SLICE_LITERAL("*")) || ends_with(&branch, rest))))
+            return subject_matches(name, SLICE_LITERAL(">")); /* unless it has an empty token */
+        if (!dot)
+            continue;
+        struct slice piece = slice_make(rest.data, (size_t)(dot + 1 - rest.data));
+        rest = slice_make(dot + 1, rest.size - piece.size);
+        struct branch any = narrow(&branch, SLICE_LITERAL("*."), rest);
+        struct branch same = narrow(&branch, piece, rest);
+        if (slice_equal_text(piece, "*."))
+            same.count = 0;
+        stack[depth++] = any.count > same.count ? any : same;
+        stack[depth++] = any.count > same.count ? same : any;
+    }
+    return false;
+}
+
 static bool judge(const struct jetstream_filter *filter, uint32_t subject)
 {
     struct slice name = jetstream_subjects_name(
@@ -125,10 +203,8 @@ static bool judge(const struct jetstream_filter *filter, uint32_t subject)
         else
             low = middle + 1;
     }
-    for (size_t i = filter->literal_count; i < filter->count; i++)
-        if (subject_matches(name, filter->texts[i]))
-            return true;
-    return false;
+    return matches_any(filter->texts + filter->literal_count, filter->count - filter->literal_count,
+                       name);
 }
 
 /* Memory for the verdicts on a page of chains; NULL: none, and the filter does without. */

@@ -8,6 +8,8 @@
 
 #include <cmocka.h>
 
+#include "base/subject.h"
+
 enum { MESSAGES = 5000 };
 
 /* Message n has the subject "s.<n % 10>". */
@@ -133,12 +135,61 @@ static void runs_know_what_changed(void **state)
     jetstream_index_free(index);
 }
 
+enum { TEXT_SIZE = 16 };
+
+/* One to four tokens; the last one may be ">". */
+static struct slice random_subject(uint64_t *random, char out[TEXT_SIZE])
+{
+    static const char *const TOKENS[] = {"a", "ab", "a-", "b", "*", "*a", "!", ">"};
+    *random = *random * UINT64_C(6364136223846793005) + 1;
+    uint64_t bits = *random >> 24;
+    size_t size = 0;
+    for (uint64_t left = (bits & 3) + 1; left > 0; left--) {
+        bits >>= 8;
+        const char *token = TOKENS[bits % (COUNT_OF(TOKENS) - (left > 1))];
+        size += (size_t)snprintf(out + size, TEXT_SIZE - size, "%s%s", token, left > 1 ? "." : "");
+    }
+    return slice_make(out, size);
+}
+
+static void many_texts_match_as_each_alone(void **state)
+{
+    enum { SUBJECTS = 400, TEXTS_MAX = 120 };
+    char names[SUBJECTS][TEXT_SIZE], memory[TEXTS_MAX][TEXT_SIZE];
+    struct slice texts[TEXTS_MAX];
+    uint64_t random = 1;
+    struct jetstream_index *index =
+        jetstream_index_new(&(struct jetstream_index_options){.first_seq = 1});
+    for (size_t i = 0; i < SUBJECTS; i++) {
+        struct jetstream_message message = {.seq = i + 1,
+                                            .subject = random_subject(&random, names[i])};
+        assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
+    }
+    for (size_t count = 2; count <= TEXTS_MAX; count++) {
+        for (size_t i = 0; i < count; i++) {
+            do /* the shortest wildcards would match nearly everything */
+                texts[i] = random_subject(&random, memory[i]);
+            while (count % 4 > 0 && texts[i].size < 4);
+        }
+        struct jetstream_filter *filter = jetstream_filter_new(index, texts, count);
+        for (size_t i = 0; i < SUBJECTS; i++) {
+            bool expected = false;
+            for (size_t j = 0; j < count; j++)
+                expected |= subject_matches(slice_text(names[i]), texts[j]);
+            assert_int_equal(jetstream_filter_matches(filter, i + 1), expected);
+        }
+        jetstream_filter_free(filter);
+    }
+    jetstream_index_free(index);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(finds_next_last_and_count),
         cmocka_unit_test(counts_follow_removals_at_any_place),
         cmocka_unit_test(verdicts_end_with_their_subject),
+        cmocka_unit_test(many_texts_match_as_each_alone),
         cmocka_unit_test(runs_know_what_changed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

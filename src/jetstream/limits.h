@@ -59,7 +59,7 @@ void jetstream_limits_init(struct jetstream_stream *stream);
 void jetstream_limits_deinit(struct jetstream_stream *stream);
 /* Whether nothing is going, or on its way to the log. */
 bool jetstream_limits_are_settled(const struct jetstream_stream *stream);
-/* Tells the log of all removals until now. done may be NULL; it is called when they are durable,
+/* Writes all removals so far to the log. done may be NULL; it is called when they are durable,
  * including those of messages that are not durable themselves yet. After an error the next flush
  * repeats the removals. */
 typedef void (*jetstream_limits_done_fn)(void *arg, enum err err);

@@ -279,7 +279,7 @@ void jetstream_memo_acked(struct jetstream_outlet *outlet, struct slice reply)
     *acked = (struct acked){outlet->stream->js, outlet->stream->account->number, reply.size};
     memcpy(acked->reply, reply.data, reply.size);
     const struct jetstream_stream_config *config = outlet->stream->config;
-    /* Without a record, only the message's removal tells the next start of the acknowledgement. */
+    /* Without a record, the removal of the message is all that makes the ack durable. */
     if (!is_stored(outlet) && config->retention != JETSTREAM_RETENTION_LIMITS &&
         config->storage == JETSTREAM_STORAGE_FILE)
         jetstream_limits_flush(outlet->stream, answer_acked, acked);
@@ -294,8 +294,7 @@ void jetstream_memo_erase(struct jetstream_outlet *outlet)
         return;
     memo->is_erased = true;
     list_splice_back(&memo->waits, &outlet->acked);
-    if (jetstream_memo_has(outlet->stream,
-                           outlet->name)) /* it replaced one that was not restored */
+    if (jetstream_memo_has(outlet->stream, outlet->name)) /* an unrestored namesake */
         (void)!keep(memo->js, text_slice(&memo->key), SLICE_NULL);
     memo_send(memo);
 }
@@ -483,7 +482,7 @@ void jetstream_memo_restore(struct jetstream_stream *stream)
             free(map_remove(&records->records, kept->name));
         }
     }
-    /* What is left is needed again when the stream is reopened. */
+    /* A reopened stream needs the remaining records again. */
     if (records->records.count == 0)
         kept_stream_free(map_remove(&js->kept, topic));
 }

@@ -2,7 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/origin.h"
 
+#include <stdlib.h>
+
+#include "base/map.h"
 #include "base/subject.h"
+#include "jetstream/overlap.h"
 #include "jetstream/stream_config_form.h"
 
 /* --- keys ------------------------------------------------------------------------------------- */
@@ -85,6 +89,24 @@ static bool overlap(const struct jetstream_mapping *a, const struct jetstream_ma
                                     : subject_is_subset(a->source, b->source);
 }
 
+/* True: no two mappings overlap. False: they must be compared in pairs. */
+static bool are_disjoint(const struct jetstream_origin *origin, const struct errors *errors)
+{
+    struct slice *sources = calloc(origin->mapping_count + 1, sizeof(*sources));
+    size_t count = 0;
+    size_t pair[2];
+    if (!sources)
+        return false;
+    for (size_t i = 0; i < origin->mapping_count; i++)
+        if (origin->mappings[i].source.size > 0)
+            sources[count++] = origin->mappings[i].source;
+    enum jetstream_overlap found = errors == &mirror_errors
+                                       ? jetstream_overlap_find(sources, count, pair)
+                                       : jetstream_overlap_find_subset(sources, count, pair);
+    free(sources);
+    return found == JETSTREAM_OVERLAP_NONE && count + 1 >= origin->mapping_count;
+}
+
 static bool check_mappings(const struct jetstream_origin *origin, const struct errors *errors,
                            struct jetstream_fault *fault)
 {
@@ -93,6 +115,8 @@ static bool check_mappings(const struct jetstream_origin *origin, const struct e
         if (!jetstream_stream_config_check_mapping(mapping, errors->filter, errors->target, fault))
             return false;
     }
+    if (origin->mapping_count < 2 || are_disjoint(origin, errors))
+        return true;
     for (size_t i = 0; i < origin->mapping_count; i++)
         for (size_t j = 0; j < origin->mapping_count; j++)
             if (i != j && overlap(&origin->mappings[i], &origin->mappings[j], errors))
@@ -145,33 +169,30 @@ static bool check_mirror(const struct jetstream_stream_config *config,
     return check_supported(mirror, "mirror", fault);
 }
 
-/* Whether an earlier source is the same. */
-static bool is_double(const struct jetstream_stream_config *config, size_t index)
+/* The keys of the sources that were checked so far. */
+struct keys {
+    struct map set;
+    struct arena arena;
+};
+
+/* Adds the source's key. True: an earlier source has it, or there is no memory. */
+static bool is_double(struct keys *keys, const struct jetstream_origin *source)
 {
-    struct text key;
-    struct text other;
-    bool found = false;
-    text_init(&key);
-    text_init(&other);
-    jetstream_origin_key(&config->sources[index], &key);
-    for (size_t i = 0; i < index && !found; i++) {
-        text_clear(&other);
-        jetstream_origin_key(&config->sources[i], &other);
-        found = slice_equal(text_slice(&key), text_slice(&other));
-    }
-    found |= key.failed || other.failed;
-    text_deinit(&key);
-    text_deinit(&other);
-    return found;
+    struct text text;
+    void *earlier = NULL;
+    text_init(&text);
+    jetstream_origin_key(source, &text);
+    struct slice key = text.failed ? SLICE_NULL : arena_copy(&keys->arena, text_slice(&text));
+    text_deinit(&text);
+    return !key.data || !map_put(&keys->set, key, keys, &earlier) || earlier;
 }
 
-static bool check_source(const struct jetstream_stream_config *config, size_t index,
+static bool check_source(const struct jetstream_origin *source, struct keys *keys,
                          struct jetstream_fault *fault)
 {
-    const struct jetstream_origin *source = &config->sources[index];
     if (!jetstream_stream_config_is_name(source->name))
         return refuse(fault, source_errors.name);
-    if (is_double(config, index))
+    if (is_double(keys, source))
         return refuse(fault, JETSTREAM_ERROR_SOURCE_DUPLICATE_DETECTED);
     if (source->filter.size > 0 && source->mapping_count > 0)
         return refuse(fault, source_errors.filters);
@@ -189,8 +210,13 @@ bool jetstream_origin_check(const struct jetstream_stream_form *form, struct jet
         return false;
     if (config->source_count > 0 && config->allow_schedules)
         return refuse(fault, JETSTREAM_ERROR_SOURCE_WITH_MSG_SCHEDULES);
-    for (size_t i = 0; i < config->source_count; i++)
-        if (!check_source(config, i, fault))
-            return false;
-    return true;
+    struct keys keys;
+    bool is_good = true;
+    map_init(&keys.set, 0); /* the size of a configuration bounds the cost of collisions */
+    arena_init(&keys.arena, 0);
+    for (size_t i = 0; i < config->source_count && is_good; i++)
+        is_good = check_source(&config->sources[i], &keys, fault);
+    map_deinit(&keys.set);
+    arena_deinit(&keys.arena);
+    return is_good;
 }

@@ -141,7 +141,11 @@ static bool visit(struct walk *walk, struct range range)
     /* Every token matches: this one now, the others later. */
     struct slice first = token_at(walk->items[range.low].subject, range.at);
     struct range others = range;
-    others.low = find_token(walk, &range, first, true);
+    others.low++;
+    /* Where there are many tokens, most have one subject: these need no search. */
+    if (others.low < others.high &&
+        slice_equal(token_at(walk->items[others.low].subject, range.at), first))
+        others.low = find_token(walk, &others, first, true);
     return push(walk, others) && visit_token(walk, &range, range.low, others.low);
 }
 
