@@ -144,13 +144,25 @@ def populate(server):
 
 def pack(server, path):
     subprocess.run(["tar", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
-                    "-C", server.folder, "-cJf", path, "data"], check=True)
+                    "-C", server.folder, "-cJf", path, *getattr(server, "packed", ["data"])],
+                   check=True)
 
 
-def write(name, fill_server, see):
+def unpack(server, name):
+    subprocess.run(["tar", "-C", server.folder, "-xJf", HERE / f"{name}.tar.xz"], check=True)
+
+
+def samples(kind):
+    """The names of the samples of one kind that record.py has written."""
+    names = sorted(path.stem for path in HERE.glob(f"{'[0-9a-f]' * 8}-{kind}-*.json"))
+    assert names, kind
+    return names
+
+
+def write(name, fill_server, see, kind=lambda: leatd.Server(config=CONFIG, nats=True)):
     """The sample in both ways to end; fill_server(server) makes the data, see(server) reads it."""
     for end in ("stopped", "killed"):
-        server = leatd.Server(config=CONFIG, nats=True).start()
+        server = kind().start()
         try:
             fill_server(server)
             seen = see(server)

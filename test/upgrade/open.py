@@ -32,7 +32,7 @@ def opened(test, name):
     """A server on a copy of the sample."""
     server = leatd.Server(config=make.CONFIG, nats=True)
     test.addCleanup(server.close)
-    subprocess.run(["tar", "-C", server.folder, "-xJf", HERE / f"{name}.tar.xz"], check=True)
+    make.unpack(server, name)
     return server.start()
 
 
@@ -80,6 +80,11 @@ class DataTest(unittest.TestCase):
     def test_after_a_kill(self):
         self.written_by("v1-killed")
 
+    def test_later_releases(self):
+        for name in make.samples("kafka"):
+            with self.subTest(name):
+                self.written_by(name)
+
 
 class StreamsTest(unittest.TestCase):
     """Streams and consumers are in the middle of the same work."""
@@ -114,6 +119,11 @@ class StreamsTest(unittest.TestCase):
 
     def test_with_steps_and_long_subjects(self):
         self.written_by("v3-streams-stopped")
+
+    def test_later_releases(self):
+        for name in make.samples("streams"):
+            with self.subTest(name):
+                self.written_by(name)
 
 
 class InterfaceTest(unittest.TestCase):

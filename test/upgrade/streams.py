@@ -130,7 +130,10 @@ def digest(client, name, first, last):
 
 def see(server):
     """What clients know of all streams."""
-    client = jetstream.Client(server.nats_port)
+    return see_by(jetstream.Client(server.nats_port))
+
+
+def see_by(client):
     seen = {}
     for name in client.must("STREAM.NAMES")["streams"]:
         info = client.must(f"STREAM.INFO.{name}", {"subjects_filter": ">", "deleted_details": True})

@@ -1,0 +1,142 @@
+"""Records what a release accepts and answers: options, settings, commands, routes and tables."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import os
+import re
+import subprocess
+import tempfile
+
+from lib import command
+from lib import leatd
+
+# A setting is recorded with the first of these values that the release accepts.
+VALUES = ("1", "true", "false", "30000", "3000000", "1m", "x", "{}", "[]", "127.0.0.1:4000")
+BLOCKS = ("%s", "jetstream { %s }", "console { %s }", "monitoring { %s }", "authorization { %s }",
+          "schema_registry { listen: 8081, %s }", "websocket { port: 8080, no_tls: true, %s }",
+          "accounts { A { %s } }")
+UNKNOWN = re.compile(r"unknown|has no (setting|field)|not (implemented|supported)")
+OPTION_VALUES = {"FILE": os.devnull, "ADDR": "none", "N": "1", "SIZE": "64mib", "LEVEL": "warn",
+                 "WHAT": "journal", "HOST": "127.0.0.1", "PORT": "4300"}
+FLAG = re.compile(r"^ +((?:-[-\w]+(?:, )?)+)(?: ([A-Z][A-Z:=]*))?", re.MULTILINE)
+SQL = "/api/v1/sql"
+
+
+def check(kind, text):
+    """The exit code and the messages of --check for a file of the kind "conf" or "properties"."""
+    with tempfile.NamedTemporaryFile("w", suffix="." + kind) as file:
+        file.write(text + "\n")
+        file.flush()
+        option = "--config" if kind == "conf" else "--kafka-config"
+        return leatd.run([option, file.name, "--check"], cwd=tempfile.gettempdir())
+
+
+def accepted(kind, template, name):
+    for value in VALUES:
+        line = template % (f"{name}: {value}" if kind == "conf" else f"{name}={value}")
+        code, printed = check(kind, line)
+        if any(UNKNOWN.search(each) and name in each for each in printed.splitlines()):
+            return None
+        if code == 0:
+            return line
+    return None
+
+
+def settings(source):
+    """Lines that the release accepts; the candidates are the strings of its sources."""
+    def strings(pattern, *globs):
+        return sorted({found for glob in globs for path in source.glob(glob)
+                       if not path.stem.endswith("_test")
+                       for found in re.findall(f'"({pattern})"', path.read_text())})
+
+    kafka = strings(r"[a-z][a-z0-9]*(?:\.[a-z0-9]+)+", "server/*.def", "server/settings*.c",
+                    "broker/*settings.def")
+    nats = strings("[a-z][a-z_]+", "server/nats*", "server/settings*.c")
+    return {kind: [line for block in blocks for name in names
+                   if (line := accepted(kind, block, name))]
+            for kind, blocks, names in (("properties", ["%s"], kafka), ("conf", BLOCKS, nats))}
+
+
+def options():
+    """Command lines that end without starting a server."""
+    lines = []
+    for front in (["--check", os.devnull], ["nats-server", "-t", "-c", os.devnull]):
+        for names, value in FLAG.findall(leatd.run([*front[:1], "--help"])[1]):
+            lines += [[*front, name, *([OPTION_VALUES.get(value, "x")] if value else [])]
+                      for name in names.split(", ") if name not in ("-sl", "--signal")]
+    return [line for line in lines if leatd.run(line, cwd=tempfile.gettempdir())[0] == 0]
+
+
+def help_of(words):
+    return subprocess.run([command.BINARY, *words, "--help"], check=True, text=True,
+                          capture_output=True).stdout
+
+
+def flags_of(text):
+    return sorted({name for names, _ in FLAG.findall(text) for name in names.split(", ")})
+
+
+def commands():
+    """{command: its flags}, with the aliases of each."""
+    found = {}
+    for name in re.findall(r"^  ([a-z]+(?: [a-z]+)?)\b", help_of([]), re.MULTILINE):
+        text = help_of(name.split())
+        aliases = re.search(r"^also: +(.*)", text, re.MULTILINE)
+        for last in (name.split()[-1], *(aliases[1].split() if aliases else ())):
+            found[" ".join([*name.split()[:-1], last])] = " ".join(flags_of(text))
+    return found
+
+
+def fields_of(value, path=""):
+    if isinstance(value, dict):
+        return {path}.union(*(fields_of(each, f"{path}.{key}") for key, each in value.items()))
+    if isinstance(value, list):
+        return {path}.union(*(fields_of(each, path) for each in value))
+    return {path}
+
+
+def answer_of(server, method, path):
+    """The status of a route, and the fields or metrics in its answer."""
+    status, text = server.http(method, path, None if method in ("GET", "DELETE") else {})
+    try:
+        names = fields_of(json.loads(text))
+    except ValueError:
+        names = re.findall(r"^# TYPE (\w+)", text, re.MULTILINE)
+    return {"status": status, "names": " ".join(sorted(filter(None, names)))}
+
+
+def routes(source, server):
+    """Requests that change data are sent about objects that do not exist."""
+    def found(path, pattern):
+        return re.findall(pattern, (source / path).read_text(), re.MULTILINE)
+
+    asked = [("GET", path) for path in found("server/pages.c", r'^ {8}\{"(/[^"]*)", ')]
+    asked += [("GET" if is_read else "POST", path) for path, is_read in
+              found("console/console.c", r'^ {8}\{"(/api/[^"]*)", \w+, \{(NULL)?')]
+    for method, path in found("schemas/routes.c", r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
+        subject = "orders-value" if method == "GET" else "absent"
+        path = re.sub(r"^(/subjects|/config|/mode|/compatibility/subjects)/\*", rf"\1/{subject}",
+                      path)
+        asked.append((method, path.replace("*", "1")))
+    return {f"{method} {path}": answer_of(server, method, path)
+            for method, path in sorted(asked, key=lambda each: each[0] != "GET")}
+
+
+def columns_of(server, table):
+    status, text = server.http("POST", SQL, {"sql": f"SELECT * FROM {table} LIMIT 0",
+                                             "stats": True})
+    return json.loads(text.splitlines()[0]).get("@columns") if status == 200 else None
+
+
+def tables(source, server):
+    names = {name for path in ("server/tables.c", "query/tables.c")
+             for name in re.findall(r'^ +\{?"(\w+)",', (source / path).read_text(), re.MULTILINE)}
+    found = {table: columns_of(server, table)
+             for table in ("orders", *(f"sys.{name}" for name in sorted(names)))}
+    return {table: columns for table, columns in found.items() if columns}
+
+
+def of(source, server):
+    """source is the folder src of the release, and server runs on its secured sample."""
+    return {"options": [" ".join(line) for line in options()], "settings": settings(source),
+            "commands": commands(), "tables": tables(source, server),
+            "routes": routes(source, server)}

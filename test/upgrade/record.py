@@ -1,0 +1,33 @@
+"""Writes all samples of a release: LEATD=<its leatd> LEAT=<its leat> record.py COMMIT [SOURCES]."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# With SOURCES, the folder src of that commit, its interface is recorded too.
+import json
+import pathlib
+import sys
+
+from upgrade import interface
+from upgrade import make
+from upgrade import replica
+from upgrade import secured
+from upgrade import state
+from upgrade import streams
+
+
+def main(commit, sources=None):
+    make.write(f"{commit}-kafka", make.populate, lambda server: state.of(server.port))
+    make.write(f"{commit}-streams", streams.populate, streams.see)
+    secured.write(f"{commit}-secured")
+    replica.write(f"{commit}-replica")
+    if sources:
+        server = secured.Server()
+        try:
+            make.unpack(server, f"{commit}-secured-stopped")
+            text = json.dumps(interface.of(pathlib.Path(sources), server.start()), indent=1)
+        finally:
+            server.close()
+        (make.HERE / f"{commit}-interface.json").write_text(text + "\n", encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
