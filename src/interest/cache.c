@@ -9,25 +9,64 @@
 /* One match may use this share of the cache's memory. */
 #define SHARE 4
 
+/* Each account has a cache on each core, so a cache begins small and grows with its misses. */
+#define SETS_FIRST   4
+#define GROWTH       4
+#define CHARGE_STEP  ((size_t)4096)
+#define COUNTERS_MIN 32u
+
+static size_t table_size(uint32_t sets)
+{
+    return sets * (INTEREST_CACHE_WAYS * sizeof(struct interest_slot) + 2 * sizeof(uint32_t)) +
+           2 * sizeof(uint64_t) * MAX(sets, COUNTERS_MIN);
+}
+
+/* Replaces the table, which has no entries, by one with this number of sets. */
+static bool table_new(struct interest_cache *cache, uint32_t sets)
+{
+    struct interest_slot *slots = calloc(1, table_size(sets));
+    if (!slots)
+        return false;
+    free(cache->slots);
+    cache->slots = cache->last = slots;
+    cache->firsts = (uint64_t *)(void *)(slots + (size_t)sets * INTEREST_CACHE_WAYS);
+    cache->counter_mask = MAX(sets, COUNTERS_MIN) - 1;
+    cache->seconds = cache->firsts + cache->counter_mask + 1;
+    cache->door = (uint32_t *)(void *)(cache->seconds + cache->counter_mask + 1);
+    cache->set_mask = sets - 1;
+    return true;
+}
+
 enum err interest_cache_init(struct interest *interest)
 {
     struct interest_cache *cache = &interest->cache;
     uint32_t wanted = interest->options.cache_entries;
     if (wanted == 0)
         wanted = INTEREST_CACHE_ENTRIES;
-    uint32_t sets = 1;
-    while (sets < wanted / INTEREST_CACHE_WAYS)
-        sets *= 2;
-    cache->set_mask = sets - 1;
+    cache->sets_max = 1;
+    while (cache->sets_max < wanted / INTEREST_CACHE_WAYS)
+        cache->sets_max *= 2;
     cache->size_max = interest->options.cache_size_bytes;
     if (cache->size_max == 0)
         cache->size_max = INTEREST_CACHE_SIZE_BYTES;
-    cache->slots = calloc((size_t)sets * INTEREST_CACHE_WAYS, sizeof(*cache->slots));
-    cache->door = calloc(INTEREST_DOOR_COUNT, sizeof(*cache->door));
-    cache->firsts = calloc(INTEREST_FIRST_COUNT, sizeof(*cache->firsts));
-    cache->seconds = calloc(INTEREST_SECOND_COUNT, sizeof(*cache->seconds));
-    cache->last = cache->slots;
-    return cache->slots && cache->door && cache->firsts && cache->seconds ? ERR_OK : ERR_NO_MEMORY;
+    return table_new(cache, MIN(cache->sets_max, (uint32_t)SETS_FIRST)) ? ERR_OK : ERR_NO_MEMORY;
+}
+
+/* Whether the budget covers a table and entries of these sizes. Caches grow only while half of the
+ * budget is free, so that they leave room for state that cannot be dropped. */
+static bool is_covered(struct interest *interest, uint32_t sets, size_t entries_size)
+{
+    struct interest_cache *cache = &interest->cache;
+    struct budget *budget = interest->options.budget;
+    size_t size = (sets > SETS_FIRST ? table_size(sets) : 0) + entries_size;
+    if (!budget || size <= cache->charged)
+        return true;
+    size_t more = size - cache->charged + CHARGE_STEP;
+    if (budget_used(budget) + more > budget->size_max / 2 ||
+        !budget_try(budget, more, BUDGET_STAYS))
+        return false;
+    cache->charged += more;
+    return true;
 }
 
 static size_t slot_count(const struct interest_cache *cache)
@@ -56,9 +95,23 @@ void interest_cache_deinit(struct interest *interest)
     for (size_t i = 0; cache->slots && i < slot_count(cache); i++)
         clear_slot(cache, &cache->slots[i]);
     free(cache->slots);
-    free(cache->door);
-    free(cache->firsts);
-    free(cache->seconds);
+    if (interest->options.budget)
+        budget_release(interest->options.budget, cache->charged);
+}
+
+/* After as many misses as the table has slots, a larger and empty table takes its place. */
+static void count_miss(struct interest *interest)
+{
+    struct interest_cache *cache = &interest->cache;
+    uint32_t sets = MIN((cache->set_mask + 1) * GROWTH, cache->sets_max);
+    if (sets == cache->set_mask + 1 || ++cache->misses < slot_count(cache))
+        return;
+    cache->misses = 0;
+    if (!is_covered(interest, sets, cache->size))
+        return;
+    for (size_t i = 0; i < slot_count(cache); i++)
+        clear_slot(cache, &cache->slots[i]);
+    (void)table_new(cache, sets); /* otherwise the small table stays */
 }
 
 static inline uint64_t fold(uint64_t a, uint64_t b)
@@ -127,7 +180,7 @@ struct interest_box *interest_cache_get(struct interest *interest, uint64_t hash
 /* Not seen lately: remembered, and false. */
 static bool pass_door(struct interest_cache *cache, uint64_t hash)
 {
-    uint32_t *mark = &cache->door[hash & (INTEREST_DOOR_COUNT - 1)];
+    uint32_t *mark = &cache->door[hash & (cache->set_mask * 2 + 1)];
     uint32_t print = (uint32_t)(hash >> 20) | 1;
     if (*mark == print)
         return true;
@@ -181,6 +234,7 @@ struct interest_slot *interest_cache_admit(struct interest *interest, uint64_t h
     size_t need = sizeof(struct interest_box) + size + subject.size + 256;
     if (size > cache->size_max || need > cache->size_max / SHARE || subject.size > UINT16_MAX)
         return NULL;
+    count_miss(interest);
     struct interest_slot *slot = find_slot(cache, hash, subject);
     if (!slot) {
         if (!pass_door(cache, hash))
@@ -188,6 +242,8 @@ struct interest_slot *interest_cache_admit(struct interest *interest, uint64_t h
         slot = victim(cache, hash);
     }
     make_room(cache, need + need / 4, slot);
+    if (!is_covered(interest, cache->set_mask + 1, cache->size - slot_size(slot) + need + need / 4))
+        return NULL;
     cache->size -= slot_size(slot);
     cache->entries -= slot->hash != 0;
     slot->hash = 0;
@@ -200,14 +256,14 @@ struct interest_slot *interest_cache_admit(struct interest *interest, uint64_t h
 /* Which counters a subject or filter belongs to, by its first one or two tokens. */
 static uint32_t first_index(const struct interest *interest, struct slice first)
 {
-    return (uint32_t)interest_trie_hash(interest, first) & (INTEREST_FIRST_COUNT - 1);
+    return (uint32_t)interest_trie_hash(interest, first) & interest->cache.counter_mask;
 }
 
 static uint32_t second_index(const struct interest *interest, struct slice first,
                              struct slice second)
 {
     uint64_t hash = interest_trie_hash(interest, first) * 31 + interest_trie_hash(interest, second);
-    return (uint32_t)(hash >> 16) & (INTEREST_SECOND_COUNT - 1);
+    return (uint32_t)(hash >> 16) & interest->cache.counter_mask;
 }
 
 void interest_cache_fill(struct interest *interest, struct interest_slot *slot, uint64_t hash,

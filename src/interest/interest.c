@@ -5,12 +5,17 @@
 #include "base/subject.h"
 #include "interest/state.h"
 
+/* With the first table of the cache and the first buckets of the trie. */
+#define FIXED_SIZE (sizeof(struct interest) + 2048)
+
 struct interest *interest_new(const struct interest_options *options)
 {
     struct interest *interest = calloc(1, sizeof(*interest));
     if (!interest)
         return NULL;
     interest->options = *options;
+    if (options->budget)
+        budget_charge_always(options->budget, FIXED_SIZE);
     list_init(&interest->held);
     map_init(&interest->names, options->seed[0] ^ options->seed[1]);
     enum err err = interest_trie_init(interest);
@@ -38,6 +43,8 @@ void interest_free(struct interest *interest)
     free(interest->queues.data);
     free(interest->groups.data);
     free(interest->cores.data);
+    if (interest->options.budget)
+        budget_release(interest->options.budget, FIXED_SIZE);
     free(interest);
 }
 
@@ -351,6 +358,7 @@ void interest_stats(const struct interest *interest, struct interest_stats *out)
     *out = interest->stats;
     out->nodes = interest->link_count;
     out->cache_entries = interest->cache.entries;
+    out->cache_charge_bytes = interest->cache.charged;
     out->size_bytes +=
         interest->bucket_capacity * sizeof(*interest->buckets) + interest->cache.size +
         ((size_t)interest->cache.set_mask + 1) * INTEREST_CACHE_WAYS * sizeof(struct interest_slot);

@@ -120,7 +120,8 @@ struct interest_stats {
     uint64_t matches;
     uint64_t cache_hits;
     uint64_t cache_entries;
-    uint64_t size_bytes; /* memory of the trie and the cache, without subscriptions */
+    uint64_t cache_charge_bytes; /* the cache's part of the budget */
+    uint64_t size_bytes;         /* memory of the trie and the cache, without subscriptions */
 };
 
 struct interest_options {

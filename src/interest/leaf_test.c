@@ -300,7 +300,9 @@ static void test_announced_without_memory(void **state)
         if (!err)
             break;
         failures++;
-        assert_int_equal(budget_used(&budget), used);
+        struct interest_stats stats;
+        interest_stats(interest, &stats);
+        assert_int_equal(budget_used(&budget), used + stats.cache_charge_bytes);
         assert_int_equal(nodes_of(interest), 1);
         assert_ptr_equal(taker(interest, "a.b.c.d.e"), &sub);
     }

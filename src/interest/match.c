@@ -203,6 +203,8 @@ static enum err walk(struct interest *interest)
     interest->serial++;
     interest->depth = 0;
     interest->plain.count = interest->queues.count = 0;
+    if (interest->cores.count > 0)
+        memset(interest->cores_seen, 0, sizeof(interest->cores_seen));
     interest->groups.count = interest->cores.count = interest->steps.count = 0;
     enum err err = push_step(interest, interest->root, 0);
     while (!err && interest->steps.count > 0) {
@@ -269,13 +271,14 @@ static enum err collect_sub(struct interest *interest, struct interest_sub *sub)
 
 static enum err collect_core(struct interest *interest, uint32_t core)
 {
-    if (interest->core_serials[core] == interest->serial)
+    uint64_t bit = UINT64_C(1) << core % 64;
+    if (interest->cores_seen[core / 64] & bit)
         return ERR_OK;
     uint32_t *item = push(&interest->cores, sizeof(*item));
     if (!item)
         return ERR_NO_MEMORY;
     *item = core;
-    interest->core_serials[core] = interest->serial;
+    interest->cores_seen[core / 64] |= bit;
     return ERR_OK;
 }
 

@@ -349,7 +349,7 @@ static void model_free(struct model *model, size_t used)
     interest_stats(model->interest, &stats);
     assert_int_equal(stats.nodes, 0);
     assert_int_equal(stats.remotes, 0);
-    assert_int_equal(budget_used(&model->budget), used);
+    assert_int_equal(budget_used(&model->budget), used + stats.cache_charge_bytes);
     interest_free(model->interest);
     assert_int_equal(budget_used(&model->budget), 0);
     free(model);

@@ -18,9 +18,6 @@
 #define INTEREST_CACHE_ENTRIES    16384
 #define INTEREST_CACHE_SIZE_BYTES ((size_t)8 << 20)
 #define INTEREST_CACHE_WAYS       4
-#define INTEREST_DOOR_COUNT       8192
-#define INTEREST_FIRST_COUNT      1024
-#define INTEREST_SECOND_COUNT     4096
 #define INTEREST_BUCKETS_MIN      64
 
 enum interest_kind {
@@ -125,7 +122,7 @@ struct interest_slot {
 struct interest_cache {
     struct interest_slot *slots;
     struct interest_slot *last; /* the last entry found: often requested again */
-    uint32_t *door;
+    uint32_t *door;             /* two marks for each set */
     uint64_t *firsts;
     uint64_t *seconds;
     uint64_t all;
@@ -133,8 +130,12 @@ struct interest_cache {
     uint32_t set_mask;
     uint32_t hand;
     uint32_t entries;
+    uint32_t counter_mask; /* of firsts and of seconds */
+    uint32_t sets_max;
+    uint32_t misses; /* since the table last grew */
     size_t size;
     size_t size_max;
+    size_t charged; /* to the budget, for the table and its entries */
 };
 
 #define INTEREST_SERIES_COUNT    16
@@ -184,7 +185,7 @@ struct interest {
     size_t depth; /* of the last walk: leading tokens of the subject that were looked at */
     struct list held;
     uint64_t serial;
-    uint64_t core_serials[INTEREST_CORES_MAX];
+    uint64_t cores_seen[INTEREST_CORES_MAX / 64]; /* a bit for each item of cores */
     struct interest_vector tokens; /* of struct interest_token; the following accordingly */
     struct interest_vector steps;
     struct interest_vector plain;
