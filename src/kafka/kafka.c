@@ -140,6 +140,7 @@ enum err kafka_listen(struct kafka *kafka, const struct kafka_listener_options *
             },
         .limits_now = limits_now,
         .counts_with = kafka->first,
+        .is_ipv4_only = true,
     };
     enum err err = listener_open(core, &options, out, diag);
     if (err)

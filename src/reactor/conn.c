@@ -125,6 +125,18 @@ static void conn_finish(struct conn *conn)
 }
 
 /* NULL: out of memory. */
+/* A socket for both families reports an IPv4 address in its IPv6 form. */
+static void address_unmap(struct sockaddr_storage *address)
+{
+    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)address;
+    if (address->ss_family != AF_INET6 || !IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr))
+        return;
+    struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = v6->sin6_port};
+    memcpy(&v4.sin_addr, v6->sin6_addr.s6_addr + 12, sizeof(v4.sin_addr));
+    memset(address, 0, sizeof(*address));
+    memcpy(address, &v4, sizeof(v4));
+}
+
 static struct conn *conn_new(struct core *core, int fd, const struct sockaddr_storage *peer)
 {
     struct os *os = core->os;
@@ -147,6 +159,8 @@ static struct conn *conn_new(struct core *core, int fd, const struct sockaddr_st
     core_timer_init(&conn->timer, conn_timer_run);
     if (os->ops->sockname(os, fd, &conn->local) != 0)
         conn->local.ss_family = AF_UNSPEC;
+    address_unmap(&conn->peer);
+    address_unmap(&conn->local);
     if (peer->ss_family == AF_INET || peer->ss_family == AF_INET6)
         os->ops->sockopt(os, fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
     return conn;

@@ -85,6 +85,7 @@ struct listener_options {
     /* Updates the two connection limits before each new connection; NULL: fixed. */
     void (*limits_now)(void *arg, struct conn_limits *limits);
     const struct listener *counts_with; /* shares its connection counts; NULL: none */
+    bool is_ipv4_only;                  /* else 0.0.0.0 accepts IPv6 too, as it does in Go */
 };
 
 /* On core 0, before or while the reactor runs. Port 0: the kernel chooses a port, see

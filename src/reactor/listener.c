@@ -25,10 +25,38 @@ static unsigned port_of(const struct sockaddr_storage *address)
     return ntohs(((const struct sockaddr_in *)address)->sin_port);
 }
 
+/* Binds 0.0.0.0 for both families. False: it is another address, or IPv6 is not available. */
+static bool listener_bind_both(struct listener *listener)
+{
+    struct os *os = listener->core->os;
+    const struct sockaddr_in *v4 = (const struct sockaddr_in *)&listener->options.address;
+    if (listener->options.is_ipv4_only || v4->sin_family != AF_INET ||
+        v4->sin_addr.s_addr != htonl(INADDR_ANY))
+        return false;
+    int fd = os->ops->socket(os, AF_INET6, SOCK_STREAM);
+    if (fd < 0)
+        return false;
+    struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = v4->sin_port};
+    struct sockaddr_storage bound;
+    int off = 0;
+    if (os->ops->sockopt(os, fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) != 0 ||
+        os->ops->bind_listen(os, fd, (struct sockaddr *)&v6, sizeof(v6), LISTENER_BACKLOG) != 0 ||
+        os->ops->sockname(os, fd, &bound) != 0) {
+        os->ops->close(os, fd);
+        return false;
+    }
+    listener->watch.fd = fd;
+    listener->address = listener->options.address;
+    ((struct sockaddr_in *)&listener->address)->sin_port = htons((uint16_t)port_of(&bound));
+    return true;
+}
+
 static enum err listener_bind(struct listener *listener, struct diag *diag)
 {
     struct os *os = listener->core->os;
     const struct listener_options *options = &listener->options;
+    if (listener_bind_both(listener))
+        return ERR_OK;
     int fd = os->ops->socket(os, options->address.ss_family, SOCK_STREAM);
     if (fd < 0) {
         diag_set(diag, "cannot create a socket: %s", err_text(err_from_errno(-fd)));
