@@ -8,6 +8,7 @@
 #include "nats/callout.h"
 #include "nats/mapping.h"
 #include "security/jwt.h"
+#include "security/nkey.h"
 
 #define TARGETS_MAX 100 /* of a mapping */
 
@@ -59,6 +60,18 @@ enum err nats_operator_trust(struct nats_config *config, struct slice token, str
         return nats_claims_complain(diag, &jwt,
                                     "system_account in config and operator JWT must be identical");
     return is_added ? ERR_OK : ERR_NO_MEMORY;
+}
+
+enum err nats_operator_trust_key(struct nats_config *config, struct slice key, struct diag *diag)
+{
+    uint8_t bytes[SECURITY_NKEY_BYTES];
+    if (!security_nkey_decode(key, SECURITY_NKEY_OPERATOR, bytes)) {
+        diag_set(diag, "a trusted key must be the public NKey of an operator, which begins with O");
+        return ERR_INVALID;
+    }
+    struct slice copy = arena_copy(&config->arena, key);
+    config->has_operator = true;
+    return copy.data && add_trusted(config, copy) ? ERR_OK : ERR_NO_MEMORY;
 }
 
 bool nats_operator_trusts(const struct nats_config *config, struct slice issuer)

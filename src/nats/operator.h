@@ -10,6 +10,9 @@
 /* Adds an operator that the configuration trusts. ERR_INVALID with words in diag. */
 NODISCARD enum err nats_operator_trust(struct nats_config *config, struct slice token,
                                        struct diag *diag);
+/* Trusts an operator by its public key alone (trusted_keys). Errors as above. */
+NODISCARD enum err nats_operator_trust_key(struct nats_config *config, struct slice key,
+                                           struct diag *diag);
 /* Whether the key belongs to such an operator. */
 bool nats_operator_trusts(const struct nats_config *config, struct slice issuer);
 /* Whether the account may sign with the key. */

@@ -47,6 +47,8 @@ static const struct unit sizes[] = {
 static const struct unit durations_ns[] = {
     {"ns", 1},
     {"us", 1000},
+    {"\xc2\xb5s", 1000}, /* with the micro sign */
+    {"\xce\xbcs", 1000}, /* with the Greek letter */
     {"ms", 1000000},
     {"s", INT64_C(1000000000)},
     {"m", INT64_C(60000000000)},
@@ -90,21 +92,28 @@ enum err server_conf_scalar_integer(struct slice word, int64_t *out)
     return ERR_OK;
 }
 
-/* Adds one "12h" at *at to *total_ns. */
+/* Adds one "12h" or "1.5s" at *at to *total_ns. */
 static enum err duration_part(struct slice word, size_t *at, int64_t *total_ns)
 {
     size_t digits = digits_at(word, *at);
-    size_t unit_at = *at + digits;
+    size_t point = *at + digits;
+    bool has_point = point < word.size && word.data[point] == '.';
+    size_t decimals = has_point ? digits_at(word, point + 1) : 0;
+    size_t unit_at = point + has_point + decimals;
     size_t end = unit_at;
-    while (end < word.size && isalpha(word.data[end]))
+    while (end < word.size && !isdigit(word.data[end]) && word.data[end] != '.')
         end++;
     const struct unit *unit = unit_find(durations_ns, COUNT_OF(durations_ns),
                                         slice_make(word.data + unit_at, end - unit_at));
-    if (digits == 0 || !unit)
+    if (digits + decimals == 0 || !unit)
         return ERR_INVALID;
-    int64_t value;
-    if (!text_parse_i64(slice_make(word.data + *at, digits), &value) ||
+    int64_t value = 0;
+    int64_t fraction_ns = 0;
+    for (size_t i = decimals; i > 0; i--)
+        fraction_ns = (fraction_ns + (word.data[point + i] - '0') * unit->factor) / 10;
+    if ((digits > 0 && !text_parse_i64(slice_make(word.data + *at, digits), &value)) ||
         __builtin_mul_overflow(value, unit->factor, &value) ||
+        __builtin_add_overflow(value, fraction_ns, &value) ||
         __builtin_add_overflow(*total_ns, value, total_ns))
         return ERR_OUT_OF_RANGE;
     *at = end;
@@ -124,7 +133,7 @@ enum err server_conf_scalar_duration_ms(struct slice word, int64_t *out)
         if (err)
             return err;
     } while (at < word.size);
-    *out = total_ns / 1000000;
+    *out = total_ns > 0 ? MAX(total_ns / 1000000, 1) : 0;
     return ERR_OK;
 }
 
@@ -152,6 +161,13 @@ enum err server_conf_scalar_time_ms(const struct server_conf_value *value, int64
                                     int64_t *out)
 {
     bool is_number = value->type == SERVER_CONF_INTEGER;
+    if (value->type == SERVER_CONF_FLOAT) {
+        double time_ms = value->number * (double)unit_ms;
+        if (time_ms < 0 || time_ms >= (double)INT64_MAX)
+            return ERR_OUT_OF_RANGE;
+        *out = time_ms > 0 ? MAX((int64_t)time_ms, 1) : 0;
+        return ERR_OK;
+    }
     if (!is_number && value->type != SERVER_CONF_STRING)
         return ERR_INVALID;
     bool is_bare = text_parse_i64(value->text, out);

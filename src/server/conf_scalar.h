@@ -12,8 +12,8 @@ NODISCARD bool server_conf_scalar_classify(struct slice word, struct server_conf
  * ERR_INVALID when word is no such number, ERR_OUT_OF_RANGE when it does not fit. */
 NODISCARD enum err server_conf_scalar_integer(struct slice word, int64_t *out);
 
-/* Digits with one unit of ns us ms s m h d, several in a row ("1h30m"); no unit means
- * milliseconds. Below a millisecond is rounded down. Errors as above. */
+/* A number with one unit of ns us ms s m h d, or several in a row ("1h30m", "1.5s"); no unit means
+ * milliseconds. The result is rounded down, but a positive time is at least 1. Errors as above. */
 NODISCARD enum err server_conf_scalar_duration_ms(struct slice word, int64_t *out);
 
 /* A time that counts in units of unit_ms: bare digits are that many units, "30m" and "1h30m" are
@@ -21,6 +21,6 @@ NODISCARD enum err server_conf_scalar_duration_ms(struct slice word, int64_t *ou
  * number of units. */
 NODISCARD enum err server_conf_scalar_time(const struct server_conf_value *value, int64_t unit_ms,
                                            int64_t *out);
-/* The same in milliseconds: bare digits are times of unit_ms. */
+/* The same in milliseconds: a bare number, which may have a fraction, counts unit_ms. */
 NODISCARD enum err server_conf_scalar_time_ms(const struct server_conf_value *value,
                                               int64_t unit_ms, int64_t *out);

@@ -64,6 +64,7 @@ struct server_guard_words {
 /* Operator mode of nats-server.conf; NULL: not set. */
 struct server_settings_operator {
     const struct server_conf_value *tokens;
+    const struct server_conf_value *keys; /* trusted_keys, in place of tokens */
     const struct server_conf_value *resolver;
     const struct server_conf_value *preload;
     const struct server_conf_value *tls;

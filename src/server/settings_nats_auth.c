@@ -370,9 +370,7 @@ enum err server_settings_nats_auth_permissions(struct nats_config *config,
 static enum err read_timeout(struct auth *auth, const struct server_conf_value *value)
 {
     int64_t timeout_ms = -1;
-    if (value->type == SERVER_CONF_FLOAT && value->number < AUTH_TIMEOUT_MAX_MS)
-        timeout_ms = (int64_t)(value->number * 1000);
-    else if (server_conf_scalar_time_ms(value, 1000, &timeout_ms) != ERR_OK)
+    if (server_conf_scalar_time_ms(value, 1000, &timeout_ms) != ERR_OK)
         timeout_ms = -1;
     if (timeout_ms < 1 || timeout_ms > AUTH_TIMEOUT_MAX_MS)
         return server_conf_complain(auth->diag, &value->place,

@@ -23,10 +23,13 @@ enum err server_settings_nats_operator(struct server_settings *settings,
     static const char *const resolvers[] = {"resolver", "account_resolver", "accounts_resolver",
                                             NULL};
     static const char *const preloads[] = {"resolver_preload", NULL};
+    static const char *const keys[] = {"trusted", "trusted_keys", NULL};
     static const char *const tls[] = {"resolver_tls", NULL};
     struct server_settings_operator *mode = &settings->nats_operator;
     if (is_one_of(pair->key, operators))
         mode->tokens = &pair->value;
+    else if (is_one_of(pair->key, keys))
+        mode->keys = &pair->value;
     else if (is_one_of(pair->key, resolvers))
         mode->resolver = &pair->value;
     else if (is_one_of(pair->key, preloads))
@@ -73,6 +76,8 @@ static enum err read_token(struct server_settings *settings, struct slice *token
 static enum err trust(struct server_settings *settings, const struct server_conf_value *value,
                       struct diag *diag)
 {
+    if (settings->nats_operator.keys)
+        return place_words(value, nats_operator_trust_key(settings->nats, value->text, diag), diag);
     if (value->type != SERVER_CONF_STRING)
         return server_conf_complain(diag, &value->place, "the operator is a token");
     struct slice token = value->text;
@@ -308,11 +313,14 @@ static enum err add_accounts(struct server_settings *settings, struct diag *diag
 enum err server_settings_nats_operator_finish(struct server_settings *settings, struct diag *diag)
 {
     const struct nats_config *config = settings->nats;
-    const struct server_conf_value *tokens = settings->nats_operator.tokens;
+    const struct server_settings_operator *mode = &settings->nats_operator;
+    const struct server_conf_value *tokens = mode->tokens ? mode->tokens : mode->keys;
     if (!tokens)
         return ERR_OK;
     const char *words = NULL;
-    if (config->accounts.count > 0)
+    if (mode->tokens && mode->keys)
+        words = "'operator' and 'trusted_keys' exclude each other: remove one of them";
+    else if (config->accounts.count > 0)
         words = "operators do not allow Accounts to be configured directly";
     else if (config->users.count > 0 || config->token.data)
         words = "operators do not allow users to be configured directly";

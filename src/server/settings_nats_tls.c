@@ -154,8 +154,8 @@ static enum err read_seconds(struct walk *walk, const char *name,
                              const struct server_conf_value *value, unsigned *out_ms)
 {
     int64_t time_ms = 0;
-    if (value->type == SERVER_CONF_FLOAT)
-        time_ms = (int64_t)(MIN(value->number, 1e6) * 1000);
+    if (value->type == SERVER_CONF_FLOAT && value->number > 1e6)
+        time_ms = 1000000000;
     else if (server_conf_scalar_time_ms(value, 1000, &time_ms) != ERR_OK)
         time_ms = 0;
     if (time_ms < 1 || time_ms > INT32_MAX)

@@ -64,9 +64,7 @@ static enum err read_time(struct walk *walk, const struct server_conf_value *val
                           const char *name, unsigned *out)
 {
     int64_t time_ms = 0;
-    if (value->type == SERVER_CONF_FLOAT)
-        time_ms = (int64_t)(MIN(value->number, (double)TIMEOUT_MAX_MS) * 1000);
-    else if (server_conf_scalar_time_ms(value, 1000, &time_ms) != ERR_OK)
+    if (server_conf_scalar_time_ms(value, 1000, &time_ms) != ERR_OK)
         time_ms = 0;
     if (time_ms < 1 || time_ms > TIMEOUT_MAX_MS)
         return server_conf_complain(walk->diag, &value->place,

@@ -181,6 +181,13 @@ class Life(unittest.TestCase):
         client.flush()
         return client
 
+    def test_an_operator_is_trusted_by_its_key(self):
+        rest = configuration().partition("\n")[2]
+        program = self.start(f'trusted_keys: ["{OPERATOR.public}"]\n{rest}')
+        self.assertEqual(self.client(program, user(USER), USER).flush(), b"")
+        with nats.Client(program.port) as client:
+            self.assertEqual(client.until_closed(), VIOLATION)
+
     def test_a_token_expires(self):
         program = self.start(configuration())
         client = self.client(program, user(USER, exp=int(time.time()) + 2), USER)

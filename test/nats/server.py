@@ -7,6 +7,7 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 import unittest
@@ -130,6 +131,34 @@ class NatsServer(unittest.TestCase):
             program.signal(signal.SIGTERM)
             self.assertEqual(program.wait(), 0)
         self.assertEqual([path.name for path in place.glob("leatd-*")], ["leatd-others"])
+
+    def test_a_second_server_in_the_same_folder_is_told_the_option(self):
+        first = self.start("-js")
+        code, printed = leatd.run(["nats-server", "-js", "-a", "127.0.0.1", "-p", "-1"],
+                                  cwd=first.folder)
+        self.assertNotEqual(code, 0)
+        self.assertIn("-sd DIR", printed)
+
+    @unittest.skipUnless(pathlib.Path("/proc/net/if_inet6").exists() and "0" * 31 + "1" in
+                         pathlib.Path("/proc/net/if_inet6").read_text(), "no IPv6 on loopback")
+    def test_the_wildcard_address_accepts_both_families(self):
+        program = self.start("-a", "0.0.0.0", "-m", "-1", "--user", "u", "--pass", "p")
+        self.assertIn("connections on 0.0.0.0:", program.said)
+        for host in ("::1", "127.0.0.1"):
+            socket.create_connection((host, int(program.monitoring.split(":")[1]))).close()
+            with socket.create_connection((host, program.port)) as peer, peer.makefile() as lines:
+                self.assertEqual(json.loads(lines.readline()[5:])["client_ip"], host)
+
+    def test_durations_may_have_fractions(self):
+        with tempfile.NamedTemporaryFile("w") as file:
+            file.write('ping_interval: "1.5m"\nwrite_deadline: "500us"\n'
+                       'lame_duck_duration: "1m.25s"\nauthorization { timeout: 0.0001 }\n')
+            file.flush()
+            code, printed = leatd.run(["--check", file.name])
+        self.assertEqual(code, 0, printed)
+        for name, time_ms in ("ping_interval", 90000), ("write_deadline", 1), (
+                "lame_duck_duration", 60250):
+            self.assertRegex(printed, rf"\n{name} +{time_ms} ")
 
     def test_login_on_the_command_line(self):
         program = self.start("--user", "u", "--pass", "p")
