@@ -11,6 +11,8 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+import layout_seams
+
 LINES_MAX = 720
 COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
@@ -503,6 +505,13 @@ def check_documents(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
                 yield Finding(path, number, "document", f"there is no function {name}()")
 
 
+def check_seams(tree: Tree) -> Iterator[Finding]:
+    path = pathlib.Path("test/SEAMS.md")
+    if (tree.root / path).exists():
+        for number, problem in layout_seams.problems(tree.root / path):
+            yield Finding(path, number, "seams", problem)
+
+
 # --- rules on object files --------------------------------------------------------------------
 
 
@@ -541,7 +550,7 @@ def check_all(root: pathlib.Path | str, build: pathlib.Path | None = None) -> li
                   check_includes(tree), check_headers_alone(tree, build), check_calls(tree),
                   check_typedefs(tree), check_functions(tree, functions),
                   check_names(tree, functions), check_handlers(tree, functions),
-                  check_documents(tree, functions)):
+                  check_documents(tree, functions), check_seams(tree)):
         findings.extend(found)
     if build and is_plain(build):
         findings.extend(check_globals(build))

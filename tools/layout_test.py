@@ -74,6 +74,20 @@ class Rules(unittest.TestCase):
         self.fires("document", {"ARCHITECTURE.md": "1. `store_log_go()` goes.\n"})
         self.silent({"ARCHITECTURE.md": "1. `slice_size()` and `fdatasync` count.\n"})
 
+    def test_seams(self):
+        def page(cell, target="x.py#test_it"):
+            return {"test/x.py": f'"""A test."""\n# {layout.SPDX}\ndef test_it():\n    pass\n',
+                    "docs/a.md": "## Known limits\n",
+                    "test/SEAMS.md": "| capability | restart | growth |\n|---|---|---|\n"
+                                     f"| SQL | {cell} | limit: [b] |\n\n[a]: {target}\n"
+                                     "[b]: ../docs/a.md#known-limits\n"}
+        for cell in ("[a]", "[a]; limit: [b]", "n/a: it stores nothing"):
+            self.silent(page(cell))
+        for cell in ("", "n/a:", "[c]", "[b]", "limit: [a]"):
+            self.fires("seams", page(cell))
+        for target in ("x.py#test_other", "y.py#test_it"):
+            self.fires("seams", page("[a]", target))
+
     def test_headers(self):
         self.fires("pragma-once", {"src/store/x.h": HEAD + "int store_x_get(void);\n"})
         self.fires("header-alone", {

@@ -2,6 +2,7 @@
 """Installs Leat in every way that docs/install.md names, uses it, upgrades and removes it."""
 # SPDX-License-Identifier: Apache-2.0
 import concurrent.futures
+import functools
 import json
 import os
 import pathlib
@@ -15,6 +16,9 @@ import unittest
 
 sys.dont_write_bytecode = True
 import machine
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from seams import capabilities
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # dev starts this file with mounts of its own: the files are in memory and go with the last process.
@@ -64,12 +68,19 @@ class Files:
             run("git", "-C", self.clone, "checkout", "--quiet", "--force", commit)
             self.watch.say("the packages of this commit, and a Debian to install them in")
             self.new = self.package(self.clone, "new")
-            self.watch.say("the packages of a release archive")
-            self.archive.mkdir(parents=True)
-            run("sh", "-c", f"git -C {self.clone} archive HEAD | tar -x -C {self.archive}")
-            self.again = self.package(self.archive, "again")
             self.base = debian.result()
+        here = ROOT / "test/package"
+        run("gcc", "-o", FOLDER / "confine", here / "confine.c")
+        run(sys.executable, here / "unit_filter.py", self.clone / "etc/leat.service",
+            FOLDER / "leat.bpf")
         self.watch.say("the tests")
+
+    @functools.cached_property
+    def again(self):
+        self.watch.say("the packages of a release archive")
+        self.archive.mkdir(parents=True)
+        run("sh", "-c", f"git -C {self.clone} archive HEAD | tar -x -C {self.archive}")
+        return self.package(self.archive, "again")
 
     def has_commit(self, name):
         return subprocess.run(["git", "-C", self.clone, "rev-parse", "--verify", "--quiet", name],
@@ -118,6 +129,12 @@ class LifeTest(unittest.TestCase):
         self.addCleanup(started.close)
         return started
 
+    def capabilities(self, *steps):
+        """Runs the workloads of test/seams against the server of the machine."""
+        run("nsenter", f"--target={self.host.leader}", "--net", sys.executable, "-B",
+            ROOT / "test/seams/installed.py", *steps,
+            env={**os.environ, "PYTHONPATH": str(ROOT / "test")})
+
     def eventually(self, check, words):
         deadline = time.monotonic() + DEADLINE_S
         while not (found := check()):
@@ -163,6 +180,21 @@ class PackageTest(LifeTest):
         self.host.run("sh", "-c", "! test -e /etc/leat && ! test -e /usr/bin/leatd")
         self.install("new/leat")
         self.assertEqual(self.consume("orders"), values)
+
+    def test_every_capability_under_the_restrictions_of_the_unit(self):
+        self.install("new/leat")
+        self.host.run("sh", "-c", "cat > /etc/leat/leat.conf",
+                      stdin=f"data: /var/lib/leat\nkafka {{ {capabilities.SETTINGS} }}\n")
+        self.host.run("systemctl", "restart", "leat")
+        status = self.host.run("sh", "-c", "cat /proc/$(cat /run/leat.pid)/status").stdout
+        self.assertIn("Seccomp:\t2", status)
+        self.capabilities("write", "check", "use")
+        self.host.run("leat", "backup", "/srv/backup", "--data", "/var/lib/leat")
+        self.host.run("systemctl", "stop", "leat")
+        self.host.run("sh", "-c", "rm -r /var/lib/leat && cp -a /srv/backup /var/lib/leat && "
+                                  "chown -R leat: /var/lib/leat")
+        self.host.run("systemctl", "start", "leat")
+        self.capabilities("check", "use")
 
     def test_upgraded_while_a_producer_writes(self):
         self.install("old/leat")
@@ -218,6 +250,7 @@ class SourceTest(LifeTest):
 
     def test_cmake_install(self):
         root = FOLDER / "root"
+        self.assertTrue(files.again)
         run("cmake", "--install", files.archive / "build/release", "--prefix", "/opt/leat",
             env={**os.environ, "DESTDIR": str(root)})
         self.assertIn("/opt/leat/bin/leatd --config /opt/leat/etc/leat/leat.conf",
@@ -289,6 +322,13 @@ class ImageTest(LifeTest):
         self.wait_for("ready in .* NATS on 0.0.0.0:4222", lines)
         self.assertIn("advertises localhost:9092, which answers",
                       self.host.run("leat", "doctor").stdout)
+
+    def test_every_capability(self):
+        self.host.path("tmp/leat.conf").write_text(
+            f'http: "127.0.0.1:8222"\nkafka {{ {capabilities.SETTINGS} }}\n')
+        _, lines = self.start("leatd", "--config", "/tmp/leat.conf")
+        self.wait_for("ready in", lines)
+        self.capabilities("write", "check", "use")
 
     def kafka(self, script, shell, commands):
         """What Testcontainers' modules for Kafka do: the container waits for a script."""

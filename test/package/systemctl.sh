@@ -44,12 +44,19 @@ await() {
     done
 }
 
+# What ProtectSystem=strict, PrivateTmp, ProcSubset and StateDirectory mean for the service.
+# shellcheck disable=SC2016  # the shell of the service expands these
+restrict='
+    mount --bind "$0" "$0" && mount -o remount,bind,ro / && mount -t tmpfs tmpfs /tmp &&
+    mount -t proc -o subset=pid,hidepid=invisible proc /proc && exec "$@"'
+
 start() {
     is_active && return
-    # The unit's words are a command line.
+    # The unit's words are a command line. life.py has built the filter of its system calls.
     # shellcheck disable=SC2046
-    setpriv --reuid="$(value User)" --regid="$(value Group)" --init-groups \
-        $(value ExecStart) </dev/null >"$log" 2>&1 &
+    unshare --mount sh -c "$restrict" "/var/lib/$(value StateDirectory)" \
+        setpriv --reuid="$(value User)" --regid="$(value Group)" --init-groups \
+        /mnt/confine /mnt/leat.bpf $(value ExecStart) </dev/null >"$log" 2>&1 &
     echo $! >"$process_file"
     await is_ready
 }

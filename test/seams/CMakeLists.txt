@@ -1,0 +1,8 @@
+# The workload of every capability in the contexts of test/SEAMS.md.
+if(NOT TARGET leatd OR NOT TARGET leat)
+  return()
+endif()
+include(${CMAKE_SOURCE_DIR}/test/lib/talk.cmake)
+
+leat_talk(NAME talk_seams SCRIPT contexts.py LABEL talk TIMEOUT 300 ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME crash_seams_shortage SCRIPT shortage.py LABEL crash TIMEOUT 300)

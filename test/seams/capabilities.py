@@ -1,0 +1,419 @@
+"""A small workload for each capability, which contexts.py and the package tests run."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# write() makes requests, removals among them, and waits for each answer. check() asserts that every
+# answered request still holds, and changes nothing. use() makes one more request that writes.
+import base64
+import http.client
+import json
+import time
+import unittest
+import uuid
+
+from lib import api
+from lib import batch
+from lib import case
+from lib import jetstream
+from lib import transactional
+
+TIMEOUT_S = 30 * case.SLOWER
+HOUR_NS = 3600 * 10**9
+CONTROL = 0x20
+expect = unittest.TestCase()
+expect.maxDiff = None
+
+
+class Site:
+    """The ports of a server, and clients that are connected to them as one user."""
+
+    def __init__(self, kafka_port, nats_port, http_port, user=None, **limits):
+        """The password of a user is the user's name. timeout_s limits each request, and patience_s
+        the wait for background work."""
+        self.http_port, self.user = http_port, user
+        self.timeout_s = timeout_s = limits.get("timeout_s", TIMEOUT_S)
+        self.patience_s = limits.get("patience_s", timeout_s)
+        self.kafka = api.Client(kafka_port, timeout_s=timeout_s)
+        if user:
+            expect.assertEqual(self.kafka.login(user, user)["error_code"], 0)
+        login = {"user": user, "pass": user} if user else {}
+        self.nats = jetstream.Client(nats_port, timeout_s=timeout_s, **login)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.kafka.close()
+        self.nats.close()
+
+    def until(self, read, wanted):
+        """For results of background work, and for coordinators that are still loading."""
+        case.eventually(lambda: read() == wanted, self.patience_s)
+        expect.assertEqual(read(), wanted)
+
+    def http(self, method, path, body=None):
+        client = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=self.timeout_s)
+        headers = {"Content-Type": "application/json"}
+        if self.user:
+            login = f"{self.user}:{self.user}".encode()
+            headers["Authorization"] = "Basic " + base64.b64encode(login).decode()
+        try:
+            client.request(method, path, None if body is None else json.dumps(body), headers)
+            answer = client.getresponse()
+            text = answer.read().decode(errors="replace")
+        finally:
+            client.close()
+        expect.assertEqual(answer.status, 200, f"{path}: {text}")
+        return text
+
+    def sql(self, query):
+        lines = self.http("POST", "/api/v1/sql", {"sql": query}).splitlines()
+        return [list(json.loads(line).values()) for line in lines]
+
+    def create(self, topic, **settings):
+        settings = {name.replace("_", "."): value for name, value in settings.items()}
+        expect.assertEqual(self.kafka.create_topic(topic, 1, settings)[0], 0, topic)
+
+    def produce(self, topic, *pairs):
+        data = batch.build([(key, value, ()) for key, value in pairs], int(time.time() * 1000))
+        expect.assertEqual(self.kafka.produce(topic, 0, data)[0], 0, topic)
+
+    def consume(self, topic, offset=0):
+        """The (key, value) pairs that a consumer with read_committed gets."""
+        pairs = []
+        while True:
+            part = self.kafka.ask(
+                "Fetch", 12, isolation_level=1, max_bytes=1 << 20, session_epoch=-1, topics=[
+                    {"topic": topic, "partitions": [{"partition": 0, "fetch_offset": offset,
+                                                     "partition_max_bytes": 1 << 20}]}]
+            )["responses"][0]["partitions"][0]
+            expect.assertEqual(part["error_code"], 0, topic)
+            if not part["records"]:
+                return pairs
+            aborted = {each["producer_id"] for each in part["aborted_transactions"] or ()}
+            for one in batch.split(part["records"]):
+                if not one.attributes & CONTROL and one.producer_id not in aborted:
+                    pairs += [(key, value) for at, key, value, _ in one.records() if at >= offset]
+                offset = one.offset + one.last_delta + 1
+
+    def add_stream(self, name, **config):
+        if not config.keys() & {"mirror", "sources"}:
+            config.setdefault("subjects", [f"{name}.>"])
+        self.nats.must(f"STREAM.CREATE.{name}", {"name": name, **config})
+
+    def publish(self, subject, body, *headers):
+        expect.assertNotIn("error", self.nats.request(subject, body, headers).json())
+
+    def messages(self, stream):
+        """{sequence: body}"""
+        found = {}
+        while message := self.nats.api(f"STREAM.MSG.GET.{stream}", {
+                "seq": max(found, default=0) + 1, "next_by_subj": ">"}).get("message"):
+            found[message["seq"]] = base64.b64decode(message.get("data", ""))
+        return found
+
+
+def unique():
+    return uuid.uuid4().hex
+
+
+class Records:
+    def write(self, site):
+        for topic in ("records", "records-deleted", "records-more"):
+            site.create(topic)
+            site.produce(topic, (b"\0\xff", b"0"), (None, b"1"), (b"k", None))
+        expect.assertEqual(site.kafka.delete_records("records", 0, 1)[1], 0)
+        expect.assertEqual(site.kafka.delete_topic("records-deleted"), 0)
+
+    def check(self, site):
+        expect.assertEqual(site.consume("records", 1), [(None, b"1"), (b"k", None)])
+        expect.assertEqual(site.kafka.list_offset("records", 0, -2)[2], 1)
+        expect.assertNotEqual(site.kafka.list_offset("records-deleted", 0, -2)[0], 0)
+
+    def use(self, site):
+        site.produce("records-more", (None, b"more"))
+
+
+class Transactions:
+    """A committed, an aborted and an open transaction; SQL sees what read_committed sees."""
+
+    def transact(self, site, name, topic, commit):
+        producers = []
+        site.until(lambda: producers.append(transactional.Producer(site.kafka, name, 2))
+                   or producers[-1].code, 0)
+        expect.assertEqual(producers[-1].produce(topic), 0)
+        if commit is not None:
+            expect.assertEqual(producers[-1].end(commit), 0)
+
+    def write(self, site):
+        site.create("transactions")
+        site.create("transactions-more")
+        for name, commit in (("committed", True), ("aborted", False), ("open", None)):
+            self.transact(site, name, "transactions", commit)
+
+    def check(self, site):
+        site.until(lambda: site.consume("transactions"), [(None, b"x")])
+        expect.assertEqual(site.sql("SELECT count(*) FROM transactions"), [[1]])
+
+    def use(self, site):
+        self.transact(site, unique(), "transactions-more", True)
+
+
+class Compaction:
+    def write(self, site):
+        site.create("compacted", cleanup_policy="compact", min_cleanable_dirty_ratio="0",
+                    segment_ms="1")
+        for number in range(3):
+            site.produce("compacted", (b"kept", b"%d" % number), (b"deleted", b"x"))
+        site.produce("compacted", (b"deleted", None))
+
+        def is_compacted():
+            self.use(site)
+            return (b"kept", b"0") not in site.consume("compacted")
+        site.until(is_compacted, True)
+
+    def check(self, site):
+        last = dict(site.consume("compacted"))
+        expect.assertEqual((last.get(b"kept"), last.get(b"deleted")), (b"2", None))
+
+    def use(self, site):
+        site.produce("compacted", (b"more", b"x"))
+
+
+class Groups:
+    def commit(self, site, group, offset):
+        site.until(lambda: site.kafka.ask(
+            "OffsetCommit", 9, group_id=group, generation_id_or_member_epoch=-1, topics=[
+                {"name": "grouped", "partitions": [
+                    {"partition_index": 0, "committed_offset": offset}]}]
+        )["topics"][0]["partitions"][0]["error_code"], 0)
+
+    def committed(self, site, group):
+        found = site.kafka.ask("OffsetFetch", 9, groups=[{"group_id": group, "topics": None}])
+        return found["groups"][0]["error_code"] or [
+            part["committed_offset"] for topic in found["groups"][0]["topics"]
+            for part in topic["partitions"]]
+
+    def write(self, site):
+        site.create("grouped")
+        self.commit(site, "größe", 7)
+        self.commit(site, "deleted", 8)
+        answer = site.kafka.ask("DeleteGroups", groups_names=["deleted"])
+        expect.assertEqual(answer["results"][0]["error_code"], 0)
+
+    def check(self, site):
+        site.until(lambda: self.committed(site, "größe"), [7])
+        site.until(lambda: self.committed(site, "deleted"), [])
+
+    def use(self, site):
+        self.commit(site, "more", 1)
+
+
+class CoreNats:
+    def write(self, site):
+        """It stores nothing."""
+
+    def check(self, site):
+        sid = site.nats.subscribe("größe.*", "workers")
+        site.nats.publish("größe.1", b"\0\xff", [("Name", "value")])
+        message = site.nats.next(sid)
+        site.nats.unsubscribe(sid)
+        expect.assertEqual((message.data, message.header("Name")), (b"\0\xff", "value"))
+
+    use = check
+
+
+class Subjects:
+    """Topics as subjects."""
+
+    def write(self, site):
+        site.create("bound", nats_subjects="bound.>")
+        site.create("viewed")
+        site.publish("bound.größe", b"\0\xff")
+
+    def check(self, site):
+        expect.assertEqual(site.consume("bound"), [("bound.größe".encode(), b"\0\xff")])
+
+    def use(self, site):
+        site.publish("kafka.viewed", "more")
+
+
+class Streams:
+    def write(self, site):
+        for name in ("stream", "stream-deleted", "stream-more"):
+            site.add_stream(name, duplicate_window=HOUR_NS)
+        for subject in ("a", "purged", "a", "größe"):
+            site.publish(f"stream.{subject}", subject, ("Nats-Msg-Id", unique()))
+        site.produce("stream", (b"stream.kafka", b"\0\xff"))
+        site.publish("stream.a", "once", ("Nats-Msg-Id", "once"))
+        site.nats.must("STREAM.PURGE.stream", {"filter": "stream.purged"})
+        site.nats.must("STREAM.MSG.DELETE.stream", {"seq": 3})
+        site.nats.must("STREAM.DELETE.stream-deleted")
+
+    def check(self, site):
+        bodies = {1: b"a", 4: "größe".encode(), 5: b"\0\xff", 6: b"once"}
+        expect.assertEqual(site.messages("stream"), bodies)
+        expect.assertEqual([value for _, value in site.consume("stream")], list(bodies.values()))
+        expect.assertIn("error", site.nats.api("STREAM.INFO.stream-deleted"))
+
+    def use(self, site):
+        site.publish("stream-more.a", "more")
+
+
+class Consumers:
+    def add(self, site, name, **config):
+        site.nats.must(f"CONSUMER.CREATE.jobs.{name}", {"stream_name": "jobs", "config": {
+            "name": name, "ack_policy": "explicit", "ack_wait": HOUR_NS,
+            "inactive_threshold": HOUR_NS, **config}})
+
+    def write(self, site):
+        site.add_stream("jobs", retention="interest")
+        self.add(site, "named")
+        self.add(site, "deleted", durable_name="deleted")
+        site.publish("jobs.a", "1")
+        site.publish("jobs.a", "2")
+        site.produce("jobs", (b"jobs.a", b"\0\xff"))
+        messages, _ = site.nats.pull("jobs", "named", 3, site.timeout_s)
+        expect.assertEqual([each.data for each in messages], [b"1", b"2", b"\0\xff"])
+        site.nats.request(messages[1].reply, "+ACK")
+        site.nats.must("CONSUMER.DELETE.jobs.deleted")
+
+    def check(self, site):
+        info = site.nats.must("CONSUMER.INFO.jobs.named")
+        expect.assertEqual((info["num_ack_pending"], info["num_pending"]), (2, 0))
+        expect.assertIn("error", site.nats.api("CONSUMER.INFO.jobs.deleted"))
+        site.until(lambda: site.messages("jobs"), {1: b"1", 3: b"\0\xff"})
+
+    def use(self, site):
+        self.add(site, unique(), deliver_policy="new")
+
+
+class Buckets:
+    def write(self, site):
+        for kind, name, subjects in (("KV", "prices", "$KV.prices.>"), ("OBJ", "files",
+                                                                        "$O.files.*.>")):
+            site.add_stream(f"{kind}_{name}", subjects=[subjects], allow_rollup_hdrs=True,
+                            allow_direct=True, discard="new",
+                            max_msgs_per_subject=1 if kind == "KV" else -1)
+        site.publish("$KV.prices.apple", "1")
+        site.publish("$KV.prices.apple", "2", ("Nats-Expected-Last-Subject-Sequence", 1))
+        site.produce("KV_prices", (b"pear", b"\0\xff"))
+        site.publish("$KV.prices.plum", "3")
+        site.publish("$KV.prices.plum", "", ("KV-Operation", "PURGE"), ("Nats-Rollup", "sub"))
+        for version in ("old", "new"):
+            site.publish(f"$O.files.C.{version}", version)
+            site.publish("$O.files.M.bmFtZQ==", json.dumps(version), ("Nats-Rollup", "sub"))
+        site.nats.must("STREAM.PURGE.OBJ_files", {"filter": "$O.files.C.old"})
+
+    def check(self, site):
+        for key, value in (("apple", b"2"), ("pear", b"\0\xff"), ("plum", b"")):
+            found = site.nats.request(f"$JS.API.DIRECT.GET.KV_prices.$KV.prices.{key}")
+            expect.assertEqual((found.status, found.data), ("", value))
+        expect.assertEqual(site.messages("OBJ_files"), {3: b"new", 4: b'"new"'})
+
+    def use(self, site):
+        site.publish("$KV.prices.more", "more")
+
+
+class Mirrors:
+    def write(self, site):
+        site.add_stream("origin")
+        site.produce("origin", (b"origin.a", b"1"))
+        site.publish("origin.b", b"\0\xff")
+        site.add_stream("mirror", mirror={"name": "origin"})
+        site.add_stream("sourced", sources=[{"name": "origin", "filter_subject": "origin.b"}])
+        self.check(site)
+
+    def check(self, site):
+        site.until(lambda: list(site.messages("mirror").values())[:2], [b"1", b"\0\xff"])
+        site.until(lambda: site.messages("sourced"), {1: b"\0\xff"})
+
+    def use(self, site):
+        site.publish("origin.a", "more")
+        site.until(lambda: site.messages("mirror"), site.messages("origin"))
+
+
+class Schemas:
+    def register(self, site, subject, schema):
+        site.http("POST", f"/subjects/{subject}/versions", {"schema": schema})
+
+    def write(self, site):
+        self.register(site, "kept-value", '"long"')
+        self.register(site, "deleted-value", '"int"')
+        site.http("DELETE", "/subjects/deleted-value")
+
+    def check(self, site):
+        expect.assertNotIn("deleted-value", site.http("GET", "/subjects"))
+        expect.assertEqual(site.http("GET", "/subjects/kept-value/versions/1/schema"), '"long"')
+
+    def use(self, site):
+        self.register(site, unique(), '"string"')
+
+
+class Sql:
+    def write(self, site):
+        site.create("queried")
+        site.produce("queried", *((None, b'{"n":%d}' % (2**53 + number)) for number in range(3)))
+
+    def check(self, site):
+        expect.assertEqual(site.sql("SELECT n FROM queried ORDER BY n % 2, n"),
+                           [[2**53], [2**53 + 2], [2**53 + 1]])
+
+    use = check
+
+
+class Console:
+    """The requests that the pages of the console send."""
+
+    def write(self, site):
+        for topic in ("console", "console-deleted", "console-more"):
+            site.http("POST", f"/api/v1/topics/create?topic={topic}")
+        site.http("POST", "/api/v1/publish?topic=console", 1)
+        site.http("POST", "/api/v1/topics/delete?topic=console-deleted")
+
+    def check(self, site):
+        site.http("GET", "/api/v1/console")
+        expect.assertEqual(site.consume("console"), [(None, b"1")])
+        expect.assertNotEqual(site.kafka.list_offset("console-deleted", 0, -2)[0], 0)
+
+    def use(self, site):
+        site.http("POST", "/api/v1/publish?topic=console-more", 1)
+
+
+class Acls:
+    """Needs a server with an authorizer."""
+
+    def rule(self, name):
+        return {"resource_type": 2, "resource_name": name, "resource_pattern_type": 3,
+                "principal": "User:größe", "host": "*", "operation": 3, "permission_type": 2}
+
+    def add(self, site, name):
+        answer = site.kafka.ask("CreateAcls", creations=[self.rule(name)])
+        expect.assertEqual(answer["results"][0]["error_code"], 0)
+
+    def write(self, site):
+        self.add(site, "acl-kept")
+        self.add(site, "acl-deleted")
+        site.kafka.ask("DeleteAcls", filters=[
+            {"resource_type_filter": 2, "resource_name_filter": "acl-deleted",
+             "pattern_type_filter": 3, "principal_filter": None, "host_filter": None,
+             "operation": 1, "permission_type": 1}])
+
+    def check(self, site):
+        expect.assertEqual(site.sql("SELECT name FROM sys.acls WHERE name LIKE 'acl-%'"),
+                           [["acl-kept"]])
+
+    def use(self, site):
+        self.add(site, unique())
+
+
+ALL = [kind() for kind in (Records, Transactions, Compaction, Groups, CoreNats, Subjects, Streams,
+                           Consumers, Buckets, Mirrors, Schemas, Sql, Console, Acls)]
+# The settings that the workloads need, for a block `kafka` of leat.conf.
+SETTINGS = """
+    authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+    super.users: "User:ANONYMOUS;User:admin;User:ann"
+    offsets.topic.num.partitions: 1
+    transaction.state.log.num.partitions: 1
+    log.cleaner.backoff.ms: 50
+    log.retention.check.interval.ms: 50
+"""

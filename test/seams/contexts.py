@@ -1,0 +1,83 @@
+"""Runs the workload of every capability in the contexts of test/SEAMS.md that need one server."""
+# SPDX-License-Identifier: Apache-2.0
+import shutil
+import unittest
+
+from lib import case
+from lib import command
+from lib import leatd
+from seams import capabilities
+
+ACCOUNTS = """
+authorization { users: [{ user: admin, password: admin }] }
+accounts { SHOP { jetstream: enabled, users: [{ user: ann, password: ann }] } }
+"""
+KAFKA_USERS = "sasl.enabled.mechanisms: PLAIN, users { admin: admin }"
+
+
+class Server(leatd.Server):
+    def __init__(self, has_accounts=False, **options):
+        super().__init__(listens=False, nats=True, **options)
+        self.http_port = leatd.free_port()
+        protocol = "SASL_PLAINTEXT" if has_accounts else "PLAINTEXT"
+        self.config = f"""
+            listen: "127.0.0.1:{self.nats_port}"
+            http: "127.0.0.1:{self.http_port}"
+            jetstream: enabled
+            {ACCOUNTS if has_accounts else ""}
+            kafka {{
+                listeners: "{protocol}://{self.address}"
+                {KAFKA_USERS if has_accounts else ""}
+                {capabilities.SETTINGS}
+            }}"""
+
+    def site(self, user=None, **options):
+        return capabilities.Site(self.port, self.nats_port, self.http_port, user, **options)
+
+
+class ContextCase(unittest.TestCase):
+    def server(self, **options):
+        server = Server(**options)
+        self.addCleanup(server.close)
+        self.addCleanup(lambda: case.has_failed(self) and print(server.tail()))
+        return server
+
+    def each(self, server, *steps, user=None, of=capabilities.ALL):
+        for capability in of:
+            for step in steps:
+                with self.subTest(type(capability).__name__, step=step), server.site(user) as site:
+                    getattr(capability, step)(site)
+
+
+class ContextsTest(ContextCase):
+    def test_restart(self):
+        for is_killed in (True, False):
+            server = self.server().start()
+            self.each(server, "write")
+            for _ in range(2):
+                server.restart(kill=is_killed)
+                self.each(server, "check", "use", "check")
+
+    def test_backup(self):
+        server, restored = self.server().start(), self.server()
+        self.each(server, "write")
+        done = command.run(server.address, "backup", restored.data, "--data", server.data)
+        self.assertEqual(done.code, 0, done)
+        server.kill()
+        shutil.rmtree(server.data)
+        self.each(restored.start(), "check", "use", "check")
+
+    def test_accounts(self):
+        """The same names in $G and in an account are different objects."""
+        server = self.server(has_accounts=True).start()
+        global_only = (capabilities.Subjects, capabilities.Schemas, capabilities.Acls)
+        own = [each for each in capabilities.ALL if not isinstance(each, global_only)]
+        self.each(server, "write", user="admin")
+        self.each(server, "write", user="ann", of=own)
+        server.restart(kill=True)
+        self.each(server, "check", "use", "check", user="admin")
+        self.each(server, "check", "use", "check", user="ann", of=own)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,90 @@
+"""Damages one file of a stopped server at a time, beside the workloads of all capabilities."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# LEAT_DAMAGES=0 tries every file in every way; by default the seed chooses a few.
+import os
+import random
+import shutil
+import unittest
+
+from lib import case
+from lib import leatd
+from lib import seed
+from seams import capabilities
+from seams import contexts
+
+DAMAGES = int(os.environ.get("LEAT_DAMAGES", "8"))
+
+
+def flip(path, data, size):
+    path.write_bytes(data[:size // 2] + bytes([data[size // 2] ^ 1]) + data[size // 2 + 1:])
+
+
+def shorten(path, data, size):
+    path.write_bytes(data[:size // 2])
+
+
+def remove(path, data, size):
+    path.unlink()
+
+
+def failing(server):
+    """The capabilities whose check fails. Waits for background work are cut short."""
+    names = []
+    for capability in capabilities.ALL:
+        try:
+            with server.site(patience_s=0.5 * case.SLOWER) as site:
+                capability.check(site)
+        except AssertionError:
+            names.append(type(capability).__name__)
+    return names
+
+
+def files_of(folder):
+    return {path.relative_to(folder) for path in folder.rglob("*") if path.is_file()}
+
+
+class DamageTest(contexts.ContextCase):
+    def attempt(self, server, sound, name, damage):
+        shutil.rmtree(server.data)
+        shutil.copytree(sound, server.data)
+        data = (sound / name).read_bytes()
+        damage(server.data / name, data, len(data.rstrip(b"\0")))
+        server.lines.clear()
+        try:
+            server.start()
+        except leatd.ServerError:
+            self.assertIn(str(server.data), server.tail(), "the refusal names the place")
+            self.assertEqual(files_of(sound) - files_of(server.data) - {name}, set())
+            return
+        failed = []
+
+        def is_local_and_reported():
+            failed[:] = failing(server)
+            is_reported = any(" WARN " in line or " ERROR " in line for line in server.lines)
+            return len(failed) <= (is_reported and name.parts[0] == "logs")
+        self.assertTrue(case.eventually(is_local_and_reported, capabilities.TIMEOUT_S), failed)
+        self.assertEqual(server.stop(), 0)
+        if failed:
+            (server.data / name).write_bytes(data)
+            self.each(server.start(), "check")
+            self.assertEqual(server.stop(), 0)
+
+    def test_damage_is_reported_stays_local_and_deletes_nothing(self):
+        """Only a segment can cost anything, only its own capability, and only until it is back."""
+        server = self.server().start()
+        self.each(server, "write")
+        self.assertEqual(server.stop(), 0)
+        sound = shutil.copytree(server.data, server.folder / "sound")
+        attempts = [(name, damage) for name in sorted(files_of(sound))
+                    if (sound / name).read_bytes().rstrip(b"\0")
+                    for damage in (flip, shorten, remove)]
+        if DAMAGES:
+            attempts = random.Random(seed.SEED).sample(attempts, DAMAGES)
+        for name, damage in attempts:
+            with self.subTest(str(name), damage=damage.__name__, LEAT_SEED=seed.SEED):
+                self.attempt(server, sound, name, damage)
+
+
+if __name__ == "__main__":
+    unittest.main()
