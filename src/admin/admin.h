@@ -24,7 +24,8 @@ enum admin_method {
 enum admin_rule {
     ADMIN_TREE = 1,  /* the page answers for the paths below its own too */
     ADMIN_KNOWN = 2, /* it is told who asks; where users log in, they do so here */
-    ADMIN_LOCAL = 4, /* who did not log in must have asked this machine for "localhost" */
+    ADMIN_LOCAL = 4, /* a caller without a login must be on this machine or a trusted network */
+    ADMIN_OPEN = 8,  /* anybody may ask; a page that is neither open nor known is refused */
 };
 
 /* What requests to a page do, for the audit log: of answers with status 2xx it tells that something
@@ -64,6 +65,7 @@ struct admin_options {
     struct slice base_path; /* before every page's; empty or "/..." without a slash at its end */
     admin_login_fn login;   /* NULL: nobody logs in */
     void *login_arg;
+    struct slice trusted_networks; /* for ADMIN_LOCAL: "10.0.0.0/8,fd00::/8"; null: none */
 };
 
 NODISCARD enum err admin_open(const struct admin_options *options, struct admin **out);
@@ -109,6 +111,11 @@ struct slice admin_rest(const struct admin_call *call);
 const struct security_principal *admin_principal(const struct admin_call *call);
 /* From where; NULL: the connection is gone, or there was none. */
 const struct sockaddr_storage *admin_peer(const struct admin_call *call);
+
+/* The TLS session, if the client has shown a verified certificate; else NULL. */
+const struct ssl_st *admin_certified(const struct admin_call *call);
+/* security_tls_user() of that session. */
+NODISCARD enum err admin_certified_user(const struct admin_call *call, struct text *out);
 
 /* What this request does, where that is not the same for all of the page's; valid until the answer.
  */

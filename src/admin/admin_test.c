@@ -97,9 +97,10 @@ static int setup(void **state)
                                          .methods = ADMIN_GET | ADMIN_POST,
                                          .rules = ADMIN_TREE | ADMIN_KNOWN | ADMIN_LOCAL,
                                          .body_size_max = 100000};
-    world->list[1] = (struct admin_page){.path = "/pieces", .fn = pieces};
-    world->list[2] = (struct admin_page){.path = "/later", .fn = later, .arg = world};
-    world->list[3] = (struct admin_page){.path = "/echo/deep", .fn = pieces};
+    world->list[1] = (struct admin_page){.path = "/pieces", .fn = pieces, .rules = ADMIN_OPEN};
+    world->list[2] =
+        (struct admin_page){.path = "/later", .fn = later, .arg = world, .rules = ADMIN_OPEN};
+    world->list[3] = (struct admin_page){.path = "/echo/deep", .fn = pieces, .rules = ADMIN_OPEN};
     world->pages = (struct admin_pages){.pages = world->list, .count = COUNT_OF(world->list)};
     admin_add(world->admin, &world->pages);
     address->sin_family = AF_INET;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "admin/state.h"
+#include "security/certificate.h"
 
 const struct admin_http_request *admin_request(const struct admin_call *call)
 {
@@ -35,6 +36,17 @@ const struct sockaddr_storage *admin_peer(const struct admin_call *call)
     return call->conn ? conn_peer_address(call->conn->conn) : NULL;
 }
 
+const struct ssl_st *admin_certified(const struct admin_call *call)
+{
+    const struct ssl_st *ssl = call->conn ? conn_tls(call->conn->conn) : NULL;
+    return ssl && security_certificate_is_verified(ssl) ? ssl : NULL;
+}
+
+enum err admin_certified_user(const struct admin_call *call, struct text *out)
+{
+    return security_tls_user(call->conn->tls, admin_certified(call), out);
+}
+
 /* --- who may ask ------------------------------------------------------------------------------ */
 
 void admin_admit(struct admin_call *call, const struct security_principal *take_principal)
@@ -45,16 +57,22 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
         .fields = "WWW-Authenticate: Basic realm=\"Leat\", charset=\"UTF-8\"\r\n"
                   "Cache-Control: no-store\r\n"};
     if (!take_principal) {
-        admin_answer_with(call, &login, SLICE_LITERAL("a login is needed: name and password\n"));
+        admin_answer_with(
+            call, &login,
+            SLICE_LITERAL(
+                "a login is needed: name and password, or the token or client certificate "
+                "that docs/security.md describes under HTTPS\n"));
         return;
     }
     security_principal_unref(call->principal);
     call->principal = take_principal;
     if ((call->page->rules & ADMIN_LOCAL) && take_principal->login == SECURITY_LOGIN_NONE &&
-        !admin_origin_is_local(&call->request)) {
+        !admin_origin_is_trusted(&call->request, &call->peer,
+                                 call->admin->options.trusted_networks)) {
         admin_answer(call, 403,
                      SLICE_LITERAL("without a login this page answers only on the machine itself, "
-                                   "at http://localhost and the port\n"));
+                                   "at http://localhost and the port, and in the networks of "
+                                   "console { trusted_networks }\n"));
         return;
     }
     struct slice query = call->request.query;

@@ -15,7 +15,7 @@ struct admin_conn {
     struct list node; /* of the admin's */
     struct conn *conn;
     struct admin *admin;
-    struct security_tls *tls; /* during the handshake */
+    struct security_tls *tls; /* NULL: bytes are plain */
     struct admin_call *call;  /* waits for its answer, or NULL */
     bool is_leaving;
     bool has_promised; /* to read the body that the client holds back */
@@ -52,5 +52,7 @@ void admin_call_gone(struct admin_call *call);
 
 /* Whether a browser may send this: a page of another server must not change anything here. */
 bool admin_origin_is_own(const struct admin_http_request *request);
-/* Whether the client asked for this machine by a name that no other server can have. */
-bool admin_origin_is_local(const struct admin_http_request *request);
+/* Whether the client is on this machine or in one of the networks, and has asked for a host that no
+ * other server's page can have. */
+bool admin_origin_is_trusted(const struct admin_http_request *request,
+                             const struct sockaddr_storage *peer, struct slice networks);

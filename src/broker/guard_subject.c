@@ -1,6 +1,7 @@
 // Judges topics as a whole by permissions on subjects, for who reads them without subscribing.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/subject.h"
+#include "base/text.h"
 #include "broker/binding.h"
 #include "broker/guard_state.h"
 #include "broker/state.h"
@@ -41,6 +42,36 @@ struct slice broker_guard_subject_missing(const struct core *core,
     return SLICE_NULL;
 }
 
+/* Subscribing gives only new messages. The stored messages of a stream need the permission for a
+ * request that returns them, and no subject gives the records of an internal topic. */
+static bool may_read_history(const struct core *core, const struct security_principal *principal,
+                             struct slice name)
+{
+    static const char *const requests[][2] = {{"STREAM.MSG.GET", ""},
+                                              {"DIRECT.GET", ""},
+                                              {"CONSUMER.CREATE", ""},
+                                              {"CONSUMER.CREATE", ".*"}};
+    const struct broker_topic *topic = broker_topic_find((struct core *)(uintptr_t)core, name);
+    uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
+    struct text subject;
+    bool may = false;
+    if (broker_topic_name_is_internal(name))
+        return principal->is_system;
+    if (!topic || !topic->note)
+        return true;
+    text_init(&subject);
+    for (size_t i = 0; i < COUNT_OF(requests) && !may; i++) {
+        text_clear(&subject);
+        text_add_format(&subject, "$JS.API.%s.", requests[i][0]);
+        text_add(&subject, broker_account_topic_plain(name, memory));
+        text_add_text(&subject, requests[i][1]);
+        may = !subject.failed &&
+              security_permissions_publish(principal->permissions, text_slice(&subject));
+    }
+    text_deinit(&subject);
+    return may;
+}
+
 bool broker_guard_subject_allows(const struct core *core, const struct broker_caller *caller,
                                  enum security_acl_resource resource,
                                  enum security_acl_operation operation, struct slice name)
@@ -51,5 +82,6 @@ bool broker_guard_subject_allows(const struct core *core, const struct broker_ca
     return resource == SECURITY_ACL_TOPIC &&
            (operation == SECURITY_ACL_READ || operation == SECURITY_ACL_DESCRIBE ||
             operation == SECURITY_ACL_DESCRIBE_CONFIGS) &&
-           !broker_guard_subject_missing(core, caller, name, memory).data;
+           !broker_guard_subject_missing(core, caller, name, memory).data &&
+           (operation != SECURITY_ACL_READ || may_read_history(core, caller->principal, name));
 }

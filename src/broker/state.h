@@ -332,6 +332,7 @@ bool broker_owner_is_idle(const struct broker *broker);
 /* --- broker.c --- */
 
 struct broker_core {
+    bool has_tenants; /* broker/tenant.h */
     struct broker *broker;
     struct core *core;
     struct topic_view topics;  /* this node's own */

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/tenant.h"
 
+#include "broker/state.h"
+
 bool broker_tenant_is(const struct security_principal *principal)
 {
     uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
@@ -57,6 +59,18 @@ bool broker_tenant_has_topic(const struct security_principal *principal, struct 
         return !prefix.data && !broker_topic_name_is_hidden(stored);
     return stored.size >= start + prefix.size - 1 &&
            memcmp(stored.data + start, prefix.data + 1, prefix.size - 1) == 0;
+}
+
+void broker_tenant_announce(struct core *core, bool has_tenants)
+{
+    broker_core(core)->has_tenants = has_tenants;
+}
+
+bool broker_tenant_is_exposed_by(const struct core *core,
+                                 const struct security_principal *principal, struct slice topic)
+{
+    return broker_core(core)->has_tenants && !principal->is_system &&
+           broker_topic_name_is_internal(topic);
 }
 
 bool broker_tenant_allows_server(const struct core *core, const struct broker_caller *caller,

@@ -44,8 +44,11 @@ enum err console_files_open(struct console_file *file, const struct console_asse
     text_add_text(&file->moved, "Location: ");
     text_add(&file->moved, base_path);
     text_add_text(&file->moved, "/\r\n");
-    *out = (struct admin_page){
-        .path = asset->path, .content_type = asset->content_type, .fn = serve, .arg = file};
+    *out = (struct admin_page){.path = asset->path,
+                               .content_type = asset->content_type,
+                               .fn = serve,
+                               .arg = file,
+                               .rules = ADMIN_OPEN};
     return file->fields.failed || file->moved.failed ? ERR_NO_MEMORY : ERR_OK;
 }
 

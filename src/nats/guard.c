@@ -7,6 +7,7 @@
 #include "base/subject.h"
 #include "broker/account.h"
 #include "broker/mandate.h"
+#include "broker/tenant.h"
 #include "nats/bound.h"
 #include "nats/state.h"
 #include "nats/streams.h"
@@ -318,6 +319,15 @@ bool nats_guard_admits(struct nats_core *home, struct slice account, struct slic
         return true;
     struct slice topic = topic_of(home, broker_account_prefix(&user, prefix), subject, memory);
     return !topic.data || broker_mandate_writes(home->core, mandate, account, topic);
+}
+
+void nats_guard_configure(struct nats_core *home)
+{
+    const struct nats_config *config = home->config;
+    bool has_system =
+        config->system_account.data && nats_config_account(config, config->system_account);
+    broker_tenant_announce(home->core,
+                           config->has_operator || config->accounts.count > (size_t)has_system);
 }
 
 bool nats_guard_creates(struct nats_conn *conn, struct slice topic)

@@ -24,5 +24,7 @@ void nats_guard_write_mandate(const struct nats_conn *conn, struct text *out);
 /* Whether who gave the mandate (broker/mandate.h) may publish to the subject. */
 bool nats_guard_admits(struct nats_core *home, struct slice account, struct slice mandate,
                        struct slice subject);
+/* Tells the broker's guard whether the core's configuration has accounts of tenants. */
+void nats_guard_configure(struct nats_core *home);
 /* Whether publishing may make the topic. */
 bool nats_guard_creates(struct nats_conn *conn, struct slice topic);

@@ -12,6 +12,7 @@
 #include "nats/door.h"
 #include "nats/events.h"
 #include "nats/exchange.h"
+#include "nats/guard.h"
 #include "nats/maker.h"
 #include "nats/move.h"
 #include "nats/resolver.h"
@@ -32,6 +33,7 @@ static bool core_open(struct nats *nats, struct core *core)
     home->nats = nats;
     home->core = core;
     home->config = nats_config_ref(nats->options.config);
+    nats_guard_configure(home);
     home->view_interest = interest_new(&interest);
     interest.tap = nats_bound_find;
     home->is_guarded = broker_guard_is_on(core);

@@ -5,6 +5,7 @@
 #include "nats/conn.h"
 #include "nats/door.h"
 #include "nats/exchange.h"
+#include "nats/guard.h"
 #include "nats/login.h"
 #include "nats/resolver.h"
 #include "nats/space.h"
@@ -107,6 +108,7 @@ static void change_arrives(struct core *core, struct core_message *message)
     nats_config_unref(home->config);
     home->config = change->config;
     home->config_serial++;
+    nats_guard_configure(home);
     list_for_each_safe (node, following, &home->conns)
         nats_reload_catch_up(LIST_ENTRY(node, struct nats_conn, node));
     excess_close(home, change->excess);

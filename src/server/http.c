@@ -23,6 +23,9 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
         .nats = nats,
         .kafka_is_open = server_settings_kafka_is_open(settings),
         .nats_asks_names = server_settings_nats_asks_names(settings),
+        .has_kafka_names = settings->http_has_kafka_names,
+        .has_nats = settings->has_nats,
+        .has_kafka = settings->kafka_listener_count > 0,
         .failure_delay_ms = failure_delay_ms(settings),
     };
     list_init(&http->login.waiting);
@@ -31,6 +34,7 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
         .base_path = settings->http_base_path,
         .login = server_login,
         .login_arg = &http->login,
+        .trusted_networks = settings->console_networks,
     };
     enum err err = settings->has_http ? admin_open(&options, &http->admin) : ERR_OK;
     if (!err && (settings->has_http || settings->has_registry) && !settings->is_nats_server)
@@ -66,6 +70,42 @@ static uint16_t port_of(struct listener *listener)
         return 0;
     listener_address(listener, &bound);
     return server_address_port(&bound);
+}
+
+static bool is_exposed(struct listener *listener)
+{
+    struct sockaddr_storage bound;
+    if (!listener)
+        return false;
+    listener_address(listener, &bound);
+    return !server_address_is_loopback(&bound);
+}
+
+static void warn_of_exposure(const struct server_http *http, const struct server_settings *settings,
+                             struct logger *logger)
+{
+    const struct server_login *login = &http->login;
+    bool is_open = login->kafka_is_open || settings->nats->no_auth_user ||
+                   (login->nats_asks_names && !nats_config_needs_login(settings->nats));
+    bool has_http = is_exposed(http->listener), has_registry = is_exposed(http->registry.listener);
+    if (is_open && has_http && settings->console_networks.size > 0)
+        log_warn(logger, "server",
+                 "clients in these networks can use SQL, the console and the schema registry "
+                 "without a login: %.*s",
+                 (int)settings->console_networks.size,
+                 (const char *)settings->console_networks.data);
+    if (is_open && has_registry)
+        log_warn(logger, "server",
+                 "every client that reaches the schema_registry port can read and "
+                 "change schemas without a login");
+    if (!is_open && has_http && !settings->monitoring_asks_login)
+        log_warn(logger, "server",
+                 "the monitoring pages show the names of all topics, groups and users "
+                 "without a login; monitoring { login: true } requires one");
+    if (!is_open && (has_http || has_registry) && !settings->http_is_secure)
+        log_warn(logger, "server",
+                 "other machines send their passwords to the HTTP ports without "
+                 "encryption; use https instead of http");
 }
 
 static enum err add_console(struct server_http *http, struct reactor *reactor,
@@ -158,6 +198,8 @@ enum err server_http_listen(struct server_http *http, struct server_pages_option
     pages->asks_login = settings->monitoring_asks_login;
     server_pages_init(&http->pages, pages);
     err = server_registry_listen(&http->registry, http->admin, settings, diag);
+    if (!err)
+        warn_of_exposure(http, settings, core_logger(core));
     if (!err && pages->cluster && settings->cluster.holds_partitions)
         err = open_join(http, pages, diag);
     if (err || !http->admin)

@@ -175,15 +175,69 @@ static bool read_basic(struct slice authorization, struct attempt *attempt)
     return true;
 }
 
+/* The NATS token, as "Bearer TOKEN". */
+static bool read_bearer(struct slice authorization, struct attempt *attempt)
+{
+    size_t size = authorization.size - 7;
+    if (authorization.size <= 7 || size > CREDENTIALS_SIZE_MAX ||
+        strncasecmp((const char *)authorization.data, "bearer ", 7) != 0)
+        return false;
+    attempt->given.auth_token =
+        slice_make(memcpy(attempt->text, authorization.data + 7, size), size);
+    return true;
+}
+
+/* Where NATS clients need a certificate besides the token, the token alone is not enough here. */
+static bool takes_token(const struct attempt *attempt)
+{
+    return attempt->config->token.data && attempt->login->has_nats &&
+           (attempt->login->nats_asks_names || admin_certified(attempt->call));
+}
+
+static void check_token(struct attempt *attempt, struct slice token)
+{
+    attempt->is_nats = true;
+    attempt->given.auth_token = token;
+    list_push_back(&attempt->login->waiting, &attempt->node);
+    work_next(reactor_core(attempt->login->reactor, 0), attempt->login);
+}
+
+/* The user that the client's certificate would be at the NATS port or at a Kafka port; NULL: the
+ * certificate alone admits nobody there. */
+static const struct security_principal *find_certified(const struct server_login *login,
+                                                       struct nats_config *config,
+                                                       const struct admin_call *call)
+{
+    const struct ssl_st *ssl = admin_certified(call);
+    const struct security_principal *principal = NULL;
+    struct security_principal_options options = {.login = SECURITY_LOGIN_CERTIFICATE,
+                                                 .name = security_principal_anonymous.name};
+    struct text name;
+    if (!ssl)
+        return NULL;
+    if (!login->has_kafka && !nats_config_needs_login(config))
+        return security_principal_new(&options);
+    if (login->has_nats && config->tls.maps)
+        principal = nats_login_certificate(config, ssl, SLICE_NULL);
+    text_init(&name);
+    if (!principal && login->has_kafka_names && admin_certified_user(call, &name) == ERR_OK &&
+        security_principal_name_is_valid(text_slice(&name))) {
+        options.name = text_slice(&name);
+        principal = security_principal_new(&options);
+    }
+    text_deinit(&name);
+    return principal;
+}
+
 /* Who has no name here. */
 static void admit_silent(const struct server_login *login, struct admin_call *call)
 {
     struct nats_config *config = nats_config_now(login->nats);
-    const struct security_principal *principal = NULL;
-    if (login->kafka_is_open || (login->nats_asks_names && !nats_config_needs_login(config)))
-        principal = security_principal_ref(&security_principal_anonymous);
-    else
-        principal = nats_login_silent(config);
+    const struct security_principal *principal = find_certified(login, config, call);
+    bool is_open =
+        login->kafka_is_open || (login->nats_asks_names && !nats_config_needs_login(config));
+    if (!principal)
+        principal = is_open ? &security_principal_anonymous : nats_login_silent(config);
     nats_config_unref(config);
     admin_admit(call, principal);
 }
@@ -200,6 +254,12 @@ static void check(struct server_login *login, struct attempt *attempt)
         attempt->next = security_sasl_take(&attempt->sasl, message);
     if (attempt->next == SECURITY_SASL_ASK) {
         kafka_password_find(core, name, &credential);
+        /* Browsers send only names and passwords. */
+        if (slice_equal_text(name, "token") && !credential.password.data && !credential.keys &&
+            takes_token(attempt)) {
+            check_token(attempt, attempt->given.pass);
+            return;
+        }
         attempt->next = security_sasl_know(&attempt->sasl, &credential);
     }
     if (attempt->next != SECURITY_SASL_WORK) {
@@ -233,6 +293,8 @@ void server_login(void *arg, struct slice authorization, struct admin_call *call
                        &(struct security_sasl_options){.mechanism = SECURITY_SASL_PLAIN});
     if (read_basic(authorization, attempt))
         check(login, attempt);
+    else if (takes_token(attempt) && read_bearer(authorization, attempt))
+        check_token(attempt, attempt->given.auth_token);
     else
         finish(attempt);
 }

@@ -10,8 +10,11 @@
 struct server_login {
     struct reactor *reactor;
     struct nats *nats;
-    bool kafka_is_open;        /* clients need neither a name nor a certificate there */
-    bool nats_asks_names;      /* so do those of NATS if its users allow it */
+    bool kafka_is_open;   /* clients need neither a name nor a certificate there */
+    bool nats_asks_names; /* so do those of NATS if its users allow it */
+    bool has_kafka_names; /* a client certificate names a user, as at a Kafka port */
+    bool has_nats;
+    bool has_kafka;
     uint32_t failure_delay_ms; /* from a request to the answer that refuses its login */
     struct list waiting;       /* for the helper thread: one works at a time */
     bool is_working;

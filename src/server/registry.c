@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/registry.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
 
 #include "broker/subject.h"
@@ -187,6 +186,12 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
                                                   .body = admin_body(call)};
     bool is_change = schemas_routes_is_change(&asked->ask.request);
     admin_tell(call, is_change ? &write : &read);
+    if (is_change && page->is_read_only) {
+        refuse(registry, call, 40301, "The console is read-only; use the schema_registry port");
+        text_deinit(&asked->path);
+        free(asked);
+        return;
+    }
     bool is_allowed = may(registry, call, is_change);
     struct schemas *schemas =
         is_allowed ? server_registry_find(registry, admin_principal(call)) : NULL;
@@ -212,7 +217,7 @@ static void pages_init(struct server_registry *registry)
                                         "/mode",        "/compatibility", "/contexts",
                                         "/v1/metadata", "/associations",  "/"};
     for (size_t i = 0; i < COUNT_OF(paths); i++) {
-        registry->places[i] = (struct server_registry_page){registry, paths[i]};
+        registry->places[i] = (struct server_registry_page){.registry = registry, .path = paths[i]};
         registry->pages[i] = (struct admin_page){
             .path = paths[i],
             .content_type = TYPES[0],
@@ -240,18 +245,12 @@ enum err server_registry_open(struct server_registry *registry, const struct adm
     return err || !has_port ? err : admin_open(&own, &registry->admin);
 }
 
-static bool is_loopback(const struct sockaddr_storage *address)
-{
-    const struct sockaddr_in *v4 = (const struct sockaddr_in *)address;
-    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)address;
-    return address->ss_family == AF_INET6 ? IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr)
-                                          : ntohl(v4->sin_addr.s_addr) >> 24 == 127;
-}
-
 enum err server_registry_listen(struct server_registry *registry, struct admin *other,
                                 const struct server_settings *settings, struct diag *diag)
 {
     struct server_address address = settings->registry_address;
+    for (size_t i = 0; i < SERVER_REGISTRY_PAGES; i++) /* those on the console's port */
+        registry->places[i].is_read_only = settings->console_is_read_only;
     if (registry->schemas && other)
         admin_add(other, &registry->set);
     if (registry->schemas)
@@ -260,7 +259,8 @@ enum err server_registry_listen(struct server_registry *registry, struct admin *
         return ERR_OK;
     struct os *os = core_os(reactor_core(registry->reactor, 0));
     enum err err = server_address_resolve(&address, os, diag);
-    if (!err && !is_loopback(&address.socket)) /* it was opened for other machines on purpose */
+    if (!err && !server_address_is_loopback(
+                    &address.socket)) /* it was opened for other machines on purpose */
         registry->pages[SERVER_REGISTRY_PAGES].rules = ADMIN_TREE | ADMIN_KNOWN;
     admin_add(registry->admin, &registry->own);
     if (!err)

@@ -14,6 +14,7 @@
 struct server_registry_page {
     struct server_registry *registry;
     const char *path;
+    bool is_read_only;
 };
 
 /* Written by core 0. */

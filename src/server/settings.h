@@ -158,6 +158,8 @@ struct server_settings {
     bool has_http;
     bool http_is_default; /* nobody named the address: when it is taken, there is no console */
     bool console_is_read_only;
+    struct slice console_networks; /* trusted without a login, with commas between; null: none */
+    bool http_has_kafka_names;     /* a client certificate names the same user as at a Kafka port */
     bool monitoring_asks_login;
     bool monitoring_verifies; /* https is for clients with a certificate */
     bool http_is_secure;

@@ -2,14 +2,51 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_console.h"
 
+#include "security/jwt.h"
+
 /* A block of switches. */
 struct flag {
     const char *name; /* NULL: no more */
     bool *out;
+    struct slice *out_networks; /* instead of out */
 };
 
+/* A valid network contains its own address. */
+static enum err add_network(const struct server_conf_value *value, struct text *out,
+                            struct diag *diag)
+{
+    char address[64] = "";
+    struct slice text = value->type == SERVER_CONF_STRING ? value->text : SLICE_LITERAL("");
+    const uint8_t *slash = memchr(text.data, '/', MIN(text.size, sizeof(address)));
+    if (slash)
+        memcpy(address, text.data, (size_t)(slash - text.data));
+    if (memchr(text.data, ',', text.size) || !security_jwt_networks_contain(text, address))
+        return server_conf_complain(diag, &value->place,
+                                    "'trusted_networks' takes networks such as \"172.17.0.0/16\"");
+    text_add_text(out, out->size > 0 ? "," : "");
+    text_add(out, text);
+    return ERR_OK;
+}
+
+static enum err read_networks(const struct server_conf_value *value, struct arena *arena,
+                              struct slice *out, struct diag *diag)
+{
+    struct text all;
+    text_init(&all);
+    bool is_list = value->type == SERVER_CONF_ARRAY;
+    enum err err = is_list ? ERR_OK : add_network(value, &all, diag);
+    for (const struct server_conf_item *item = is_list ? value->items : NULL; item && !err;
+         item = item->next)
+        err = add_network(&item->value, &all, diag);
+    *out = all.size > 0 ? arena_copy(arena, text_slice(&all)) : SLICE_NULL;
+    if (!err && (all.failed || (all.size > 0 && !out->data)))
+        err = ERR_NO_MEMORY;
+    text_deinit(&all);
+    return err;
+}
+
 static enum err read_flag(const struct server_conf_pair *block, const struct server_conf_pair *pair,
-                          const struct flag *flags, struct diag *diag)
+                          const struct flag *flags, struct arena *arena, struct diag *diag)
 {
     while (flags->name && !server_conf_key_equal(pair->key, flags->name))
         flags++;
@@ -17,6 +54,8 @@ static enum err read_flag(const struct server_conf_pair *block, const struct ser
         return server_conf_complain(diag, &pair->place, "'%.*s' has no setting '%.*s'",
                                     (int)block->key.size, (const char *)block->key.data,
                                     (int)pair->key.size, (const char *)pair->key.data);
+    if (flags->out_networks)
+        return read_networks(&pair->value, arena, flags->out_networks, diag);
     if (pair->value.type != SERVER_CONF_BOOL)
         return server_conf_complain(diag, &pair->value.place, "'%s' is true or false", flags->name);
     *flags->out = pair->value.boolean;
@@ -24,7 +63,7 @@ static enum err read_flag(const struct server_conf_pair *block, const struct ser
 }
 
 static enum err read_block(const struct server_conf_pair *block, const struct flag *flags,
-                           struct diag *diag)
+                           struct arena *arena, struct diag *diag)
 {
     const struct server_conf_value *value = &block->value;
     int size = (int)block->key.size;
@@ -35,21 +74,23 @@ static enum err read_block(const struct server_conf_pair *block, const struct fl
                                     "'%.*s' is a block such as %.*s { %s: true }", size, key, size,
                                     key, flags->name);
     for (const struct server_conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
-        err = read_flag(block, pair, flags, diag);
+        err = read_flag(block, pair, flags, arena, diag);
     return err;
 }
 
 enum err server_settings_console(struct server_settings *settings,
                                  const struct server_conf_pair *pair, struct diag *diag)
 {
-    const struct flag console[] = {{"read_only", &settings->console_is_read_only}, {NULL, NULL}};
-    const struct flag monitoring[] = {{"login", &settings->monitoring_asks_login},
-                                      {"verify", &settings->monitoring_verifies},
-                                      {NULL, NULL}};
+    const struct flag console[] = {{"read_only", &settings->console_is_read_only, NULL},
+                                   {"trusted_networks", NULL, &settings->console_networks},
+                                   {NULL, NULL, NULL}};
+    const struct flag monitoring[] = {{"login", &settings->monitoring_asks_login, NULL},
+                                      {"verify", &settings->monitoring_verifies, NULL},
+                                      {NULL, NULL, NULL}};
     if (server_conf_key_equal(pair->key, "console"))
-        return read_block(pair, console, diag);
+        return read_block(pair, console, &settings->arena, diag);
     if (server_conf_key_equal(pair->key, "monitoring"))
-        return read_block(pair, monitoring, diag);
+        return read_block(pair, monitoring, &settings->arena, diag);
     return ERR_NOT_FOUND;
 }
 
@@ -62,8 +103,32 @@ static bool is_at_usual_port(const struct server_settings *settings)
     return settings->has_nats && server_address_port(&settings->nats_address.socket) == 4222;
 }
 
+/* Whether the listener admits, by certificate alone, every client that HTTPS admits. */
+static bool trusts_alike(const struct server_kafka_listener *listener,
+                         const struct server_tls *https)
+{
+    const struct server_tls *tls = listener->tls;
+    const char *file = tls ? tls->trusted.certificates_file : NULL;
+    return file && !listener->sasl && tls->clients != SECURITY_TLS_CLIENTS_ANY &&
+           !tls->trusted.certificates && https->trusted.certificates_file &&
+           strcmp(file, https->trusted.certificates_file) == 0 &&
+           (tls->pin_count == 0 || tls->pins == https->pins) &&
+           (!tls->peer.is_on || https->peer.is_on);
+}
+
+static void share_kafka_names(struct server_settings *settings)
+{
+    for (size_t i = 0; settings->monitoring_verifies && i < settings->kafka_listener_count; i++)
+        if (trusts_alike(&settings->kafka_listeners[i], &settings->http_tls)) {
+            settings->http_tls.rules = settings->kafka_listeners[i].tls->rules;
+            settings->http_has_kafka_names = true;
+            return;
+        }
+}
+
 enum err server_settings_console_finish(struct server_settings *settings, struct diag *diag)
 {
+    share_kafka_names(settings);
     settings->http_is_default =
         settings->http_is_default && !settings->is_nats_server && is_at_usual_port(settings);
     if (!settings->http_is_default)
