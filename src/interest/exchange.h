@@ -93,6 +93,7 @@ struct exchange_account {
     uint32_t number;
     struct slice name; /* valid during the turn */
     bool has_jetstream;
+    bool has_tiers; /* the limits are those of the tier R1 in the account's token */
     /* -1: no limit */
     int64_t memory_size_max;
     int64_t storage_size_max;

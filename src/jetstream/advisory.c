@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/advisory.h"
 
+#include "jetstream/info.h"
 #include "jetstream/json.h"
 
 #define ID_SIZE 22
@@ -38,6 +39,7 @@ void jetstream_advisory_send(struct jetstream *js, uint32_t account, struct slic
         jetstream_json_time(&body, jetstream_state_now_ns(js));
         text_add_text(&body, ",");
         text_add(&body, text);
+        jetstream_info_domain(js, &body);
         text_add_text(&body, "}");
         struct exchange_letter letter = {
             .account = account, .to = text_slice(&subject), .payload = text_slice(&body)};

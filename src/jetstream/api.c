@@ -30,17 +30,16 @@ static const struct api apis[] = {
 #undef JETSTREAM_API
 };
 
-bool jetstream_api_receive(struct exchange_service *service, struct exchange_message *message)
+/* NULL: the request is dropped. */
+static struct jetstream_request *enqueue(struct jetstream_account *account,
+                                         const struct exchange_message *message)
 {
-    struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, api);
     struct jetstream *js = account->js;
-    if (message->is_forwarded && !account->limits.has_jetstream)
-        return false; /* the account uses the JetStream of another one */
     if (js->waiting_count >= REQUESTS_MAX)
-        return true;
+        return NULL;
     struct jetstream_request *request = calloc(1, sizeof(*request));
     if (!request)
-        return true;
+        return NULL;
     struct slice payload = buf_range_slice(message->payload);
     request->js = js;
     request->buf = buf_ref(message->payload.buf);
@@ -58,7 +57,24 @@ bool jetstream_api_receive(struct exchange_service *service, struct exchange_mes
     js->waiting_count++;
     list_push_back(&js->requests, &request->node);
     core_task_post(js->core, &js->request_task);
+    return request;
+}
+
+bool jetstream_api_receive(struct exchange_service *service, struct exchange_message *message)
+{
+    struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, api);
+    if (message->is_forwarded && !account->limits.has_jetstream)
+        return false; /* the account uses the JetStream of another one */
+    (void)enqueue(account, message);
     return true;
+}
+
+void jetstream_api_restored(struct jetstream_account *account,
+                            const struct exchange_message *message)
+{
+    struct jetstream_request *request = enqueue(account, message);
+    if (request)
+        request->is_restored = true;
 }
 
 /* --- answers ---------------------------------------------------------------------------------- */

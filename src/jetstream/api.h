@@ -10,6 +10,9 @@ typedef void (*jetstream_api_fn)(struct jetstream_request *request, struct slice
 
 /* The exchange_service.receive of $JS.API.> */
 bool jetstream_api_receive(struct exchange_service *service, struct exchange_message *message);
+/* Queues the STREAM.CREATE whose response ends a restore. */
+void jetstream_api_restored(struct jetstream_account *account,
+                            const struct exchange_message *message);
 /* Serves the requests that have arrived. */
 void jetstream_api_run(struct core *core, struct core_task *task);
 /* Serves the request again from its beginning, soon. */

@@ -6,6 +6,7 @@
 #include "jetstream/account.h"
 #include "jetstream/advisory.h"
 #include "jetstream/api.h"
+#include "jetstream/info.h"
 #include "jetstream/maker.h"
 #include "jetstream/memo.h"
 #include "jetstream/outlet.h"
@@ -13,32 +14,25 @@
 
 /* --- INFO ------------------------------------------------------------------------------------- */
 
-void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
+/* Arrays are by enum jetstream_storage. */
+struct usage {
+    uint64_t sizes[2];
+    uint64_t reserved[2];
+    uint64_t streams;
+    uint64_t consumers;
+};
+
+static void add_tier(const struct usage *usage, const struct exchange_account *limits,
+                     struct text *out)
 {
-    const struct jetstream_account *account = request->account;
-    const struct exchange_account *limits = &account->limits;
-    struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-    uint64_t consumers = 0, reserved[2] = {0}, sizes[2] = {0};
-    size_t streams = 0;
-    for (; stream; stream = jetstream_stream_after(account, stream->name)) {
-        if (!jetstream_maker_sees(request, stream))
-            continue;
-        if (!jetstream_stream_enter(stream, request))
-            return;
-        jetstream_account_count(stream);
-        streams++;
-        sizes[stream->config->storage] += stream->size;
-        consumers += jetstream_outlet_count(stream);
-        reserved[stream->config->storage] += (uint64_t)MAX(stream->config->max_bytes, INT64_C(0));
-    }
-    jetstream_api_begin(request);
-    text_add_format(&request->out,
-                    ",\"memory\":%" PRIu64 ",\"storage\":%" PRIu64 ",\"reserved_memory\":%" PRIu64
-                    ",\"reserved_storage\":%" PRIu64 ",\"streams\":%zu,\"consumers\":%" PRIu64,
-                    sizes[JETSTREAM_STORAGE_MEMORY], sizes[JETSTREAM_STORAGE_FILE],
-                    reserved[JETSTREAM_STORAGE_MEMORY], reserved[JETSTREAM_STORAGE_FILE], streams,
-                    consumers);
-    text_add_format(&request->out,
+    text_add_format(out,
+                    "\"memory\":%" PRIu64 ",\"storage\":%" PRIu64 ",\"reserved_memory\":%" PRIu64
+                    ",\"reserved_storage\":%" PRIu64 ",\"streams\":%" PRIu64
+                    ",\"consumers\":%" PRIu64,
+                    usage->sizes[JETSTREAM_STORAGE_MEMORY], usage->sizes[JETSTREAM_STORAGE_FILE],
+                    usage->reserved[JETSTREAM_STORAGE_MEMORY],
+                    usage->reserved[JETSTREAM_STORAGE_FILE], usage->streams, usage->consumers);
+    text_add_format(out,
                     ",\"limits\":{\"max_memory\":%" PRId64 ",\"max_storage\":%" PRId64
                     ",\"max_streams\":%" PRId64 ",\"max_consumers\":%" PRId64
                     ",\"max_ack_pending\":%" PRId64 ",\"memory_max_stream_bytes\":%" PRId64
@@ -46,9 +40,40 @@ void jetstream_api_account_info(struct jetstream_request *request, struct slice 
                     limits->memory_size_max, limits->storage_size_max, limits->streams_max,
                     limits->consumers_max, limits->ack_pending_max, limits->memory_stream_max,
                     limits->storage_stream_max, limits->needs_stream_max ? "true" : "false");
-    text_add_format(&request->out,
-                    ",\"api\":{\"level\":%d,\"total\":%" PRIu64 ",\"errors\":%" PRIu64 "}}",
+}
+
+void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
+{
+    static const struct exchange_account unset;
+    const struct jetstream_account *account = request->account;
+    const struct exchange_account *limits = &account->limits;
+    struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+    struct text *out = &request->out;
+    struct usage usage = {.streams = 0};
+    for (; stream; stream = jetstream_stream_after(account, stream->name)) {
+        if (!jetstream_maker_sees(request, stream))
+            continue;
+        if (!jetstream_stream_enter(stream, request))
+            return;
+        jetstream_account_count(stream);
+        usage.streams++;
+        usage.sizes[stream->config->storage] += stream->size;
+        usage.consumers += jetstream_outlet_count(stream);
+        usage.reserved[stream->config->storage] +=
+            (uint64_t)MAX(stream->config->max_bytes, INT64_C(0));
+    }
+    jetstream_api_begin(request);
+    text_add_text(out, ",");
+    add_tier(&usage, limits->has_tiers ? &unset : limits, out);
+    jetstream_info_domain(request->js, out);
+    text_add_format(out, ",\"api\":{\"level\":%d,\"total\":%" PRIu64 ",\"errors\":%" PRIu64 "}",
                     JETSTREAM_API_LEVEL, account->request_count - 1, account->error_count);
+    if (limits->has_tiers) {
+        text_add_text(out, ",\"tiers\":{\"R1\":{");
+        add_tier(&usage, limits, out);
+        text_add_text(out, "}}");
+    }
+    text_add_text(out, "}");
     jetstream_api_send(request);
 }
 

@@ -90,6 +90,8 @@ static bool fits(const struct jetstream_stream *stream,
     int64_t max = stream->account->limits.consumers_max;
     if (stream->config->max_consumers > 0 && (max < 0 || stream->config->max_consumers < max))
         max = stream->config->max_consumers;
+    if (max < 0 && stream->js->options.limits.consumers_max > 0)
+        max = stream->js->options.limits.consumers_max;
     if (max >= 0 && count >= (size_t)max)
         error = JETSTREAM_ERROR_MAXIMUM_CONSUMERS_LIMIT;
     else if (is_queue && config->ack != JETSTREAM_ACK_EXPLICIT &&
@@ -202,7 +204,12 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
         return;
     }
     subject->random = core_random(request->js->core);
+    const struct jetstream_server_limits *limits = &request->js->options.limits;
     subject->ack_pending_max = request->account->limits.ack_pending_max;
+    if (limits->ack_pending_max > 0 &&
+        (subject->ack_pending_max <= 0 || limits->ack_pending_max < subject->ack_pending_max))
+        subject->ack_pending_max = limits->ack_pending_max;
+    subject->request_batch_max = limits->request_batch_max;
     struct jetstream_consumer_config *config = jetstream_consumer_config_read(
         request->body, subject, stream ? stream->config : NULL, &action, &fault);
     if (config && request->mandate.data)

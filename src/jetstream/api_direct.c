@@ -11,6 +11,7 @@
 #include "jetstream/json.h"
 #include "jetstream/republish.h"
 #include "jetstream/stream.h"
+#include "jetstream/time.h"
 
 #define LASTS_MAX 1024
 
@@ -147,8 +148,10 @@ static const char *begin_lasts(struct jetstream_request *request, struct jetstre
     jetstream_index_state(stream->index, &state);
     direct->up_to = asked->up_to_seq > 0 ? asked->up_to_seq : state.last_seq;
     if (asked->has_up_to_time) {
-        uint64_t seq =
-            jetstream_index_at_time(stream->index, asked->up_to_time_ns / JETSTREAM_NS_PER_MS);
+        /* Rounded up, so that no message from before that time is left out. */
+        int64_t end_ms = asked->up_to_time_ns / JETSTREAM_NS_PER_MS +
+                         (asked->up_to_time_ns % JETSTREAM_NS_PER_MS > 0);
+        uint64_t seq = jetstream_index_at_time(stream->index, end_ms);
         direct->up_to = (seq > 0 ? seq : state.last_seq + 1) - 1;
         if (direct->up_to < state.first_seq)
             return "404 No Results";
@@ -165,8 +168,8 @@ static const char *begin_batch(struct jetstream_stream *stream, struct jetstream
     struct slice name = asked->next_by_subject.size > 0 ? asked->next_by_subject : all;
     uint64_t from = asked->seq;
     if (asked->has_start_time)
-        from = jetstream_index_at_time(
-            stream->index, (asked->start_time_ns + JETSTREAM_NS_PER_MS - 1) / JETSTREAM_NS_PER_MS);
+        from =
+            jetstream_index_at_time(stream->index, jetstream_time_start_ms(asked->start_time_ns));
     direct->filter = jetstream_filter_new(stream->index, &name, 1);
     if (!direct->filter)
         return "500 insufficient resources";

@@ -22,6 +22,7 @@
 #include "jetstream/overlap.h"
 #include "jetstream/purge.h"
 #include "jetstream/request.h"
+#include "jetstream/reserved.h"
 #include "jetstream/stream.h"
 
 #define NAMES_MAX     1024
@@ -78,11 +79,7 @@ static bool add_settings(struct making *making)
     int64_t age_ms =
         config->max_age_ns > 0 ? MAX(config->max_age_ns / JETSTREAM_NS_PER_MS, INT64_C(1)) : -1;
     bool is_hidden = broker_topic_name_is_hidden(text_slice(&making->topic));
-    for (size_t i = 0; i < config->subject_count && !is_hidden; i++) {
-        text_add_text(&making->subjects, i > 0 ? "," : "");
-        text_add(&making->subjects, config->subjects[i]);
-    }
-    if (!is_hidden)
+    if (!is_hidden && jetstream_reserved_bind(config, &making->subjects))
         rest.subject_count = 0;
     rest.mandate = making->request->mandate;
     jetstream_stream_config_write(&rest, JETSTREAM_METADATA_OWN, &making->note);
@@ -296,12 +293,15 @@ static const struct broker_topic *topic_of(const struct jetstream_account *accou
 }
 
 /* Whether the configuration fits what is there besides the stream itself. */
-static bool fits(const struct jetstream_account *account,
+static bool fits(const struct jetstream_request *request,
                  const struct jetstream_stream_config *config, struct jetstream_fault *fault)
 {
+    const struct jetstream_account *account = request->account;
     const struct broker_topic *topic = topic_of(account, config->name);
     bool is_new = !jetstream_stream_find(account, config->name);
     int64_t max = account->limits.streams_max;
+    if (!jetstream_reserved_check(request, config, fault))
+        return false;
     if (is_taken(account, config)) {
         jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_SUBJECT_OVERLAP);
         return false;
@@ -332,7 +332,8 @@ static void answer_made(struct jetstream_request *request, const struct jetstrea
 static struct jetstream_stream_limits limits_of(const struct jetstream_account *account)
 {
     return (struct jetstream_stream_limits){
-        .duplicate_window_ns = -1,
+        .duplicate_window_ns =
+            account->js->options.limits.duplicate_window_ms_max * JETSTREAM_NS_PER_MS,
         .bytes_max = {[JETSTREAM_STORAGE_FILE] = account->limits.storage_stream_max,
                       [JETSTREAM_STORAGE_MEMORY] = account->limits.memory_stream_max},
         .needs_bytes_max = account->limits.needs_stream_max,
@@ -358,9 +359,14 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
     struct jetstream *js = request->js;
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
     struct jetstream_fault fault;
-    if (request->is_done && stream) {
+    if (request->is_restored && !stream) {
+        jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NOT_FOUND);
+        return;
+    }
+    if ((request->is_done || request->is_restored) && stream) {
         if (jetstream_stream_enter(stream, request)) {
-            jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_CREATED);
+            if (!request->is_restored)
+                jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_CREATED);
             answer_made(request, stream, true);
         }
         return;
@@ -380,7 +386,7 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
             answer_made(request, stream, true);
         return;
     }
-    if (!fits(request->account, config, &fault)) {
+    if (!fits(request, config, &fault)) {
         jetstream_stream_config_free(config);
         jetstream_api_refuse(request, &fault);
         return;
@@ -400,8 +406,8 @@ void jetstream_api_stream_make(struct jetstream_request *request, struct slice n
     struct jetstream_stream_limits limits = limits_of(request->account);
     struct jetstream_fault fault;
     struct jetstream_stream_config *config =
-        jetstream_stream_config_read(json, name, JETSTREAM_STREAM_CREATE, &limits, &fault);
-    if (!config || !fits(request->account, config, &fault)) {
+        jetstream_stream_config_read(json, name, JETSTREAM_STREAM_RESTORE, &limits, &fault);
+    if (!config || !fits(request, config, &fault)) {
         jetstream_stream_config_free(config);
         jetstream_api_refuse(request, &fault);
         return;
@@ -434,7 +440,7 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
     if (!stream)
         jetstream_fault_set(&fault, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     if (!is_fine || !jetstream_stream_config_may_change(stream->config, config, &fault) ||
-        !suits_consumers(stream, config, &fault) || !fits(request->account, config, &fault)) {
+        !suits_consumers(stream, config, &fault) || !fits(request, config, &fault)) {
         jetstream_stream_config_free(config);
         jetstream_api_refuse(request, &fault);
         return;

@@ -12,14 +12,14 @@
 #include "jetstream/memory.h"
 #include "jetstream/stream.h"
 
-/* Limits of nats-server, and one on the bytes: a batch becomes one record batch. */
+/* Default limits of nats-server, and one on the bytes: a batch becomes one record batch. */
 #define ID_SIZE_MAX   64u
 #define MESSAGES_MAX  1000
 #define OF_STREAM_MAX 50
 #define OF_SERVER_MAX 1000
 #define BYTES_MAX     (32u << 20)
 #define RECORDS_MAX   (48u << 20) /* bytes of the record batch: headers take more room there */
-#define TIMEOUT_NS    UINT64_C(10000000000)
+#define TIMEOUT_MS    10000
 
 /* A message among the bytes of its batch: subject, headers and payload follow. */
 struct part {
@@ -100,21 +100,29 @@ static struct jetstream_atomic *find(const struct jetstream_stream *stream, stru
     return NULL;
 }
 
+static uint64_t messages_max(const struct jetstream_stream *stream)
+{
+    return jetstream_server_limits_or(stream->js->options.limits.batch_messages_max, MESSAGES_MAX);
+}
+
 /* NULL: see fault. */
 static struct jetstream_atomic *begin(struct jetstream_stream *stream,
                                       const struct jetstream_asked *asked, bool is_end,
                                       struct jetstream_fault *fault)
 {
-    if (asked->batch_seq != 1 && asked->batch_seq - is_end > MESSAGES_MAX) {
-        jetstream_fault_format(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%d",
-                               MESSAGES_MAX);
+    const struct jetstream_server_limits *limits = &stream->js->options.limits;
+    if (asked->batch_seq != 1 && asked->batch_seq - is_end > messages_max(stream)) {
+        jetstream_fault_format(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%llu",
+                               (unsigned long long)messages_max(stream));
         return NULL;
     }
     jetstream_fault_set(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_INCOMPLETE_BATCH);
     if (asked->batch_seq != 1)
         return NULL;
     jetstream_fault_set(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_TOO_MANY_INFLIGHT);
-    if (stream->atomic_count >= OF_STREAM_MAX || stream->js->atomic_count >= OF_SERVER_MAX)
+    if (stream->atomic_count >=
+            jetstream_server_limits_or(limits->stream_batches_max, OF_STREAM_MAX) ||
+        stream->js->atomic_count >= jetstream_server_limits_or(limits->batches_max, OF_SERVER_MAX))
         return NULL;
     jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     struct jetstream_atomic *atomic = calloc(1, sizeof(*atomic));
@@ -356,7 +364,9 @@ static bool extend(struct jetstream_atomic *atomic, const struct jetstream_item 
 {
     const struct jetstream_asked *asked = &item->asked;
     struct core *core = atomic->stream->js->core;
-    core_timer_set(core, &atomic->timer, core_now_ns(core) + TIMEOUT_NS);
+    uint64_t timeout_ms =
+        jetstream_server_limits_or(atomic->stream->js->options.limits.batch_timeout_ms, TIMEOUT_MS);
+    core_timer_set(core, &atomic->timer, core_now_ns(core) + timeout_ms * JETSTREAM_NS_PER_MS);
     atomic->last++;
     if (atomic->last != asked->batch_seq || (is_end && asked->batch_seq == 1)) {
         jetstream_fault_set(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_INCOMPLETE_BATCH);
@@ -369,9 +379,11 @@ static bool extend(struct jetstream_atomic *atomic, const struct jetstream_item 
         abandon(atomic, "incomplete");
         return false;
     }
-    if (err || atomic->last - is_end > MESSAGES_MAX) {
-        jetstream_fault_format(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%s",
-                               err ? "32 MiB" : "1000");
+    if (err || atomic->last - is_end > messages_max(atomic->stream)) {
+        jetstream_fault_format(fault, JETSTREAM_ERROR_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%llu%s",
+                               err ? BYTES_MAX >> 20
+                                   : (unsigned long long)messages_max(atomic->stream),
+                               err ? " MiB" : "");
         abandon(atomic, "large");
         return false;
     }

@@ -9,6 +9,7 @@
 #include "jetstream/bookmark.h"
 #include "jetstream/counters.h"
 #include "jetstream/fast.h"
+#include "jetstream/info.h"
 #include "jetstream/json.h"
 #include "jetstream/lane.h"
 #include "jetstream/limits.h"
@@ -25,6 +26,13 @@ static struct jetstream_batch *batch_of(const struct broker_append *append)
 }
 
 /* --- answers ---------------------------------------------------------------------------------- */
+
+void jetstream_batch_begin_answer(const struct jetstream_stream *stream, struct text *out)
+{
+    text_add_text(out, "{\"stream\":");
+    jetstream_json_text(out, stream->config->name);
+    jetstream_info_domain(stream->js, out);
+}
 
 void jetstream_batch_answer(struct jetstream_stream *stream, struct slice reply,
                             const struct text *text)
@@ -162,8 +170,7 @@ static void batch_answer(struct jetstream_batch *batch)
     struct exchange *exchange = stream->js->exchange;
     struct answers answers = {.stream = stream};
     text_init(&answers.text);
-    text_add_text(&answers.text, "{\"stream\":");
-    jetstream_json_text(&answers.text, stream->config->name);
+    jetstream_batch_begin_answer(stream, &answers.text);
     text_add_text(&answers.text, ",\"seq\":");
     answers.start_size = answers.text.size;
     for (size_t i = 0; i < batch->count; i++) {

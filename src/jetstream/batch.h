@@ -85,6 +85,8 @@ void jetstream_batch_send(struct jetstream_batch *batch);
 void jetstream_batch_drop(struct jetstream_batch *batch);
 /* The log has an own batch, with these offsets. */
 void jetstream_batch_appended(struct jetstream_stream *stream, const struct broker_append *append);
+/* Adds the members of a publish acknowledgement that come before its sequence. */
+void jetstream_batch_begin_answer(const struct jetstream_stream *stream, struct text *out);
 /* No effect without a reply subject or where the stream does not acknowledge. */
 void jetstream_batch_answer(struct jetstream_stream *stream, struct slice reply,
                             const struct text *text);

@@ -101,9 +101,13 @@ NODISCARD bool jetstream_consumer_reset(struct jetstream_consumer *consumer, uin
 /* CONSUMER.UNPIN. */
 NODISCARD bool jetstream_consumer_unpin(struct jetstream_consumer *consumer, struct slice group,
                                         struct jetstream_fault *fault);
-/* The consumer is being deleted, or the server stops: every waiting request gets a status, such as
+/* The consumer is being deleted or closed: every waiting request gets a status, such as
  * "409 Consumer Deleted". */
 void jetstream_consumer_end(struct jetstream_consumer *consumer, const char *status);
+/* The server stops: drops every waiting request, and calls tell with its status. */
+void jetstream_consumer_dismiss(struct jetstream_consumer *consumer,
+                                void (*tell)(void *arg, struct slice reply, struct slice header),
+                                void *arg);
 
 /* --- What is to be done --- */
 

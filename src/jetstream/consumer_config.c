@@ -244,6 +244,7 @@ jetstream_consumer_config_read(struct slice json, const struct jetstream_consume
     if (!form)
         return NULL;
     form->ack_pending_max = subject->ack_pending_max;
+    form->request_batch_max = subject->request_batch_max;
     enum jetstream_error error = check_names(form, subject);
     if (!error && !stream)
         error = JETSTREAM_ERROR_STREAM_NOT_FOUND;

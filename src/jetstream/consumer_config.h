@@ -81,11 +81,12 @@ enum jetstream_consumer_action {
 /* Which of the three subjects made the request, and for whom. */
 struct jetstream_consumer_subject {
     struct slice stream;
-    struct slice name;       /* null: CONSUMER.CREATE.<stream> */
-    struct slice filter;     /* null: none */
-    bool is_durable;         /* CONSUMER.DURABLE.CREATE */
-    uint64_t random;         /* for the name of a nameless consumer */
-    int64_t ack_pending_max; /* of the account's consumers; 0 and -1: no limit */
+    struct slice name;         /* null: CONSUMER.CREATE.<stream> */
+    struct slice filter;       /* null: none */
+    bool is_durable;           /* CONSUMER.DURABLE.CREATE */
+    uint64_t random;           /* for the name of a nameless consumer */
+    int64_t ack_pending_max;   /* of the account or the server; 0 and -1: no limit */
+    int64_t request_batch_max; /* of the server; 0: no limit */
 };
 
 /* Reads the body of CONSUMER.CREATE and CONSUMER.DURABLE.CREATE strictly, completes and checks it

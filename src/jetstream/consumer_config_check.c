@@ -64,6 +64,12 @@ static bool complete_numbers(struct jetstream_consumer_form *form, struct jetstr
         config->max_deliver = -1;
     if (!config->deliver_subject.data && config->max_waiting == 0)
         config->max_waiting = WAITING;
+    if (!config->deliver_subject.data && config->max_batch == 0 && form->request_batch_max > 0) {
+        if (form->is_pedantic)
+            return refuse_words(fault, JETSTREAM_ERROR_PEDANTIC,
+                                "max_request_batch must be set if it's JetStream limits are set");
+        config->max_batch = form->request_batch_max;
+    }
     return true;
 }
 
@@ -210,6 +216,12 @@ static bool check_limits(const struct jetstream_consumer_form *form,
         config->deliver_subject.data ? check_push(config, stream) : check_pull(config, stream);
     if (error)
         return refuse(fault, error);
+    if (!config->deliver_subject.data && form->request_batch_max > 0 &&
+        config->max_batch > form->request_batch_max) {
+        jetstream_fault_format(fault, JETSTREAM_ERROR_CONSUMER_MAX_REQUEST_BATCH_EXCEEDED, "%lld",
+                               (long long)form->request_batch_max);
+        return false;
+    }
     int64_t pending_max = stream->consumer_max_ack_pending;
     if (form->ack_pending_max > 0 && config->max_ack_pending > form->ack_pending_max)
         pending_max = form->ack_pending_max;

@@ -18,7 +18,8 @@ struct jetstream_consumer_form {
     size_t filter_list_count;
     enum { JETSTREAM_REPLAY_INSTANT, JETSTREAM_REPLAY_ORIGINAL } replay;
     bool is_sourcing;
-    int64_t ack_pending_max; /* of the account; 0 and -1: no limit */
+    int64_t ack_pending_max;   /* of the account or the server; 0 and -1: no limit */
+    int64_t request_batch_max; /* of the server; 0: no limit */
     struct slice made_up_name;
 };
 

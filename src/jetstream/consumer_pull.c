@@ -151,6 +151,24 @@ void jetstream_consumer_gone(struct jetstream_consumer *consumer, struct slice r
             drop(consumer, pull_of(node));
 }
 
+void jetstream_consumer_dismiss(struct jetstream_consumer *consumer,
+                                void (*tell)(void *arg, struct slice reply, struct slice header),
+                                void *arg)
+{
+    struct text header;
+    text_init(&header);
+    list_for_each_safe (node, following, &consumer->requests) {
+        struct jetstream_pull *request = pull_of(node);
+        text_clear(&header);
+        text_add_format(&header, "NATS/1.0 409 Server Shutdown\r\n" PENDING_HEADERS "\r\n",
+                        request->batch, request->bytes);
+        if (!header.failed)
+            tell(arg, request->reply, text_slice(&header));
+        drop(consumer, request);
+    }
+    text_deinit(&header);
+}
+
 void jetstream_consumer_end(struct jetstream_consumer *consumer, const char *status)
 {
     list_for_each_safe (node, following, &consumer->requests) {

@@ -8,13 +8,13 @@
 #include "jetstream/check.h"
 #include "jetstream/json.h"
 
-/* Limits of nats-server. */
+/* Default limits of nats-server. */
 #define ID_SIZE_MAX   64u
 #define OF_STREAM_MAX 1000
 #define OF_SERVER_MAX 50000
 #define STEP_MAX      500 /* messages for each acknowledgement, of all batches of a stream */
 #define STEP_DEFAULT  10
-#define TIMEOUT_NS    UINT64_C(10000000000)
+#define TIMEOUT_MS    10000
 
 struct jetstream_fast {
     struct jetstream_stream *stream;
@@ -122,7 +122,10 @@ static struct jetstream_fast *begin(struct jetstream_stream *stream, const struc
     if (asked->seq != 1)
         return NULL;
     *error = JETSTREAM_ERROR_BATCH_PUBLISH_TOO_MANY_INFLIGHT;
-    if (stream->fasts.count >= OF_STREAM_MAX || stream->js->fast_count >= OF_SERVER_MAX)
+    const struct jetstream_server_limits *limits = &stream->js->options.limits;
+    if (stream->fasts.count >=
+            jetstream_server_limits_or(limits->stream_batches_max, OF_STREAM_MAX) ||
+        stream->js->fast_count >= jetstream_server_limits_or(limits->batches_max, OF_SERVER_MAX))
         return NULL;
     *error = JETSTREAM_ERROR_INSUFFICIENT_RESOURCES;
     struct jetstream_fast *fast =
@@ -208,8 +211,7 @@ static bool end(struct jetstream_fast *fast, struct slice reply, bool is_repeat)
         return false;
     }
     text_init(&text);
-    text_add_text(&text, "{\"stream\":");
-    jetstream_json_text(&text, stream->config->name);
+    jetstream_batch_begin_answer(stream, &text);
     text_add_format(&text, ",\"seq\":%" PRIu64 "%s,\"batch\":", fast->stream_seq,
                     is_repeat ? ",\"duplicate\": true" : "");
     jetstream_json_text(&text, slice_make(fast->id, fast->id_size));
@@ -287,7 +289,9 @@ bool jetstream_fast_take(struct jetstream_stream *stream, const struct jetstream
         jetstream_batch_refuse(stream, item->reply, &fault);
         return false;
     }
-    core_timer_set(core, &fast->timer, core_now_ns(core) + TIMEOUT_NS);
+    uint64_t timeout_ms =
+        jetstream_server_limits_or(stream->js->options.limits.batch_timeout_ms, TIMEOUT_MS);
+    core_timer_set(core, &fast->timer, core_now_ns(core) + timeout_ms * JETSTREAM_NS_PER_MS);
     if (asked.operation == OPERATION_PING) {
         answer_ping(fast, &asked, item->reply);
         return false;

@@ -7,6 +7,7 @@
 #include "base/subject.h"
 #include "jetstream/api.h"
 #include "jetstream/filter.h"
+#include "jetstream/time.h"
 
 #define SUBJECTS_FEW 1000
 
@@ -65,11 +66,10 @@ uint64_t jetstream_find_first(struct jetstream_stream *stream,
                               const struct jetstream_request_get *asked)
 {
     struct jetstream_message message;
-    uint64_t seq = asked->has_start_time
-                       ? jetstream_index_at_time(stream->index,
-                                                 (asked->start_time_ns + JETSTREAM_NS_PER_MS - 1) /
-                                                     JETSTREAM_NS_PER_MS)
-                       : asked->seq;
+    uint64_t seq =
+        asked->has_start_time
+            ? jetstream_index_at_time(stream->index, jetstream_time_start_ms(asked->start_time_ns))
+            : asked->seq;
     if (asked->has_start_time && seq == 0)
         return 0;
     if (asked->next_by_subject.size > 0)

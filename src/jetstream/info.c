@@ -20,6 +20,14 @@ static void add_deleted(const struct jetstream_stream *stream, struct text *out)
     text_add_text(out, "]");
 }
 
+void jetstream_info_domain(const struct jetstream *js, struct text *out)
+{
+    if (!js->options.domain.data)
+        return;
+    text_add_text(out, ",\"domain\":");
+    jetstream_json_text(out, js->options.domain);
+}
+
 void jetstream_info_state(const struct jetstream_stream *stream,
                           const struct jetstream_request_info *asked, struct text *out)
 {
@@ -59,6 +67,7 @@ void jetstream_info_stream(const struct jetstream_stream *stream, enum jetstream
     text_add_text(out, ",");
     jetstream_info_state(stream, asked, out);
     if (kind == JETSTREAM_INFO_ASKED) {
+        jetstream_info_domain(stream->js, out);
         text_add_text(out, ",\"cluster\":{\"leader\":");
         jetstream_json_text(out, stream->js->options.server_name);
         text_add_text(out, "}");

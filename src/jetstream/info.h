@@ -14,6 +14,8 @@ enum jetstream_info {
 /* Adds "config":...,"created":...,"state":... without braces. asked: details, or NULL. */
 void jetstream_info_stream(const struct jetstream_stream *stream, enum jetstream_info kind,
                            const struct jetstream_request_info *asked, struct text *out);
+/* Adds ,"domain":... if the server has a domain. */
+void jetstream_info_domain(const struct jetstream *js, struct text *out);
 /* Adds "state":{...}. */
 void jetstream_info_state(const struct jetstream_stream *stream,
                           const struct jetstream_request_info *asked, struct text *out);

@@ -15,6 +15,7 @@
 #include "jetstream/publish.h"
 #include "jetstream/release.h"
 #include "jetstream/stream.h"
+#include "jetstream/time.h"
 
 #define LOOK_EVERY 32 /* messages between two looks at the clock */
 #define RETRY_NS   UINT64_C(1000000000)
@@ -106,8 +107,7 @@ static uint64_t first_seq(const struct jetstream_inlet *inlet)
     uint64_t seq = config->start_seq;
     if (seq == 0 && config->has_start) {
         seq = jetstream_index_at_time(inlet->origin->index,
-                                      (config->start_ns + JETSTREAM_NS_PER_MS - 1) /
-                                          JETSTREAM_NS_PER_MS);
+                                      jetstream_time_start_ms(config->start_ns));
         seq = seq > 0 ? seq : state.last_seq + 1;
     }
     return MAX(seq, state.first_seq);

@@ -9,6 +9,7 @@
 #include "jetstream/bookmark.h"
 #include "jetstream/checkpoint.h"
 #include "jetstream/memo.h"
+#include "jetstream/outlet.h"
 #include "jetstream/read.h"
 #include "jetstream/restore.h"
 #include "jetstream/snapshot.h"
@@ -209,6 +210,17 @@ static void bookmarks_are_kept(struct jetstream *js)
 static void consumers_are_kept(struct jetstream *js)
 {
     jetstream_bookmark_store_all(js, bookmarks_are_kept);
+}
+
+void jetstream_dismiss(struct jetstream *js)
+{
+    struct jetstream_account *account = jetstream_account_after(js, NULL);
+    for (; account; account = jetstream_account_after(js, account)) {
+        struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+        for (; stream; stream = jetstream_stream_after(account, stream->name))
+            jetstream_outlet_dismiss(stream);
+    }
+    js->exchange->ops->flush(js->exchange);
 }
 
 void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)

@@ -4,6 +4,7 @@
 
 #include "broker/broker.h"
 #include "interest/exchange.h"
+#include "jetstream/server_limits.h"
 
 struct jetstream;
 
@@ -13,15 +14,20 @@ struct jetstream_options {
     struct exchange *exchange;   /* outlives the room */
     struct slice server_name;    /* leader in responses; outlives the room */
     struct slice view_prefix;    /* of topics as subjects; null: none; outlives the room */
+    struct slice domain;         /* null: none; outlives the room */
     struct slice system_account; /* its users may purge others; empty: none; outlives the room */
     const char *data_dir;        /* for who asks; outlives the room; NULL: none is told */
+    uint64_t disk_size;          /* of its file system, for monitoring; 0: not known */
     int64_t payload_size_max;    /* of a message */
     int64_t storage_size_max;    /* of all streams on disk; -1: no limit */
     int64_t memory_size_max;     /* of all memory streams; -1: no limit */
+    struct jetstream_server_limits limits;
 };
 
 /* On core 0, after broker_open() and before the reactor runs. */
 NODISCARD enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out);
+/* Core 0, before connections are closed: tells waiting pull requests that the server stops. */
+void jetstream_dismiss(struct jetstream *js);
 /* Core 0. Makes the state of consumers durable and refuses what comes later; then calls done.
  * Before broker_drain(). */
 void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg);

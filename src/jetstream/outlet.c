@@ -490,6 +490,21 @@ void jetstream_outlet_delete(struct jetstream_outlet *outlet)
 
 /* --- what the stream tells -------------------------------------------------------------------- */
 
+static void send_dismissal(void *arg, struct slice reply, struct slice header)
+{
+    const struct jetstream_stream *stream = arg;
+    struct exchange *exchange = stream->js->exchange;
+    struct exchange_letter letter = {
+        .account = stream->account->number, .to = reply, .header = header, .is_last = true};
+    (void)exchange->ops->publish(exchange, &letter);
+}
+
+void jetstream_outlet_dismiss(struct jetstream_stream *stream)
+{
+    for (struct tree_node *node = tree_first(&stream->outlets); node; node = tree_next(node))
+        jetstream_consumer_dismiss(outlet_at(node)->consumer, send_dismissal, stream);
+}
+
 void jetstream_outlet_reconfigured(struct jetstream_stream *stream)
 {
     for (struct tree_node *node = tree_first(&stream->outlets); node; node = tree_next(node))

@@ -66,6 +66,8 @@ void jetstream_outlet_delete(struct jetstream_outlet *outlet);
  * as this turn's time allowed: ask again in a later one. */
 bool jetstream_outlet_is_counted(struct jetstream_outlet *outlet);
 
+/* Ends the waiting pull requests of all its consumers because the server stops. */
+void jetstream_outlet_dismiss(struct jetstream_stream *stream);
 /* The stream has another configuration. */
 void jetstream_outlet_reconfigured(struct jetstream_stream *stream);
 /* Of all outlets of the stream. */

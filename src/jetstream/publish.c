@@ -100,8 +100,8 @@ static inline void tell(const struct jetstream_stream *stream, struct jetstream_
 }
 
 /* Checks the message and adds it to *batch. */
-static void add(struct jetstream_stream *stream, struct jetstream_publish *publish,
-                struct jetstream_item *item, struct jetstream_batch **batch)
+static void add(struct jetstream_stream *stream, size_t at, struct jetstream_item *item,
+                struct jetstream_batch **batch)
 {
     struct jetstream_fault fault;
     if (!jetstream_check(stream, item, &(struct jetstream_staged){0}, &fault)) {
@@ -109,11 +109,11 @@ static void add(struct jetstream_stream *stream, struct jetstream_publish *publi
             jetstream_fast_refuse(stream, item->reply, &fault);
         else
             jetstream_batch_refuse(stream, item->reply, &fault);
-        tell(stream, publish, &fault);
+        tell(stream, &stream->inbox[at], &fault);
         return;
     }
     if (!*batch) {
-        size_t left = stream->inbox_count - (size_t)(publish - stream->inbox);
+        size_t left = stream->inbox_count - at;
         *batch = jetstream_batch_new(
             stream, (size_t)stream->topic->config->max_message_bytes,
             needs_order(stream, item) ? 0 : MIN(left, (size_t)JETSTREAM_PUBLISH_BATCH_COUNT));
@@ -128,13 +128,12 @@ static void add(struct jetstream_stream *stream, struct jetstream_publish *publi
     }
 }
 
-static void deny(struct jetstream_stream *stream, struct jetstream_publish *publish,
-                 const char *why)
+static void deny(struct jetstream_stream *stream, size_t at, const char *why)
 {
     struct jetstream_fault fault;
     jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s", why);
-    jetstream_batch_refuse(stream, publish->reply, &fault);
-    tell(stream, publish, &fault);
+    jetstream_batch_refuse(stream, stream->inbox[at].reply, &fault);
+    tell(stream, &stream->inbox[at], &fault);
 }
 
 static bool has_room(const struct jetstream_batch *batch, size_t size)
@@ -143,26 +142,27 @@ static bool has_room(const struct jetstream_batch *batch, size_t size)
            batch->build.records.size + size <= JETSTREAM_PUBLISH_BATCH_SIZE;
 }
 
-/* Adds the message to *batch, which it may send first. False: the log takes nothing now. */
-static bool take(struct jetstream_stream *stream, struct jetstream_publish *publish,
-                 struct jetstream_item *item, struct jetstream_batch **batch)
+/* Adds the message to *batch, which it may send first. False: the log takes nothing now.
+ * The stream may capture its own answers and advisories, which moves the inbox in memory. */
+static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_item *item,
+                 struct jetstream_batch **batch)
 {
-    struct slice payload = buf_range_slice(publish->payload);
-    item_set(item, publish);
+    struct slice payload = buf_range_slice(stream->inbox[at].payload);
+    item_set(item, &stream->inbox[at]);
     if (*batch && (!has_room(*batch, payload.size) || needs_order(stream, item))) {
         jetstream_batch_send(*batch);
         *batch = NULL;
     }
     if (!is_ready(stream))
         return false;
-    if (publish->is_denied) {
-        deny(stream, publish, "the publisher may not write to the stream");
+    if (stream->inbox[at].is_denied) {
+        deny(stream, at, "the publisher may not write to the stream");
         return true;
     }
     if (awaits_original(stream, item)) {
         if (!broker_partition_is_offline(broker_partition_at(stream->topic, 0)))
             return false;
-        deny(stream, publish, err_text(ERR_OFFLINE));
+        deny(stream, at, err_text(ERR_OFFLINE));
         return true;
     }
     if (!is_known(stream, item))
@@ -173,7 +173,7 @@ static bool take(struct jetstream_stream *stream, struct jetstream_publish *publ
     }
     if (item->is_fast && !jetstream_fast_take(stream, item))
         return true;
-    add(stream, publish, item, batch);
+    add(stream, at, item, batch);
     jetstream_batch_release(item);
     return true;
 }
@@ -220,8 +220,9 @@ static void publish_run(struct core *core, struct core_task *task)
         jetstream_publish_refuse_all(stream, &fault);
         return;
     }
+    core_wall_refresh(core);
     jetstream_publish_expire(stream);
-    while (at < stream->inbox_count && take(stream, &stream->inbox[at], &item, &batch)) {
+    while (at < stream->inbox_count && take(stream, at, &item, &batch)) {
         tell(stream, &stream->inbox[at], NULL);
         stream->inbox_size -= stream->inbox[at].payload.size;
         release(&stream->inbox[at++]);

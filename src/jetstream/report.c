@@ -107,6 +107,9 @@ static void add_details(const struct jetstream_account *account,
     struct sums sums = {0};
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
     add_account(account, &sums);
+    /* nats-server reports an account's limits here, and -1 as 2^64 - 1. */
+    sums.reserved[JETSTREAM_STORAGE_MEMORY] = (uint64_t)account->limits.memory_size_max;
+    sums.reserved[JETSTREAM_STORAGE_FILE] = (uint64_t)account->limits.storage_size_max;
     text_add_text(out, "{\"name\":");
     jetstream_json_text(out, account->name);
     text_add_text(out, ",\"id\":");
@@ -139,17 +142,53 @@ static uint64_t add_accounts(const struct jetstream *js, struct sums *sums)
     return count;
 }
 
+/* Dashboards divide by the maximum, so the capacity stands in for a limit that is not set. */
+static uint64_t memory_max(const struct jetstream *js)
+{
+    int64_t limit = js->options.memory_size_max;
+    return limit >= 0 ? (uint64_t)limit : MIN(js->budget->size_max, (uint64_t)INT64_MAX);
+}
+
+static uint64_t storage_max(const struct jetstream *js)
+{
+    int64_t limit = js->options.storage_size_max;
+    return limit >= 0 ? (uint64_t)limit : js->options.disk_size;
+}
+
 /* The interval is the one that a nats-server names which syncs always. */
 static void add_config(const struct jetstream *js, struct text *out)
 {
     text_add_format(
-        out, "\"config\":{\"max_memory\":%" PRId64 ",\"max_storage\":%" PRId64 ",\"store_dir\":",
-        js->options.memory_size_max, js->options.storage_size_max);
+        out, "\"config\":{\"max_memory\":%" PRIu64 ",\"max_storage\":%" PRIu64 ",\"store_dir\":",
+        memory_max(js), storage_max(js));
     jetstream_json_text(out, js->options.data_dir ? slice_text(js->options.data_dir) : SLICE_NULL);
-    text_add_text(out, ",\"sync_interval\":120000000000,\"sync_always\":true,\"strict\":true}");
+    text_add_text(out, ",\"sync_interval\":120000000000,\"sync_always\":true");
+    jetstream_info_domain(js, out);
+    text_add_text(out, ",\"strict\":true}");
 }
 
-#define LIMITS "\"limits\":{\"default_max_consumers\":-1}"
+static void add_limits(const struct jetstream *js, struct text *out)
+{
+    const struct jetstream_server_limits *limits = &js->options.limits;
+    const struct {
+        const char *name;
+        int64_t value;
+    } fields[] = {
+        {"max_request_batch", limits->request_batch_max},
+        {"max_ack_pending", limits->ack_pending_max},
+        {"max_duplicate_window", limits->duplicate_window_ms_max * JETSTREAM_NS_PER_MS},
+        {"max_batch_inflight_per_stream", limits->stream_batches_max},
+        {"max_batch_inflight_total", limits->batches_max},
+        {"max_batch_size", limits->batch_messages_max},
+        {"max_batch_timeout", limits->batch_timeout_ms * JETSTREAM_NS_PER_MS},
+    };
+    text_add_text(out, ",\"limits\":{");
+    for (size_t i = 0; i < COUNT_OF(fields); i++)
+        if (fields[i].value > 0)
+            text_add_format(out, "\"%s\":%" PRId64 ",", fields[i].name, fields[i].value);
+    text_add_format(out, "\"default_max_consumers\":%" PRId64 "}",
+                    limits->consumers_max > 0 ? limits->consumers_max : -1);
+}
 
 void jetstream_report_summary(const struct jetstream *js, struct text *out)
 {
@@ -161,7 +200,9 @@ void jetstream_report_summary(const struct jetstream *js, struct text *out)
     add_sums(&sums, out);
     text_add_format(out, ",\"accounts\":%" PRIu64, count);
     add_calls(&sums, out);
-    text_add_text(out, "}," LIMITS "}");
+    text_add_text(out, "}");
+    add_limits(js, out);
+    text_add_text(out, "}");
 }
 
 void jetstream_report(const struct jetstream *js, const struct jetstream_report_options *options,
@@ -171,7 +212,8 @@ void jetstream_report(const struct jetstream *js, const struct jetstream_report_
     const struct jetstream_account *account;
     uint64_t count = add_accounts(js, &sums);
     add_config(js, out);
-    text_add_text(out, "," LIMITS ",");
+    add_limits(js, out);
+    text_add_text(out, ",");
     add_sums(&sums, out);
     text_add_format(out, ",\"accounts\":%" PRIu64, count);
     add_calls(&sums, out);
@@ -422,11 +464,9 @@ void jetstream_report_metrics(const struct jetstream *js, struct text *out)
     for (; account; account = jetstream_account_after(js, account))
         add_account(account, &sums);
     exposition_gauge(out, "nats_varz_jetstream_config_max_memory",
-                     "Limit on streams in memory, in bytes.",
-                     (uint64_t)MAX(js->options.memory_size_max, 0));
+                     "Limit on streams in memory, in bytes.", memory_max(js));
     exposition_gauge(out, "nats_varz_jetstream_config_max_storage",
-                     "Limit on streams on disk, in bytes.",
-                     (uint64_t)MAX(js->options.storage_size_max, 0));
+                     "Limit on streams on disk, in bytes.", storage_max(js));
     exposition_gauge(out, "nats_varz_jetstream_stats_memory",
                      "Size of streams in memory, in bytes.", sums.sizes[JETSTREAM_STORAGE_MEMORY]);
     exposition_gauge(out, "nats_varz_jetstream_stats_storage", "Size of streams on disk, in bytes.",

@@ -52,8 +52,7 @@ struct jetstream_restore {
     struct exchange_service service;
     struct jetstream_transfer transfer; /* from the client */
     struct text subject;
-    struct text config; /* JSON, as the request has it */
-    struct slice name;  /* in subject */
+    struct slice name; /* in subject */
     uint64_t first_seq;
     uint64_t last_seq;
     struct core_task task;
@@ -140,7 +139,6 @@ static void restore_free(struct jetstream_restore *restore)
     core_timer_cancel(js->core, &restore->timer);
     list_remove(&restore->node);
     text_deinit(&restore->subject);
-    text_deinit(&restore->config);
     jetstream_s2_deinit(&restore->s2);
     jetstream_backup_deinit(&restore->backup);
     jetstream_filling_deinit(&restore->filling);
@@ -367,7 +365,6 @@ static void complete(struct jetstream_restore *restore)
     text_add(&text, restore->name);
     size_t subject_size = text.size;
     text_add(&text, last->reply);
-    text_add(&text, text_slice(&restore->config));
     struct buf *buf = text.failed ? NULL : buf_new(text.size);
     if (buf) {
         memcpy(buf->data, text.data, text.size);
@@ -378,7 +375,7 @@ static void complete(struct jetstream_restore *restore)
             .reply = slice_make(buf->data + subject_size, last->reply.size),
             .payload = {buf, (uint32_t)head, (uint32_t)(text.size - head)},
         };
-        (void)jetstream_api_receive(&restore->account->api, &message);
+        jetstream_api_restored(restore->account, &message);
         buf_unref(buf);
     }
     text_deinit(&text);
@@ -649,8 +646,7 @@ bool jetstream_restore_take(struct jetstream_stream *stream)
     return true;
 }
 
-static struct jetstream_restore *restore_new(struct jetstream_request *request, struct slice name,
-                                             struct slice config)
+static struct jetstream_restore *restore_new(struct jetstream_request *request, struct slice name)
 {
     struct jetstream *js = request->js;
     struct jetstream_restore *restore = calloc(1, sizeof(*restore));
@@ -670,7 +666,6 @@ static struct jetstream_restore *restore_new(struct jetstream_request *request, 
     size_t prefix = restore->subject.size;
     text_add(&restore->subject, name);
     text_add_format(&restore->subject, ".%016llx", (unsigned long long)core_random(js->core));
-    text_add(&restore->config, config);
     core_task_init(&restore->task, run);
     core_timer_init(&restore->timer, silence);
     list_init(&restore->pieces);
@@ -679,7 +674,7 @@ static struct jetstream_restore *restore_new(struct jetstream_request *request, 
     jetstream_backup_init(&restore->backup);
     jetstream_filling_init(&restore->filling, BATCH_MAX);
     list_push_back(&js->restores, &restore->node);
-    if (!restore->subject.failed && !restore->config.failed) {
+    if (!restore->subject.failed) {
         restore->name = slice_make((uint8_t *)restore->subject.data + prefix, name.size);
         return restore;
     }
@@ -706,7 +701,7 @@ void jetstream_restore_answer(struct jetstream_request *request, struct slice re
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NAME_EXIST_RESTORE_FAILED);
         return;
     }
-    request->restore = restore_new(request, rest, config);
+    request->restore = restore_new(request, rest);
     if (request->restore)
         jetstream_api_stream_make(request, rest, config);
     else

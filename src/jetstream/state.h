@@ -110,6 +110,7 @@ struct jetstream_request {
     struct jetstream_listing *listing; /* of subjects, that has begun */
     struct slice made;                 /* name of the consumer that it has made */
     bool is_silent;                    /* no answer is better than an error */
+    bool is_restored;                  /* STREAM.CREATE: only reports a restored stream */
     bool is_settled;                   /* jetstream_limits_settle() has ended, */
     enum err settle_err;               /* with this result */
     bool is_done;                      /* what it asks for is made; the answer is due */

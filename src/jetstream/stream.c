@@ -29,6 +29,7 @@
 #include "jetstream/release.h"
 #include "jetstream/reopen.h"
 #include "jetstream/republish.h"
+#include "jetstream/reserved.h"
 #include "jetstream/restore.h"
 #include "jetstream/schedules.h"
 
@@ -479,18 +480,6 @@ enum err jetstream_stream_subscribe(struct jetstream_stream *stream)
     return err;
 }
 
-/* Of a topic that Kafka clients see: nats.subjects counts. */
-static void take_binding(struct jetstream_stream_config *config,
-                         const struct broker_binding *binding)
-{
-    size_t count = binding ? binding->count : 0;
-    config->subject_count = 0;
-    config->subjects =
-        arena_alloc_array(&config->arena, MAX(count, (size_t)1), sizeof(*config->subjects));
-    for (size_t i = 0; config->subjects && i < count; i++)
-        config->subjects[config->subject_count++] = arena_copy(&config->arena, binding->filters[i]);
-}
-
 /* The configuration that the topic has now; what Kafka has a name for is the topic's. */
 static struct jetstream_stream_config *config_of(const struct broker_topic *topic)
 {
@@ -500,8 +489,11 @@ static struct jetstream_stream_config *config_of(const struct broker_topic *topi
     if (!config)
         return NULL;
     int64_t age_ms = MAX(topic->config->retention_ms, INT64_C(0));
-    if (!broker_topic_name_is_hidden(topic->name))
-        take_binding(config, topic->binding);
+    if (!broker_topic_name_is_hidden(topic->name) &&
+        !jetstream_reserved_merge(config, topic->binding)) {
+        jetstream_stream_config_free(config);
+        return NULL;
+    }
     if (config->max_age_ns / JETSTREAM_NS_PER_MS != age_ms)
         config->max_age_ns = age_ms * JETSTREAM_NS_PER_MS;
     config->max_bytes = topic->config->retention_bytes;

@@ -240,7 +240,7 @@ struct jetstream_stream_config *jetstream_stream_config_read(
         return NULL;
     bool is_named = slice_equal(form->config.name, name);
     bool is_good = false;
-    if (!is_named && action == JETSTREAM_STREAM_CREATE)
+    if (!is_named && action != JETSTREAM_STREAM_UPDATE)
         jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_MISMATCH);
     else
         is_good = jetstream_stream_config_check(form, action, limits, fault);

@@ -87,6 +87,7 @@ bool jetstream_stream_config_is_name(struct slice name);
 enum jetstream_stream_action {
     JETSTREAM_STREAM_CREATE,
     JETSTREAM_STREAM_UPDATE,
+    JETSTREAM_STREAM_RESTORE, /* a creation that accepts what only an update can set */
 };
 
 /* Reads the body of STREAM.CREATE and STREAM.UPDATE strictly, then completes and checks it as

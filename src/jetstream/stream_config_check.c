@@ -40,8 +40,9 @@ bool jetstream_stream_config_is_name(struct slice name)
     return name.size > 0;
 }
 
-/* What only STREAM.CREATE demands. */
-static bool check_new(const struct jetstream_stream_config *config, struct jetstream_fault *fault)
+/* What only STREAM.CREATE and STREAM.RESTORE demand. */
+static bool check_new(const struct jetstream_stream_config *config,
+                      enum jetstream_stream_action action, struct jetstream_fault *fault)
 {
     if (config->first_seq > FIRST_SEQ_MAX)
         return refuse(fault, "first_seq is at most 9223372036854775806");
@@ -50,6 +51,8 @@ static bool check_new(const struct jetstream_stream_config *config, struct jetst
         jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
         return false;
     }
+    if (action == JETSTREAM_STREAM_RESTORE)
+        return true;
     if (config->sealed)
         return refuse(fault, "stream configuration for create can not be sealed");
     if (config->mirror_direct && config->mirror_count == 0)
@@ -454,7 +457,7 @@ bool jetstream_stream_config_check(struct jetstream_stream_form *form,
                                    struct jetstream_fault *fault)
 {
     struct jetstream_stream_config *config = &form->config;
-    if ((action == JETSTREAM_STREAM_CREATE && !check_new(config, fault)) ||
+    if ((action != JETSTREAM_STREAM_UPDATE && !check_new(config, action, fault)) ||
         !check_texts(config, fault) || !check_numbers(form, fault) ||
         !check_times(form, limits->duplicate_window_ns, fault) || !check_removal(form, fault) ||
         !check_schedules(form, fault) || !check_persist(config, fault) ||

@@ -33,7 +33,7 @@ static bool read_digits(struct slice text, size_t at, size_t count, int *out)
 }
 
 /* 2006-01-02T15:04:05 */
-static bool read_clock(struct slice text, struct tm *out, struct flaw *flaw)
+static bool read_clock(struct slice text, struct tm *out, size_t *out_size, struct flaw *flaw)
 {
     const struct {
         const char *form;
@@ -51,6 +51,8 @@ static bool read_clock(struct slice text, struct tm *out, struct flaw *flaw)
     for (size_t i = 0; i < COUNT_OF(parts); i++) {
         size_t size = strlen(parts[i].form);
         *flaw = (struct flaw){.at = at, .wanted = parts[i].form};
+        if (parts[i].out == &out->tm_hour && !read_digits(text, at, size, parts[i].out))
+            size = 1; /* Go accepts an hour of one digit */
         if (!read_digits(text, at, size, parts[i].out))
             return false;
         flaw->range = parts[i].name;
@@ -62,6 +64,7 @@ static bool read_clock(struct slice text, struct tm *out, struct flaw *flaw)
             return false;
         at += strlen(parts[i].follows);
     }
+    *out_size = at;
     int day = out->tm_mday;
     out->tm_year -= 1900;
     out->tm_mon--;
@@ -70,13 +73,14 @@ static bool read_clock(struct slice text, struct tm *out, struct flaw *flaw)
     return out->tm_mday == day;
 }
 
-/* .123456789, or nothing. */
+/* .123456789, the same with a comma, or nothing. */
 static int64_t read_fraction(struct slice text, size_t *at)
 {
     int digit = 0;
     int64_t ns = 0;
     int64_t unit = NS_PER_S / 10;
-    if (*at >= text.size || text.data[*at] != '.' || !read_digits(text, *at + 1, 1, &digit))
+    if (*at >= text.size || (text.data[*at] != '.' && text.data[*at] != ',') ||
+        !read_digits(text, *at + 1, 1, &digit))
         return 0;
     for (++*at; read_digits(text, *at, 1, &digit); ++*at) {
         ns += digit * unit;
@@ -132,8 +136,8 @@ bool jetstream_time_read(struct slice text, int64_t *out_ns, struct diag *diag)
     struct tm date = {0};
     int64_t zone_s = 0;
     int64_t ns = 0;
-    size_t at = strlen("2006-01-02T15:04:05");
-    if (!read_clock(text, &date, &flaw) ||
+    size_t at = 0;
+    if (!read_clock(text, &date, &at, &flaw) ||
         (ns = read_fraction(text, &at), !read_zone(text, at, &zone_s, &flaw))) {
         explain(text, &flaw, diag);
         return false;

@@ -13,6 +13,13 @@ NODISCARD bool jetstream_time_read_duration(struct slice text, int64_t *out_ns);
 /* Adds "1h30m0s". */
 void jetstream_time_write_duration(struct text *out, int64_t ns);
 
+/* Messages have the millisecond in which they were stored. A start time is therefore rounded down,
+ * so that no message after it is skipped. */
+static inline int64_t jetstream_time_start_ms(int64_t start_ns)
+{
+    return start_ns / 1000000;
+}
+
 /* A record's time in ns. Kafka producers may have written any: one that does not fit becomes the
  * first or the last one that does. */
 static inline int64_t jetstream_time_ns(int64_t time_ms)

@@ -31,11 +31,9 @@ static bool is_name(struct slice name)
 
 /* Not on a helper thread: a publish cannot be checked without its zone, and the file is read once
  * in the life of the server. */
-static struct jetstream_zone *read_zone(struct os *os, struct slice name)
+static struct jetstream_zone *read_file(struct os *os, const char *path)
 {
-    char path[sizeof(FOLDER) + NAME_SIZE_MAX];
     struct jetstream_zone *zone = NULL;
-    (void)snprintf(path, sizeof(path), FOLDER "%.*s", (int)name.size, (const char *)name.data);
     uint8_t *bytes = malloc(FILE_SIZE_MAX);
     int fd = bytes ? os->ops->open(os, path, OS_OPEN_READ) : -1;
     ssize_t size = fd >= 0 ? os->ops->pread(os, fd, bytes, FILE_SIZE_MAX, 0) : -1;
@@ -45,6 +43,18 @@ static struct jetstream_zone *read_zone(struct os *os, struct slice name)
         (void)os->ops->close(os, fd);
     free(bytes);
     return zone;
+}
+
+/* "Local" is the system's zone, which is UTC if none is set. */
+static struct jetstream_zone *read_zone(struct os *os, struct slice name)
+{
+    char path[sizeof(FOLDER) + NAME_SIZE_MAX];
+    if (slice_equal_text(name, "Local")) {
+        struct jetstream_zone *zone = read_file(os, "/etc/localtime");
+        return zone ? zone : read_file(os, FOLDER "UTC");
+    }
+    (void)snprintf(path, sizeof(path), FOLDER "%.*s", (int)name.size, (const char *)name.data);
+    return read_file(os, path);
 }
 
 const struct jetstream_zone *jetstream_zones_get(struct jetstream *js, struct slice name)

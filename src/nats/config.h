@@ -140,6 +140,7 @@ struct nats_config {
     struct arena arena;
     struct slice view_prefix; /* first token of topics as subjects; null: no view; a reload does not
                                  change it */
+    struct slice domain;      /* of JetStream; null: none; a reload does not change it */
     struct slice server_name; /* null: the server's id */
 
     size_t control_line_size_max;

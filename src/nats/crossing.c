@@ -601,7 +601,10 @@ bool nats_crossing_handle(struct nats_conn *conn, const struct wire_nats_request
     struct nats_message vouched;
     bool must_vouch = home->is_guarded && nats_crossing_must_vouch(conn);
     bool is_taken = must_vouch;
-    if (!must_vouch) {
+    if (!message.is_forwarded && begins_with(request->subject, "$JS.API.") &&
+        nats_crossing_introduce(conn, request, buf)) {
+        is_taken = true;
+    } else if (!must_vouch) {
         is_taken = nats_publish_spread(home, &message);
     } else if (nats_crossing_vouch(conn, &message, &vouched)) {
         is_taken = nats_publish_spread(home, &vouched);

@@ -66,6 +66,7 @@ void nats_info_send(struct nats_conn *conn, bool is_connect_info)
         .proto = 1,
         .jetstream = config->has_jetstream,
         .api_lvl = config->has_jetstream ? NATS_API_LEVEL : 0,
+        .domain = nats->options.domain,
         .go = slice_text(nats->options.software),
         .host = slice_text(nats->host),
         .port = nats->port,

@@ -75,6 +75,30 @@ bool nats_mapping_apply(const struct nats_mapping *list, struct slice subject, u
     return true;
 }
 
+/* Removes the beginning from *text. False: it has another one, or nothing after it. */
+static bool skip(struct slice *text, struct slice beginning)
+{
+    if (text->size <= beginning.size || memcmp(text->data, beginning.data, beginning.size) != 0)
+        return false;
+    *text = slice_make(text->data + beginning.size, text->size - beginning.size);
+    return true;
+}
+
+bool nats_mapping_find(struct nats_core *home, const struct nats_mapping *list,
+                       struct slice subject, struct text *out)
+{
+    struct slice domain = home->nats->options.domain;
+    struct slice rest = subject;
+    if (!domain.data || !skip(&rest, SLICE_LITERAL("$JS.")) || !skip(&rest, domain) ||
+        !skip(&rest, SLICE_LITERAL(".API.")))
+        return list && nats_mapping_apply(list, subject, core_random(home->core), out);
+    struct slice key = rest;
+    if (!skip(&key, SLICE_LITERAL("$KV.")) && !skip(&key, SLICE_LITERAL("$OBJ.")))
+        text_add_text(out, "$JS.API.");
+    text_add(out, rest);
+    return true;
+}
+
 static uint8_t *put(uint8_t *at, struct slice *text)
 {
     if (text->size > 0)
@@ -89,7 +113,7 @@ bool nats_mapping_handle(struct nats_conn *conn, const struct wire_nats_request 
     struct nats_core *home = conn->home;
     struct text subject;
     text_init(&subject);
-    if (!nats_mapping_apply(conn->mappings, request->subject, core_random(home->core), &subject))
+    if (!nats_mapping_find(home, conn->mappings, request->subject, &subject))
         return false;
     struct wire_nats_request mapped = *request;
     mapped.subject = text_slice(&subject);

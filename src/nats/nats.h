@@ -17,6 +17,7 @@ struct nats_options {
     struct reactor *reactor;
     struct logger *logger;
     struct nats_config *config; /* a reference is added */
+    struct slice domain;        /* of JetStream; null: none; outlives the room */
     const char *software;       /* name and version of this program; outlives the room */
 };
 

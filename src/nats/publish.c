@@ -215,7 +215,10 @@ static bool may_go_on(struct nats_conn *conn, const struct wire_nats_request *re
 static void publish_as_mapped(struct nats_conn *conn, const struct wire_nats_request *request,
                               struct buf *buf)
 {
-    if (!conn->is_checked || !conn->mappings || !nats_mapping_handle(conn, request))
+    bool may_be_mapped =
+        (conn->is_checked && conn->mappings) ||
+        (begins_with(request->subject, "$JS.") && conn->home->nats->options.domain.data);
+    if (!may_be_mapped || !nats_mapping_handle(conn, request))
         nats_publish_as(conn, request, buf);
 }
 

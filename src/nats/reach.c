@@ -36,9 +36,8 @@ void nats_reach_rename(struct nats_core *home, const struct nats_crossing *cross
     text_init(&renamed);
     fill_wildcards(subject, crossing->from_filter, crossing->to_filter, &renamed);
     out->failed |= renamed.failed;
-    if (!renamed.failed &&
-        !(crossing->is_service && nats_mapping_apply(crossing->to->mappings, text_slice(&renamed),
-                                                     core_random(home->core), out)))
+    if (!renamed.failed && !(crossing->is_service && nats_mapping_find(home, crossing->to->mappings,
+                                                                       text_slice(&renamed), out)))
         text_add(out, text_slice(&renamed));
     text_deinit(&renamed);
 }

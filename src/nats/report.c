@@ -188,6 +188,13 @@ void nats_report_absence(struct nats *nats, enum nats_report_absent absent, nats
     struct text text;
     text_init(&text);
     nats_report_head(nats, &text);
+    if (absent == NATS_REPORT_ROUTES) {
+        struct nats_report_identity server;
+        nats_report_identity(nats, &server);
+        text_add_text(&text, "\"server_name\":");
+        text_add_json(&text, server.name);
+        text_add_text(&text, ",");
+    }
     text_add_text(&text, FIELDS[absent]);
     answer(&text, fn, arg);
 }
@@ -516,13 +523,12 @@ static void add_stats(struct text *out, struct walk *walk)
         ",\"num_removes\":%" PRIu64 ",\"num_matches\":%" PRIu64 ",\"cache_hit_rate\":%g",
         stats->subs, stats->cache_entries, stats->inserts, stats->removes, stats->matches,
         stats->matches > 0 ? (double)stats->cache_hits / (double)stats->matches : 0.0);
+    text_add_format(out, ",\"total\":%zu,\"offset\":%" PRIu64 ",\"limit\":%" PRIu64,
+                    options->subscriptions ? walk->count : 0, options->offset, options->limit);
     if (options->subscriptions) {
         uint64_t first;
         uint64_t count = rows_shown(walk, &first);
-        text_add_format(out,
-                        ",\"total\":%zu,\"offset\":%" PRIu64 ",\"limit\":%" PRIu64
-                        ",\"subscriptions_list\":[",
-                        walk->count, options->offset, options->limit);
+        text_add_text(out, ",\"subscriptions_list\":[");
         add_rows(out, walk, first, count);
         text_add_text(out, "]");
     }
@@ -686,6 +692,7 @@ void nats_report_identity(const struct nats *nats, struct nats_report_identity *
     *out = (struct nats_report_identity){
         .host = slice_text(nats->host),
         .id = slice_make(nats->id, NATS_ID_SIZE),
+        .domain = nats->options.domain,
     };
     out->name = config->server_name.data ? config->server_name : out->id;
 }

@@ -66,6 +66,7 @@ struct nats_report_identity {
     struct slice name;
     struct slice host;
     struct slice id;
+    struct slice domain; /* of JetStream; null: none */
 };
 void nats_report_identity(const struct nats *nats, struct nats_report_identity *out);
 /* Core 0. Adds {"server":{...} as answers below $SYS.REQ. begin. */

@@ -11,6 +11,7 @@
 #include "wire/nats_json.h"
 
 #define PREFIX          "$SYS.REQ."
+#define NS_PER_MS       1000000
 #define LIMIT_CONNS     1024 /* as the page /connz */
 #define FLAGS_JETSTREAM 7    /* what nats-server 2.15 with JetStream can */
 
@@ -40,6 +41,10 @@ void nats_service_server(const struct nats_core *home, struct text *out)
     strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%S", &date);
     text_add_text(out, "\"server\":{\"name\":");
     text_add_json(out, config->server_name.data ? config->server_name : id);
+    if (nats->options.domain.data) {
+        text_add_text(out, ",\"domain\":");
+        text_add_json(out, nats->options.domain);
+    }
     text_add_format(out,
                     ",\"host\":\"%s\",\"id\":\"%s\",\"ver\":\"" NATS_VERSION
                     "\",\"jetstream\":%s,\"flags\":%d,\"seq\":%llu,\"time\":\"%s.%03dZ\"}",
@@ -94,6 +99,10 @@ static void add_user(const struct nats_conn *conn, struct text *out)
         add_sides(out, "publish", &may->publish_allow, &may->publish_deny);
         text_add_text(out, ",");
         add_sides(out, "subscribe", &may->subscribe_allow, &may->subscribe_deny);
+        if (may->has_responses)
+            text_add_format(
+                out, ",\"responses\":{\"max\":%lld,\"ttl\":%lld}", (long long)may->responses_max,
+                (long long)MIN(may->response_ttl_ms, INT64_MAX / NS_PER_MS) * NS_PER_MS);
         text_add_text(out, "}");
     }
     text_add_text(out, "}}");

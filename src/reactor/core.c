@@ -303,6 +303,11 @@ int64_t core_wall_ms(const struct core *core)
     return core->wall_ms;
 }
 
+void core_wall_refresh(struct core *core)
+{
+    core->wall_ms = core->os->ops->wall_ms(core->os);
+}
+
 bool core_time_is_up(struct core *core)
 {
     return core->os->ops->mono_ns(core->os) >= core->slice_end_ns;

@@ -51,6 +51,8 @@ struct buf_pool *core_buffers(struct core *core);
 /* The clocks' values at the start of the turn. */
 uint64_t core_now_ns(const struct core *core);
 int64_t core_wall_ms(const struct core *core);
+/* Reads the wall clock again, for timestamps that must not precede input of this turn. */
+void core_wall_refresh(struct core *core);
 /* True when the turn has used its time (1 ms): continue in a later turn, so that other work runs in
  * between. Reads the clock: in long loops call it every few dozen steps. */
 bool core_time_is_up(struct core *core);

@@ -309,8 +309,10 @@ static bool is_meant(const struct server_system *system, struct slice name, stru
         own = identity.name;
     else if (slice_equal_text(name, "host"))
         own = identity.host;
+    else if (slice_equal_text(name, "domain"))
+        return value.size == 0 || slice_equal(identity.domain, value);
     else
-        return value.size == 0; /* a cluster or a domain: there is none */
+        return value.size == 0; /* a cluster: there is none */
     return is_exact ? slice_equal(own, value)
                     : value.size == 0 || memmem(own.data, own.size, value.data, value.size);
 }

@@ -96,6 +96,18 @@ class Backup(jetstream.StreamCase):
         self.server.restart()
         self.assertEqual(self.see(self.client()), before)
 
+    def test_a_sealed_stream(self):
+        client = self.client()
+        about, packed = self.recorded("2.15")
+        config = self.restore(client, about, packed)["config"]
+        client.must("STREAM.UPDATE.ORDERS", {**config, "sealed": True})
+        before = self.see(client)
+        about, packed, _ = self.back_up(client, "ORDERS")
+        client.must("STREAM.DELETE.ORDERS")
+        self.assertTrue(self.restore(client, about, packed)["config"]["sealed"])
+        self.assertEqual(self.see(client), before)
+        self.assertEqual(client.request("orders.a").json()["error"]["err_code"], 10109)
+
     def test_events(self):
         client = self.client(name="keeper")
         events = client.subscribe("$JS.EVENT.ADVISORY.>")

@@ -1,12 +1,27 @@
 #!/usr/bin/env python3
 """Details of JetStream's protocol that client libraries rely on."""
 # SPDX-License-Identifier: Apache-2.0
+import datetime
+import json
 import unittest
 
 from lib import jetstream
 
 
+def now():
+    return datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
 class Details(jetstream.StreamCase):
+    nats_config = """
+        authorization { users: [
+            { user: any, password: any },
+            { user: svc, password: svc,
+              permissions { publish: "$SYS.>", allow_responses { max: 2, expires: "3s" } } } ] }
+        no_auth_user: any
+    """
+    config = "kafka { anonymous: true }"
+
     def setUp(self):
         super().setUp()
         self.js = self.client()
@@ -41,10 +56,75 @@ class Details(jetstream.StreamCase):
     def test_an_answer_is_no_request(self):
         self.stream("KEPT", allow_direct=True)
         self.js.request("KEPT")
-        self.js.publish("$JS.API.DIRECT.GET.KEPT", '{"seq":1}', reply="$JS.API.STREAM.DELETE.KEPT")
+        self.js.publish("$JS.API.DIRECT.GET.KEPT", '{"seq":1}', reply="$JS.API.STREAM.PURGE.KEPT")
         for _ in range(2):  # the second request is queued behind anything that the first has caused
             self.js.request("$JS.API.DIRECT.GET.KEPT", '{"seq":1}')
-        self.js.must("STREAM.INFO.KEPT")
+        self.assertEqual(self.js.must("STREAM.INFO.KEPT")["state"]["messages"], 1)
+
+    def test_a_time_skips_no_message(self):
+        self.stream("TIME", allow_direct=True)
+        for number in range(50):
+            start = now()
+            seq = self.js.request("TIME").json()["seq"]
+            end = now()
+            for more in ({}, {"batch": 1}):
+                found = self.js.request("$JS.API.DIRECT.GET.TIME",
+                                        json.dumps({"start_time": start, **more}))
+                self.assertEqual(found.status, "", more)
+            found = self.js.request("$JS.API.DIRECT.GET.TIME",
+                                    json.dumps({"multi_last": ["TIME"], "up_to_time": end}))
+            self.assertEqual(found.header("Nats-Sequence"), str(seq))
+            info = self.consumer("TIME", f"c{number}", deliver_policy="by_start_time",
+                                 opt_start_time=start)
+            self.assertGreaterEqual(info["num_pending"], 1)
+
+    def test_a_mirror_from_a_time_skips_no_message(self):
+        self.stream("ORIGIN")
+        for number in range(5):
+            start = now()
+            self.js.request("ORIGIN", str(number))
+            self.js.request("ORIGIN", "last")
+            self.stream(f"M{number}", mirror={"name": "ORIGIN", "opt_start_time": start})
+            self.consumer(f"M{number}")
+            bodies = []
+            while bodies[-2:] != [b"%d" % number, b"last"]:
+                bodies.append(self.js.request(f"$JS.API.CONSUMER.MSG.NEXT.M{number}.c", "1").data)
+
+    def test_a_stream_for_dead_letters(self):
+        subjects = ["dlq.a", "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.>", "dlq.b",
+                    "_INBOX.audit.>", "$SYS.ACCOUNT.*.CONNECT"]
+        self.stream("DLQ", subjects=subjects)
+        self.server.restart()
+        self.js = self.client()
+        self.assertEqual(self.stream("DLQ", subjects=subjects)["config"]["subjects"], subjects)
+        self.consumer("DLQ")
+        self.stream("WORK")
+        self.consumer("WORK", max_deliver=1)
+        self.js.request("WORK", "x")
+        self.js.publish(self.js.request("$JS.API.CONSUMER.MSG.NEXT.WORK.c", "1").reply, "-NAK")
+        self.js.ask("$JS.API.CONSUMER.MSG.NEXT.WORK.c", "1")
+        letter = self.js.request("$JS.API.CONSUMER.MSG.NEXT.DLQ.c", "1").json()
+        self.assertEqual((letter["stream"], letter["stream_seq"]), ("WORK", 1))
+        self.assertEqual(self.js.request("dlq.b").json()["seq"], 2)
+        taken = self.js.api("STREAM.CREATE.TWO", {"name": "TWO", "subjects": ["_INBOX.audit.x"]})
+        self.assertEqual(taken["error"]["err_code"], 10065)
+
+    def test_a_stream_captures_its_own_refusals(self):
+        self.stream("SELF", max_msg_size=200)
+        self.js.send(b"PUB SELF SELF 201\r\n%s\r\n" % bytes(201) * 300)
+        self.assertIn("seq", self.js.request("SELF").json())
+
+    def test_the_local_time_zone(self):
+        self.stream("ZONE", subjects=["zone.*"], allow_msg_schedules=True)
+        answer = self.js.request("zone.a", headers=[
+            ("Nats-Schedule", "0 0 5 * * *"), ("Nats-Schedule-Time-Zone", "Local"),
+            ("Nats-Schedule-Target", "zone.b")])
+        self.assertNotIn("error", answer.json())
+
+    def test_user_info_has_the_permission_for_responses(self):
+        with jetstream.Client(self.server.nats_port, user="svc", **{"pass": "svc"}) as client:
+            info = client.request("$SYS.REQ.USER.INFO").json()["data"]
+        self.assertEqual(info["permissions"]["responses"], {"max": 2, "ttl": 3 * 10**9})
 
 
 if __name__ == "__main__":

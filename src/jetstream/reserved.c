@@ -1,0 +1,80 @@
+// Keeps reserved subjects out of a topic's binding, and checks who may capture them.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/reserved.h"
+
+#include "base/subject.h"
+#include "broker/mandate.h"
+#include "jetstream/stream.h"
+
+bool jetstream_reserved_bind(const struct jetstream_stream_config *config, struct text *out)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < config->subject_count; i++) {
+        if (broker_binding_is_reserved(config->subjects[i]))
+            continue;
+        text_add_text(out, count++ > 0 ? "," : "");
+        text_add(out, config->subjects[i]);
+    }
+    return count == config->subject_count;
+}
+
+bool jetstream_reserved_merge(struct jetstream_stream_config *config,
+                              const struct broker_binding *binding)
+{
+    size_t bound_count = binding ? binding->count : 0;
+    struct slice *subjects = arena_alloc_array(
+        &config->arena, config->subject_count + bound_count + 1, sizeof(*subjects));
+    size_t count = 0;
+    size_t bound = 0;
+    if (!subjects)
+        return false;
+    /* Reserved subjects keep their places, and those of the binding fill the others. */
+    for (size_t i = 0; i < config->subject_count || bound < bound_count; i++) {
+        if (i < config->subject_count && broker_binding_is_reserved(config->subjects[i])) {
+            subjects[count++] = config->subjects[i];
+        } else if (bound < bound_count) {
+            subjects[count] = arena_copy(&config->arena, binding->filters[bound++]);
+            if (!subjects[count++].data)
+                return false;
+        }
+    }
+    config->subjects = subjects;
+    config->subject_count = count;
+    return true;
+}
+
+static bool overlaps_reserved(struct slice subject)
+{
+    return subject_collide(subject, SLICE_LITERAL("$JS.>")) ||
+           subject_collide(subject, SLICE_LITERAL("$SYS.>")) ||
+           subject_collide(subject, SLICE_LITERAL("_INBOX.>"));
+}
+
+static bool has_subject(const struct jetstream_stream *stream, struct slice subject)
+{
+    for (size_t i = 0; stream && i < stream->config->subject_count; i++)
+        if (slice_equal(stream->config->subjects[i], subject))
+            return true;
+    return false;
+}
+
+bool jetstream_reserved_check(const struct jetstream_request *request,
+                              const struct jetstream_stream_config *config,
+                              struct jetstream_fault *fault)
+{
+    const struct jetstream_stream *stream = jetstream_stream_find(request->account, config->name);
+    for (size_t i = 0; i < config->subject_count; i++) {
+        struct slice subject = config->subjects[i];
+        if (!overlaps_reserved(subject) || has_subject(stream, subject))
+            continue;
+        if (broker_mandate_allows(request->js->core, request->mandate, request->account->name,
+                                  SECURITY_ACL_ALTER, SLICE_NULL))
+            return true;
+        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                               "subject \"%.*s\" overlaps with $JS.>, $SYS.> or _INBOX.>, which "
+                               "requires the ACL operation ALTER on the cluster",
+                               (int)MIN(subject.size, (size_t)80), (const char *)subject.data);
+        return false;
+    }
+    return true;
+}
