@@ -13,6 +13,7 @@
 #include "jetstream/filling.h"
 #include "jetstream/json.h"
 #include "jetstream/json_read.h"
+#include "jetstream/maker.h"
 #include "jetstream/memo.h"
 #include "jetstream/s2.h"
 #include "jetstream/stream.h"
@@ -336,7 +337,8 @@ static enum err add_consumer(struct jetstream_restore *restore,
         config.data ? jetstream_consumer_config_import(config, item->name) : NULL;
     if (!known)
         return ERR_CORRUPT;
-    struct consumer *consumer = calloc(1, sizeof(*consumer));
+    bool is_allowed = jetstream_maker_delivers(restore->stream, known->deliver_subject);
+    struct consumer *consumer = is_allowed ? calloc(1, sizeof(*consumer)) : NULL;
     if (consumer) {
         consumer->is_transient = !jetstream_memo_stores(restore->stream, known);
         text_add(&consumer->name, item->name);
@@ -345,7 +347,7 @@ static enum err add_consumer(struct jetstream_restore *restore,
     }
     jetstream_consumer_config_free(known);
     if (!consumer)
-        return ERR_NO_MEMORY;
+        return is_allowed ? ERR_NO_MEMORY : ERR_ACCESS;
     return jetstream_consumer_foreign_read(state, item->is_json, &consumer->state) ? ERR_OK
                                                                                    : ERR_CORRUPT;
 }

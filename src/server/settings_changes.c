@@ -100,6 +100,11 @@ void server_settings_changes(const struct server_settings *now, const struct ser
              (!now->has_registry ||
               server_address_equal(&now->registry_address, &read->registry_address)),
          "schema_registry");
+    note(out,
+         now->console_is_read_only == read->console_is_read_only &&
+             slice_equal(now->console_networks, read->console_networks),
+         "console");
+    note(out, now->monitoring_asks_login == read->monitoring_asks_login, "monitoring");
     note(out, same_text(now->pid_file, read->pid_file), "pid_file");
     note(out, same_text(now->log_file, read->log_file), "log_file");
     note(out, same_text(now->ports_file_dir, read->ports_file_dir), "ports_file_dir");

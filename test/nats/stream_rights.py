@@ -87,6 +87,10 @@ class RightsCase(case.ServerCase):
         answer = client.getresponse()
         return answer.status, answer.read()
 
+    def select(self, user, topic):
+        query = json.dumps({"sql": f'SELECT count(*) FROM "{topic}"'})
+        return self.http(user, "POST", "/api/v1/sql", query)[0]
+
 
 class PermissionsTest(RightsCase):
     users = """authorization { users: [
@@ -97,6 +101,7 @@ class PermissionsTest(RightsCase):
         { user: keeper, password: p, permissions { publish { deny: "$JS.API.STREAM.DELETE.*" } } }
         { user: owner, password: p, permissions {
             publish: ["kafka.*", "$JS.API.>"], subscribe: ["kafka.>", "_INBOX.>"] } }
+        { user: listener, password: p, permissions { publish { deny: ">" }, subscribe: ">" } }
         { user: eve, password: p, permissions {
             publish { deny: ["$KV.vault.>", "$KV.half.no", "sec.>", "$JS.>"] }
             subscribe { deny: ["$KV.vault.>", "$KV.half.no", "sec.>"] } } }
@@ -164,6 +169,15 @@ class PermissionsTest(RightsCase):
         admin.request("$KV.half.yes", "public")
         self.assertEqual(eve.next(sid).data, b"public")
 
+    def test_sql_needs_the_permission_for_stored_messages(self):
+        admin = self.dial()
+        self.create(admin, "history")
+        admin.must("CONSUMER.CREATE.history.c",
+                   {"stream_name": "history", "config": {"durable_name": "c"}})
+        for user, topic, status in (("listener", "history", 403), ("reader", "history", 200),
+                                    ("reader", "__jetstream", 403), ("admin", "__jetstream", 200)):
+            self.assertEqual(self.select(user, topic), status, (user, topic))
+
 
 class AclsTest(RightsCase):
     users = """authorization { users: [{ user: admin, password: p }, { user: eve, password: p }] }
@@ -209,6 +223,27 @@ class AclsTest(RightsCase):
             self.grant(admin, user, **{name: [rights.READ]})
             self.assert_violation(client, subject, {"deliver_subject": f"{other}.x"})
             client.must(f"STREAM.SNAPSHOT.{name}", {"deliver_subject": "x"})
+
+    def test_a_restored_consumer_delivers_to_no_stream_without_write(self):
+        admin, eve = self.dial(), self.dial("eve")
+        name, target = self.stream("admin"), self.stream("admin")
+        admin.must(f"CONSUMER.CREATE.{name}.c", {"stream_name": name, "config": {
+            "durable_name": "c", "deliver_subject": f"{target}.x"}})
+        sid, packed = admin.subscribe("backup"), b""
+        about = admin.must(f"STREAM.SNAPSHOT.{name}", {"deliver_subject": "backup"})
+        while (message := admin.next(sid)).data:
+            packed += message.data
+            if message.reply:
+                admin.publish(message.reply)
+        admin.must(f"STREAM.DELETE.{name}")
+        for operation in (rights.READ, rights.WRITE):
+            self.grant("admin", "eve", **{name: OWNER, target: [operation]})
+            self.assertTrue(case.eventually(
+                lambda: "error" in admin.api(f"STREAM.INFO.{name}"), TIMEOUT_S))
+            subject = eve.must(f"STREAM.RESTORE.{name}", {
+                "config": about["config"], "state": about["state"]})["deliver_subject"]
+            answer = eve.request(subject, packed).data or eve.request(subject).data
+            self.assertEqual(b"access denied" in answer, operation == rights.READ, answer)
 
     def test_a_request_without_a_rule_is_refused(self):
         for name in ("STREAM.UNKNOWN.s", "INFO.more", "STREAM.NAMESAKE"):
