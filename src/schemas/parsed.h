@@ -54,8 +54,8 @@ enum err schemas_parsed_refuse(struct diag *diag, const char *words, struct slic
 /* A key or value, without the id of its schema. */
 struct schemas_decode_input {
     struct slice payload;
-    /* What follows the id in a header: Protobuf's message indexes. Null: the id was in front of
-     * the payload, and the indexes are there too. */
+    /* Protobuf's message indexes, if a header has them after the id. Null: the id and the indexes
+     * are in front of the payload. */
     struct slice indexes;
 };
 /* The payload as JSON. False: it was not written with this schema; out has a part of it. */
