@@ -10,6 +10,8 @@
 #define ADMIN_OUTPUT_SIZE_MAX ((size_t)16 << 20)
 #define ADMIN_CONNECTIONS_MAX 256
 
+#define BODY_TOO_LARGE "the body is larger than this page takes\n"
+
 /* --- which page ------------------------------------------------------------------------------- */
 
 /* How much of the path the page's own path is; 0: it is not the page's. */
@@ -85,7 +87,7 @@ static int find_fault(const struct admin_call *call, const char **out_words)
     *out_words = "a page of another server must not change anything here\n";
     if (call->method != ADMIN_GET && !admin_origin_is_own(&call->request))
         return 403;
-    *out_words = "the body is larger than this page takes\n";
+    *out_words = BODY_TOO_LARGE;
     return call->request.body_size > page->body_size_max ? 413 : 0;
 }
 
@@ -116,17 +118,30 @@ static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
         return (struct conn_taken){.consumed = range.size};
     }
     size_t size = request->head_size + request->body_size;
-    if (range.size < size) {
-        promise(conn, request);
-        return (struct conn_taken){.wanted = size};
+    struct slice input = buf_range_slice(range);
+    input = slice_make(input.data + request->head_size, input.size - request->head_size);
+    enum err err = range.size < size ? ERR_AGAIN : ERR_OK;
+    if (request->has_chunks) {
+        err = admin_chunks_scan(&conn->chunks, input, asked.page->body_size_max);
+        size += conn->chunks.scanned;
     }
-    struct admin_call *call = malloc(sizeof(*call));
+    if (err == ERR_AGAIN) {
+        promise(conn, request);
+        return (struct conn_taken){.wanted = request->has_chunks ? 0 : size};
+    }
+    if (err) {
+        words = err == ERR_TOO_LARGE ? BODY_TOO_LARGE : "malformed chunked body\n";
+        admin_call_refuse(conn, err == ERR_TOO_LARGE ? 413 : 400, slice_text(words));
+        return (struct conn_taken){.consumed = range.size};
+    }
+    struct admin_call *call = malloc(sizeof(*call) + conn->chunks.body_size);
     if (!call) {
         conn_abort(conn->conn, CONN_CLOSED_MEMORY);
         return (struct conn_taken){0, 0};
     }
     *call = asked;
-    call->body = slice_make(buf_range_slice(range).data + request->head_size, request->body_size);
+    call->body = request->has_chunks ? admin_chunks_take(&conn->chunks, input, call->query_bytes)
+                                     : slice_make(input.data, request->body_size);
     call->bytes = buf_ref(range.buf);
     conn->call = call;
     conn->has_promised = false;
@@ -153,7 +168,8 @@ static struct conn_taken admin_conn_input(struct conn *conn, struct buf_range ra
     if (err == ERR_TOO_LARGE)
         admin_call_refuse(state, 431, SLICE_LITERAL("the request header is too large\n"));
     else if (err == ERR_UNSUPPORTED)
-        admin_call_refuse(state, 411, SLICE_LITERAL("a body needs its Content-Length\n"));
+        admin_call_refuse(state, 501,
+                          SLICE_LITERAL("only the transfer coding chunked is supported\n"));
     else
         admin_call_refuse(state, 400, SLICE_LITERAL("malformed HTTP request\n"));
     return (struct conn_taken){.consumed = range.size};

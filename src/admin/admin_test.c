@@ -156,6 +156,24 @@ static void test_bodies(void **state)
     ask(world, "GET /echo HTTP/1.1\r\nAuthorization: Basic right\r\n" HEAD, "GET   ann");
 }
 
+#define CHUNKED "POST /echo HTTP/1.1\r\nTransfer-Encoding: chunked\r\n"
+
+static void test_chunked_bodies(void **state)
+{
+    struct world *world = *state;
+    ask(world, CHUNKED HEAD "2\r\nhe\r\n3;a=b\r\nllo\r\n0\r\nA: b\r\n\r\n",
+        "POST  hello ANONYMOUS");
+    ask(world, CHUNKED "Expect: 100-continue\r\n" HEAD "3\r\na", "HTTP/1.1 100 Continue\r\n\r\n");
+    ask(world, "bc\r\n0\r\n\r\n", "POST  abc ANONYMOUS");
+    ask(world, CHUNKED HEAD "0\r\n\r\nGET /echo/next HTTP/1.1\r\n" HEAD, "GET /next  ANONYMOUS");
+}
+
+static void test_absolute_targets(void **state)
+{
+    ask(*state, "GET HTTP://localhost:1/echo/a?b HTTP/1.1\r\nHost: example.com\r\n\r\n",
+        "GET /a  ANONYMOUS");
+}
+
 static void test_pieces(void **state)
 {
     struct world *world = *state;
@@ -187,7 +205,17 @@ static void test_refused(void **state)
         {"POST /echo HTTP/1.1\r\nOrigin: null\r\n" HEAD, "403"},
         {"POST /echo HTTP/1.1\r\nSec-Fetch-Site: cross-site\r\n" HEAD, "403"},
         {"POST /echo HTTP/1.1\r\nContent-Length: 100001\r\n" HEAD, "413"},
-        {"POST /echo HTTP/1.1\r\nTransfer-Encoding: chunked\r\n" HEAD, "411"},
+        {CHUNKED HEAD "186a1\r\n", "413"},
+        {CHUNKED HEAD "x\r\n", "400"},
+        {CHUNKED HEAD "1\r\nab\r\n", "400"},
+        {CHUNKED "Content-Length: 0\r\n" HEAD, "400"},
+        {CHUNKED "Transfer-Encoding: chunked\r\n" HEAD, "400"},
+        {"POST /echo HTTP/1.0\r\nTransfer-Encoding: chunked\r\n" HEAD, "400"},
+        {"POST /echo HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n" HEAD, "501"},
+        {"GET http://example.com/echo HTTP/1.1\r\n" HEAD, "403"},
+        {"GET http://a@localhost/echo HTTP/1.1\r\n" HEAD, "400"},
+        {"GET ftp://localhost/echo HTTP/1.1\r\n" HEAD, "400"},
+        {"GET http://localhost?echo HTTP/1.1\r\n" HEAD, "404"},
         {"POST /pieces HTTP/1.1\r\n" HEAD, "405"},
         {"PATCH /echo HTTP/1.1\r\n" HEAD, "405"},
         {"GET /echoes HTTP/1.1\r\n" HEAD, "404"},
@@ -229,6 +257,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_bodies, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_chunked_bodies, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_absolute_targets, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pieces, setup, teardown),
         cmocka_unit_test_setup_teardown(test_old_clients, setup, teardown),
         cmocka_unit_test(test_refused),

@@ -49,8 +49,13 @@ static enum err parse_field(struct slice line, struct admin_http_request *out)
         out->keep_alive = false;
     if (equal_nocase(name, "connection") && equal_nocase(value, "keep-alive"))
         out->keep_alive = true;
-    if (equal_nocase(name, "transfer-encoding"))
-        return ERR_UNSUPPORTED;
+    if (equal_nocase(name, "transfer-encoding")) {
+        if (!equal_nocase(value, "chunked"))
+            return ERR_UNSUPPORTED;
+        if (out->has_chunks || out->is_old)
+            return ERR_INVALID;
+        out->has_chunks = true;
+    }
     if (!equal_nocase(name, "content-length"))
         return ERR_OK;
     if (!text_parse_u64(value, &size) || (out->body_size > 0 && size != out->body_size))
@@ -59,12 +64,29 @@ static enum err parse_field(struct slice line, struct admin_http_request *out)
     return ERR_OK;
 }
 
+/* Takes scheme and authority off a target in absolute form (RFC 9112, section 3.2.2). */
+static bool take_authority(struct slice *target, struct slice *out)
+{
+    struct slice scheme;
+    size_t size = 0;
+    if (!cut(target, "://", &scheme) ||
+        (!equal_nocase(scheme, "http") && !equal_nocase(scheme, "https")))
+        return false;
+    while (size < target->size && target->data[size] != '/' && target->data[size] != '?')
+        size++;
+    *out = slice_make(target->data, size);
+    *target = slice_make(target->data + size, target->size - size);
+    return size > 0 && !memchr(out->data, '@', size);
+}
+
 static enum err parse_line(struct slice line, struct admin_http_request *out)
 {
     struct slice target;
     if (!cut(&line, " ", &out->method) || !cut(&line, " ", &target))
         return ERR_INVALID;
-    if (out->method.size == 0 || target.size == 0 || target.data[0] != '/')
+    if (out->method.size == 0 || target.size == 0)
+        return ERR_INVALID;
+    if (target.data[0] != '/' && !take_authority(&target, &out->authority))
         return ERR_INVALID;
     if (slice_equal_text(line, "HTTP/1.1"))
         out->keep_alive = true;
@@ -79,6 +101,8 @@ static enum err parse_line(struct slice line, struct admin_http_request *out)
         out->path.size = (size_t)(mark - target.data);
         out->query = slice_make(mark + 1, target.size - out->path.size - 1);
     }
+    if (out->path.size == 0) /* it means "/", and one stands before the authority */
+        out->path = slice_make(out->authority.data - 1, 1);
     return ERR_OK;
 }
 
@@ -99,6 +123,9 @@ enum err admin_http_parse(struct slice input, struct admin_http_request *out)
     enum err err = parse_line(line, out);
     while (!err && head.size > 0 && cut(&head, "\r\n", &line))
         err = parse_field(line, out);
+    /* A proxy in front could choose the other length (RFC 9112, section 6.1). */
+    if (!err && out->has_chunks && admin_http_field(out, "content-length").data)
+        return ERR_INVALID;
     return err;
 }
 
@@ -106,6 +133,8 @@ struct slice admin_http_field(const struct admin_http_request *request, const ch
 {
     struct slice rest = request->fields;
     struct slice line, key;
+    if (request->authority.data && strcmp(name, "host") == 0)
+        return request->authority;
     while (cut(&rest, "\r\n", &line))
         if (cut(&line, ":", &key) && equal_nocase(key, name))
             return trim(line);
@@ -175,11 +204,11 @@ static const char *status_text(int status)
         {405, "Method Not Allowed"},
         {408, "Request Timeout"},
         {409, "Conflict"},
-        {411, "Length Required"},
         {413, "Content Too Large"},
         {415, "Unsupported Media Type"},
         {422, "Unprocessable Content"},
         {431, "Request Header Fields Too Large"},
+        {501, "Not Implemented"},
         {503, "Service Unavailable"},
         {504, "Gateway Timeout"},
     };

@@ -9,9 +9,11 @@
 
 struct admin_http_request {
     struct slice method;
-    struct slice path;   /* without the query */
-    struct slice query;  /* without '?'; null: none */
-    struct slice fields; /* the lines after the first, each with its end */
+    struct slice path;      /* without the query */
+    struct slice query;     /* without '?'; null: none */
+    struct slice fields;    /* the lines after the first, each with its end */
+    struct slice authority; /* of a target in absolute form; null: none */
+    bool has_chunks;        /* the body is chunked, and body_size is 0 */
     bool keep_alive;
     bool is_old;        /* HTTP/1.0 */
     size_t head_size;   /* with the empty line */
@@ -19,10 +21,11 @@ struct admin_http_request {
 };
 
 /* Parses the head at the start of input; slices point into it. ERR_AGAIN: it has not ended yet.
- * ERR_TOO_LARGE: it exceeds the limit. ERR_UNSUPPORTED: the body comes without its length.
+ * ERR_TOO_LARGE: it exceeds the limit. ERR_UNSUPPORTED: a transfer coding other than chunked.
  * ERR_INVALID: no request. */
 NODISCARD enum err admin_http_parse(struct slice input, struct admin_http_request *out);
-/* The value of the first field of that name, which is written in small letters; null: none. */
+/* The value of the first field of that name, which is written in small letters; null: none. For
+ * "host", the authority of the target takes precedence. */
 struct slice admin_http_field(const struct admin_http_request *request, const char *name);
 /* The value of name in a query, as written; false: it is not there. */
 bool admin_http_query(struct slice query, const char *name, struct slice *out);

@@ -74,7 +74,7 @@ static void test_refused(void **state)
     struct admin_http_request request;
     for (size_t i = 0; i < COUNT_OF(wrong); i++)
         assert_int_equal(parse(wrong[i], &request), ERR_INVALID);
-    assert_int_equal(parse("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n", &request),
+    assert_int_equal(parse("POST / HTTP/1.1\r\nTransfer-Encoding: gzip\r\n\r\n", &request),
                      ERR_UNSUPPORTED);
     assert_int_equal(parse("POST / HTTP/1.1\r\nContent-Length: 5\r\n\r\n", &request), ERR_OK);
     assert_int_equal(request.body_size, 5);

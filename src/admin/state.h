@@ -3,6 +3,7 @@
 #pragma once
 
 #include "admin/admin.h"
+#include "admin/chunks.h"
 
 struct admin {
     struct admin_options options;
@@ -15,8 +16,9 @@ struct admin_conn {
     struct list node; /* of the admin's */
     struct conn *conn;
     struct admin *admin;
-    struct security_tls *tls; /* NULL: bytes are plain */
-    struct admin_call *call;  /* waits for its answer, or NULL */
+    struct security_tls *tls;   /* NULL: bytes are plain */
+    struct admin_call *call;    /* waits for its answer, or NULL */
+    struct admin_chunks chunks; /* of the request that is arriving */
     bool is_leaving;
     bool has_promised; /* to read the body that the client holds back */
 };
@@ -38,7 +40,7 @@ struct admin_call {
     bool is_watched;
     bool is_chunked;
     bool head_only;
-    uint8_t query_bytes[];
+    uint8_t query_bytes[]; /* of a question; with a connection, the body that came in chunks */
 };
 
 /* Answers a request that never became a call; the connection is closed behind it. */

@@ -207,6 +207,16 @@ class RegistryTest(case.ServerCase):
         self.assertEqual(found("key=team&value=a+b"), 1)
         self.assertEqual(found("key=team&value=a+b&deleted=true"), 2)
 
+    def test_a_long_chunked_body(self):
+        schema = json.dumps({"type": "fixed", "name": "F", "size": 1, "doc": "x" * 300000})
+        body = json.dumps({"schema": schema}).encode()
+        request = urllib.request.Request(
+            self.registry.url + "/subjects/chunked/versions",
+            (body[at:at + 1000] for at in range(0, len(body), 1000)),
+            {"Content-Type": "application/json"})
+        with urllib.request.urlopen(request, timeout=DEADLINE_S) as answer:
+            self.assertEqual(json.loads(json.load(answer)["schema"]), json.loads(schema))
+
     def test_requests_that_no_client_should_send(self):
         ask = self.registry.ask
         self.assertEqual(ask("GET", "/subjects", Accept="text/html")[0], 406)
