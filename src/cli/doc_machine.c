@@ -110,7 +110,7 @@ void cli_doc_yaml(const struct cli_doc *doc, struct text *out)
         add_yaml(doc, 0, out);
 }
 
-/* A spreadsheet would run a text that begins like a formula; an apostrophe keeps it a text. A
+/* A spreadsheet would run a cell that begins like a formula; a leading apostrophe prevents that. A
  * number, such as the value -1 of a setting, is harmless. */
 static bool is_formula(struct slice text)
 {

@@ -54,7 +54,7 @@ static struct cluster_group *group_find(struct cluster_visit *visit, struct slic
 
 /* --- members ---------------------------------------------------------------------------------- */
 
-/* False: the answer says nothing about a group of the list. */
+/* False: the response has an error, or the group is not in the list. */
 static bool members_take(struct cluster_visit *visit, struct slice id, int16_t code, size_t count)
 {
     struct cluster_group *group = code == CLUSTER_CODE_NONE ? group_find(visit, id) : NULL;

@@ -83,7 +83,7 @@ static void take_held(void *arg, struct slice name, int32_t partition)
         topic->parts[partition].member = facts->member;
 }
 
-/* Members of classic groups tell each other the names that topics have in their account. */
+/* The metadata of classic members has topic names without the account's prefix. */
 static void take_held_plain(void *arg, struct slice name, int32_t partition)
 {
     struct console_facts *facts = arg;

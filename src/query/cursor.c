@@ -285,7 +285,7 @@ static enum err wanted_fill(struct query_cursor *cursor)
     return ERR_OK;
 }
 
-/* Whether the value is a text that only the same text equals. The comparison may have numeric
+/* Whether the value is a string that does not look like a number. The comparison may have numeric
  * affinity, and then '7' equals 7 and '007'. */
 static bool is_plain_text(sqlite3_value *value)
 {
@@ -583,7 +583,7 @@ static void give_subject(struct query_cursor *cursor, sqlite3_context *context)
     give_bytes(context, subject); /* topics of accounts have no subjects, but for streams */
 }
 
-/* An unsigned 64-bit number above SQLite's integers is an id or a hash: a text keeps its digits. */
+/* An unsigned 64-bit number above SQLite's integers is an id or a hash: TEXT keeps its digits. */
 static void give_number(sqlite3_context *context, struct slice value)
 {
     int64_t integer;

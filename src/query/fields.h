@@ -7,7 +7,8 @@
 enum query_fields_limit {
     QUERY_FIELDS_MAX = 512,           /* from a sample */
     QUERY_FIELDS_NAME_SIZE_MAX = 128, /* in a sample */
-    QUERY_FIELDS_NAMED_MAX = 1900,    /* with those that a query names; SQLite has 2,000 columns */
+    QUERY_FIELDS_NAMED_MAX =
+        1900, /* including fields that the query names; SQLite has 2,000 columns */
 };
 
 struct query_field {
@@ -41,7 +42,7 @@ struct query_field *query_fields_add(struct query_fields *fields, struct slice n
 /* The type to declare to SQLite. It converts no value: each has the type that its record gives it.
  * The exception is a comparison with _key, where a number is equal to its digits. */
 const char *query_fields_type(const struct query_field *field);
-/* A declared type as clients are told it. For a field, that is what the sample shows: "INTEGER",
+/* The type that is reported to clients. For a field, it describes the sample: "INTEGER",
  * "REAL", "TEXT", or "" for several kinds. */
 const char *query_fields_shown_type(const char *declared);
 

@@ -1,4 +1,4 @@
-// Lists the allowed SQL functions, and replaces those that could run for hours in one call.
+// Lists the allowed SQL functions, and replaces the functions with quadratic cost.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/functions.h"
 
@@ -8,7 +8,7 @@
 /* The cost of a call is its number of byte comparisons in the worst case. */
 #define COST_MAX     (UINT64_C(1) << 31) /* a few seconds */
 #define COST_CHECKED (UINT64_C(1) << 20) /* from here on, a call first checks for cancellation */
-#define JSON_SUBTYPE 'J'                 /* SQLite's mark on a text that is JSON */
+#define JSON_SUBTYPE 'J'                 /* SQLite's subtype of JSON values */
 
 #ifndef SQLITE_RESULT_SUBTYPE /* needed from SQLite 3.45 on */
 #define SQLITE_RESULT_SUBTYPE 0
@@ -108,7 +108,8 @@ struct costly {
     unsigned unit_size; /* the cost is the product of the first two sizes in these units */
     int version_min;    /* of SQLite */
     int subtype;        /* of the result */
-    /* A faster way to the result for two texts; returns 0 for a match. NULL: there is none. */
+    int flags;          /* for sqlite3_create_function */
+    /* A faster way to the result for two strings; returns 0 for a match. NULL: there is none. */
     int (*match)(const char *pattern, const char *text);
 };
 
@@ -125,7 +126,7 @@ static const struct costly costly[] = {
     {"ltrim", 2, 1, .match = NULL},
     {"rtrim", 2, 1, .match = NULL},
     {"unhex", 2, 1, .version_min = 3041000},
-    {"json_patch", 2, 8, .subtype = JSON_SUBTYPE},
+    {"json_patch", 2, 8, .subtype = JSON_SUBTYPE, .flags = SQLITE_RESULT_SUBTYPE},
     {"jsonb_patch", 2, 8, .version_min = 3045000},
 };
 
@@ -180,7 +181,7 @@ static void original_call(struct bounded *bounded, sqlite3_context *context, sql
     (void)sqlite3_reset(bounded->call);
 }
 
-/* False: the query must stop, and the meter says why. */
+/* False: the query must stop, and the meter has the reason. */
 static bool is_affordable(const struct bounded *bounded, int first_size, int second_size)
 {
     const struct costly *function = bounded->function;
@@ -235,8 +236,8 @@ int query_functions_bound(sqlite3 *db, struct query_meter *meter)
             return SQLITE_NOMEM;
         *bounded = (struct bounded){.function = function, .meter = meter};
         result = sqlite3_create_function_v2(db, function->name, function->argument_count,
-                                            flags | (function->subtype ? SQLITE_RESULT_SUBTYPE : 0),
-                                            bounded, bounded_call, NULL, NULL, bounded_free);
+                                            flags | function->flags, bounded, bounded_call, NULL,
+                                            NULL, bounded_free);
     }
     return result;
 }

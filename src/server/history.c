@@ -287,8 +287,7 @@ static double written_of(struct server_history *history, const struct query_rows
     if (written < 0) /* a partition does not answer: the next step knows more */
         return NAN;
     int64_t count = total->written < 0 ? 0 : MAX(written - total->written, (int64_t)0);
-    if (count > 0 &&
-        !history->has_begun) { /* the first look is no step: the next one counts them */
+    if (count > 0 && !history->has_begun) { /* the first step will count these records */
         history->has_gaps = true;
         return 0;
     }
@@ -529,7 +528,7 @@ enum err server_history_open(const struct server_history_options *options,
     history->stepped_ns = history->counted_ns = core_now_ns(core);
     map_init(&history->entries, core_random(core));
     map_init(&history->totals, core_random(core));
-    /* What the topics have now was written before the start. */
+    /* The records of existing topics were written before the start. */
     for (const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL); topic;
          topic = broker_topic_after(core, topic->name))
         (void)total_add(history, topic->name);

@@ -315,7 +315,7 @@ static void subscribe(struct walk *walk, const struct broker_topic *topic)
         query_rows_fail(walk->rows);
 }
 
-/* Members of classic groups tell each other the names that topics have in their account. */
+/* The metadata of classic members has topic names without the account's prefix. */
 static void subscribe_plain(void *arg, struct slice name, int32_t partition)
 {
     struct walk *walk = arg;

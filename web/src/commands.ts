@@ -24,7 +24,7 @@ function strictText(bytes: Uint8Array) {
   }
 }
 
-/** The stored bytes as a text if they are one, and not encoded with a schema; else as they are. */
+/** Returns a string if the stored bytes are the displayed string, and otherwise the bytes. */
 export const editable = (raw: Bytes | null, shown: Message['value']): string | Bytes | null =>
   raw !== null && typeof shown === 'string' && strictText(bytesOf(raw)) === shown ? shown : raw
 

@@ -1,4 +1,4 @@
-// Shows control characters in all pages as escapes, so that no text changes how its neighbours read.
+// Shows control characters in all pages as escapes, so that they cannot hide or reorder text.
 // SPDX-License-Identifier: Apache-2.0
 import { type ComponentChildren, options } from 'preact'
 

@@ -107,7 +107,7 @@ export const textOf = (value: Value): string =>
 export const isBinaryKey = (key: Value) => isBytes(key) || /[^\P{Cc}\t\n\r]/u.test(textOf(key))
 export const keyText = (key: Value) => (isBinaryKey(key) ? firstBytes(key) : textOf(key))
 
-/** What the address of a topic's page needs to show the records of this key alone. */
+/** The query parameters that filter a topic's page by this key. */
 export const keyFilter = (key: Value) =>
   isBytes(key) ? { where: `_key = x'${hexDigits(bytesOf(key))}'` } : { key: textOf(key) }
 

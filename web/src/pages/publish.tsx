@@ -140,7 +140,7 @@ const Kept = ({ what, onChange }: { what: string; onChange: () => void }) => (
   </p>
 )
 
-/** A record to send again. What the form cannot show without loss stays the stored bytes. */
+/** A record to send again. Parts that the form cannot show exactly keep their stored bytes. */
 function draftOf(topic: string, item: Stored, isStream: boolean): Draft {
   const key = editable(item.rawKey, item.key)
   return {
