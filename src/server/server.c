@@ -138,6 +138,8 @@ static void clients_leave(void *arg)
 {
     struct server *server = arg;
     close_listeners(server);
+    if (server->jetstream)
+        jetstream_dismiss(server->jetstream);
     conn_shutdown_all(server->reactor, SERVER_DRAIN_MS, conns_are_closed, server);
 }
 
@@ -453,6 +455,7 @@ static enum err open_nats(struct server *server, struct diag *diag)
         .reactor = server->reactor,
         .logger = server->options.logger,
         .config = settings->nats,
+        .domain = settings->jetstream.is_on ? settings->nats->domain : SLICE_NULL,
         .software = "leat " LEAT_VERSION,
     };
     enum err err = nats_open(&nats, &server->nats);
@@ -490,14 +493,20 @@ static enum err open_jetstream(struct server *server, struct diag *diag)
         .server_name =
             config->server_name.data ? config->server_name : slice_text(nats_id(server->nats)),
         .view_prefix = config->view_prefix,
+        .domain = config->domain,
         .system_account = config->system_account,
         .payload_size_max = (int64_t)config->payload_size_max,
         .data_dir = server->options.data_dir,
         .storage_size_max = settings->jetstream.storage_size_max,
         .memory_size_max = settings->jetstream.memory_size_max,
+        .limits = settings->jetstream.limits,
     };
     if (!settings->jetstream.is_on)
         return ERR_OK;
+    struct os *os = server->options.os;
+    struct os_space space;
+    if (options.data_dir && os->ops->space(os, options.data_dir, &space) == 0)
+        options.disk_size = space.total_bytes;
     enum err err = jetstream_open(&options, &server->jetstream);
     if (err)
         diag_set(diag, "cannot start JetStream: %s", err_text(err));

@@ -8,6 +8,7 @@
 #include "broker/plan.h"
 #include "broker/settings.h"
 #include "cluster/cluster.h"
+#include "jetstream/server_limits.h"
 #include "nats/config.h"
 #include "server/address.h"
 #include "server/conf.h"
@@ -114,6 +115,7 @@ struct server_settings {
         bool is_on;
         int64_t storage_size_max; /* max_file_store; -1: no limit */
         int64_t memory_size_max;  /* max_memory_store */
+        struct jetstream_server_limits limits;
     } jetstream;
     bool is_nats_server;    /* started as nats-server: its options, its words, no Kafka */
     const char *signal;     /* for SERVER_ACT_SIGNAL, as nats-server takes it */

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_jetstream.h"
 
+#include "server/conf_scalar.h"
+
 struct idle {
     const char *name;
     const char *why;
@@ -26,7 +28,6 @@ static const struct idle idle[] = {
 
 /* Settings that would change what is promised. */
 static const struct idle refused[] = {
-    {"domain", "domains need leaf nodes, which are not supported: remove it"},
     {"key", "encryption at rest is not supported: remove it, and encrypt the disk"},
     {"ek", "encryption at rest is not supported: remove it, and encrypt the disk"},
     {"encryption_key", "encryption at rest is not supported: remove it, and encrypt the disk"},
@@ -34,7 +35,6 @@ static const struct idle refused[] = {
     {"prev_ek", "encryption at rest is not supported: remove it, and encrypt the disk"},
     {"cipher", "encryption at rest is not supported: remove it, and encrypt the disk"},
     {"tpm", "encryption at rest is not supported: remove it, and encrypt the disk"},
-    {"limits", "limits for all streams are not supported: set them on each stream"},
 };
 
 static enum err read_size(const struct server_conf_pair *pair, int64_t *out, struct diag *diag)
@@ -59,6 +59,83 @@ enum err server_settings_jetstream_folder(struct server_settings *settings,
     if (!settings->data)
         settings->data = (const char *)copy.data;
     return ERR_OK;
+}
+
+static enum err read_domain(struct nats_config *config, const struct server_conf_value *value,
+                            struct diag *diag)
+{
+    bool is_name = value->type == SERVER_CONF_STRING;
+    for (size_t i = 0; is_name && i < value->text.size; i++)
+        is_name = value->text.data[i] > ' ' && !strchr(".*>", value->text.data[i]);
+    if (!is_name)
+        return server_conf_complain(diag, &value->place,
+                                    "'domain' is a name without spaces, '.', '*' and '>'");
+    config->domain = value->text.size > 0 ? arena_copy(&config->arena, value->text) : SLICE_NULL;
+    return config->domain.size == value->text.size ? ERR_OK : ERR_NO_MEMORY;
+}
+
+#define LIMIT_AT(member) offsetof(struct jetstream_server_limits, member)
+
+static const struct limit {
+    const char *block;
+    const char *name;
+    size_t offset;
+    bool is_time;
+} server_limits[] = {
+    {"limits", "max_ack_pending", LIMIT_AT(ack_pending_max), false},
+    {"limits", "max_request_batch", LIMIT_AT(request_batch_max), false},
+    {"limits", "default_max_consumers", LIMIT_AT(consumers_max), false},
+    {"limits", "duplicate_window", LIMIT_AT(duplicate_window_ms_max), true},
+    {"batch", "max_inflight_per_stream", LIMIT_AT(stream_batches_max), false},
+    {"batch", "max_inflight_total", LIMIT_AT(batches_max), false},
+    {"batch", "max_msgs", LIMIT_AT(batch_messages_max), false},
+    {"batch", "timeout", LIMIT_AT(batch_timeout_ms), true},
+};
+
+static enum err read_limit(const struct limit *limit, const struct server_conf_value *value,
+                           struct jetstream_server_limits *limits, struct diag *diag)
+{
+    int64_t number = value->type == SERVER_CONF_INTEGER ? value->integer : INT64_MIN;
+    if (limit->is_time && (value->type != SERVER_CONF_STRING ||
+                           server_conf_scalar_duration_ms(value->text, &number) != ERR_OK ||
+                           number > INT64_MAX / 2000000))
+        return server_conf_complain(diag, &value->place,
+                                    "'%s' is a time in quotes, such as \"10s\"", limit->name);
+    if (!limit->is_time && (number < -1 || number > INT32_MAX))
+        return server_conf_complain(diag, &value->place, "'%s' is a number from -1 to 2147483647",
+                                    limit->name);
+    *(int64_t *)(void *)((uint8_t *)limits + limit->offset) = MAX(number, INT64_C(0));
+    return ERR_OK;
+}
+
+/* Reads the block `limits`, or the block `batch` in it. */
+static enum err read_limits(struct server_settings *settings, const char *block,
+                            const struct server_conf_value *value, struct diag *diag)
+{
+    if (value->type != SERVER_CONF_MAP)
+        return server_conf_complain(diag, &value->place, "'%s' is a block", block);
+    bool is_outer = strcmp(block, "limits") == 0;
+    enum err err = ERR_OK;
+    for (const struct server_conf_pair *pair = value->pairs; pair && !err; pair = pair->next) {
+        size_t i = 0;
+        while (i < COUNT_OF(server_limits) &&
+               !(strcmp(block, server_limits[i].block) == 0 &&
+                 server_conf_key_equal(pair->key, server_limits[i].name)))
+            i++;
+        if (i < COUNT_OF(server_limits))
+            err = read_limit(&server_limits[i], &pair->value, &settings->jetstream.limits, diag);
+        else if (is_outer && server_conf_key_equal(pair->key, "batch"))
+            err = read_limits(settings, "batch", &pair->value, diag);
+        else if (is_outer && server_conf_key_equal(pair->key, "max_ha_assets"))
+            server_report_idle(&settings->report,
+                               &(struct server_report_note){.name = "max_ha_assets",
+                                                            .words = "there are no other servers",
+                                                            .place = pair->place});
+        else
+            err = server_conf_complain(diag, &pair->place, "'%s' has no setting '%.*s'", block,
+                                       (int)pair->key.size, (const char *)pair->key.data);
+    }
+    return err;
 }
 
 static enum err apply_other(struct server_settings *settings, const struct server_conf_pair *pair,
@@ -103,6 +180,10 @@ static enum err apply_pair(struct server_settings *settings, const struct server
     if (server_conf_key_equal(pair->key, "max_file_store") ||
         server_conf_key_equal(pair->key, "max_file"))
         return read_size(pair, &settings->jetstream.storage_size_max, diag);
+    if (server_conf_key_equal(pair->key, "domain"))
+        return read_domain(settings->nats, value, diag);
+    if (server_conf_key_equal(pair->key, "limits"))
+        return read_limits(settings, "limits", value, diag);
     return apply_other(settings, pair, diag);
 }
 

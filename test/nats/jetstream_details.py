@@ -3,8 +3,10 @@
 # SPDX-License-Identifier: Apache-2.0
 import datetime
 import json
+import signal
 import unittest
 
+from lib import case
 from lib import jetstream
 
 
@@ -125,6 +127,105 @@ class Details(jetstream.StreamCase):
         with jetstream.Client(self.server.nats_port, user="svc", **{"pass": "svc"}) as client:
             info = client.request("$SYS.REQ.USER.INFO").json()["data"]
         self.assertEqual(info["permissions"]["responses"], {"max": 2, "ttl": 3 * 10**9})
+
+
+class Limits(jetstream.StreamCase):
+    nats_config = """
+        jetstream { limits { max_ack_pending: 100, max_request_batch: 10, duplicate_window: "30s"
+                             default_max_consumers: 2, max_ha_assets: 5
+                             batch { max_msgs: 2, max_inflight_per_stream: 1, timeout: "1h" } } }
+    """
+
+    def test_streams_and_consumers(self):
+        client = self.client()
+
+        def consumer(name, **config):
+            return client.api(f"CONSUMER.CREATE.S.{name}", {
+                "stream_name": "S",
+                "config": {"durable_name": name, "ack_policy": "explicit", **config}})
+
+        refused = client.api("STREAM.CREATE.S", {"name": "S", "duplicate_window": 31 * 10**9})
+        self.assertIn("server limit of 30s", refused["error"]["description"])
+        config = client.must("STREAM.CREATE.S", {"name": "S"})["config"]
+        self.assertEqual(config["duplicate_window"], 30 * 10**9)
+        self.assertEqual(consumer("a", max_ack_pending=101)["error"]["err_code"], 10121)
+        self.assertEqual(consumer("a", max_batch=11)["error"]["description"],
+                         "consumer max request batch exceeds server limit of 10")
+        for name in "ab":
+            config = consumer(name)["config"]
+            self.assertEqual((config["max_ack_pending"], config["max_batch"]), (100, 10))
+        self.assertEqual(consumer("c")["error"]["err_code"], 10026)
+
+    def test_batches(self):
+        client = self.client()
+        client.must("STREAM.CREATE.B", {"name": "B", "allow_atomic": True})
+
+        def send(batch, seq):
+            return client.request("B", "x", [("Nats-Batch-Id", batch),
+                                             ("Nats-Batch-Sequence", seq)]).data
+
+        self.assertEqual(send("a", 1), b"")
+        self.assertIn(b"too many inflight", send("b", 1))
+        self.assertEqual(send("a", 2), b"")
+        self.assertIn(b"too large: 2", send("a", 3))
+
+
+class Shutdown(jetstream.StreamCase):
+    cores = 2
+
+    def test_waiting_pulls_are_told(self):
+        clients = [self.client() for _ in range(4)]
+        clients[0].must("STREAM.CREATE.S", {"name": "S"})
+        clients[0].must("CONSUMER.CREATE.S.c", {
+            "stream_name": "S", "config": {"durable_name": "c", "ack_policy": "explicit"}})
+        sids = [client.ask("$JS.API.CONSUMER.MSG.NEXT.S.c", '{"batch":5}') for client in clients]
+        self.assertTrue(case.eventually(
+            lambda: clients[0].must("CONSUMER.INFO.S.c")["num_waiting"] == len(clients),
+            jetstream.TIMEOUT_S))
+        self.assertEqual(self.server.stop(signal.SIGINT), 0)
+        for client, sid in zip(clients, sids):
+            self.assertEqual(client.next(sid).headers,
+                             b"NATS/1.0 409 Server Shutdown\r\nNats-Pending-Messages: 5\r\n"
+                             b"Nats-Pending-Bytes: 0\r\n\r\n")
+
+
+class Domain(jetstream.StreamCase):
+    nats_config = """
+        jetstream { domain: hub }
+        accounts {
+            A { jetstream: enabled
+                users: [ { user: a, password: a },
+                         { user: reader, password: reader,
+                           permissions { publish { deny: "$JS.API.STREAM.DELETE.>" } } } ]
+                exports: [ { service: "$JS.hub.API.>" } ] }
+            B { users: [ { user: b, password: b } ]
+                imports: [ { service: { account: A, subject: "$JS.hub.API.>" }, to: "A.>" } ] }
+        }
+    """
+    config = "kafka { anonymous: true }"
+
+    def user(self, name):
+        return self.client(**{"user": name, "pass": name})
+
+    def test_requests_and_answers(self):
+        client = self.user("a")
+        self.assertEqual(client.info["domain"], "hub")
+        events = client.subscribe("$JS.EVENT.ADVISORY.STREAM.CREATED.*")
+        config = json.dumps({"name": "KV_b", "subjects": ["$KV.b.>"]})
+        self.assertNotIn("error", client.request("$JS.hub.API.STREAM.CREATE.KV_b", config).json())
+        self.assertEqual(client.next(events).json()["domain"], "hub")
+        self.assertEqual(client.request("$JS.hub.API.$KV.b.key", "x").data,
+                         b'{"stream":"KV_b","domain":"hub","seq":1}')
+        self.assertEqual(client.must("STREAM.INFO.KV_b")["domain"], "hub")
+        self.assertEqual(client.request("$JS.hub.API.INFO").json()["domain"], "hub")
+        self.assertEqual(self.user("b").request("A.INFO").json()["domain"], "hub")
+        self.assertEqual(client.request("$JS.other.API.INFO").status, "503")
+
+    def test_permissions_apply_to_the_subject_without_the_domain(self):
+        client = self.user("reader")
+        client.publish("$JS.hub.API.STREAM.DELETE.S")
+        self.assertIn(b'Permissions Violation for Publish to "$JS.API.STREAM.DELETE.S"',
+                      client.flush())
 
 
 if __name__ == "__main__":
