@@ -109,6 +109,40 @@ static enum err add_mappings(struct nats_config *config, struct nats_account *ac
     return ERR_OK;
 }
 
+static bool has_storage(const struct security_claim *limits)
+{
+    return security_jwt_number(limits, "mem_storage") != 0 ||
+           security_jwt_number(limits, "disk_storage") != 0;
+}
+
+static int64_t positive_limit(const struct security_claim *limits, const char *key)
+{
+    int64_t limit = security_jwt_number(limits, key);
+    return limit > 0 ? limit : -1;
+}
+
+/* Of tiered limits, those for one replica apply to a single server. */
+static struct exchange_account read_jetstream(const struct security_claim *limits)
+{
+    const struct security_claim *tier =
+        security_jwt_get(security_jwt_get(limits, "tiered_limits"), "R1");
+    bool has_tiers = tier && !has_storage(limits);
+    if (has_tiers)
+        limits = tier;
+    return (struct exchange_account){
+        .has_jetstream = has_storage(limits),
+        .has_tiers = has_tiers,
+        .memory_size_max = security_jwt_number(limits, "mem_storage"),
+        .storage_size_max = security_jwt_number(limits, "disk_storage"),
+        .streams_max = nats_claims_limit(limits, "streams"),
+        .consumers_max = nats_claims_limit(limits, "consumer"),
+        .ack_pending_max = positive_limit(limits, "max_ack_pending"),
+        .memory_stream_max = positive_limit(limits, "mem_max_stream_bytes"),
+        .storage_stream_max = positive_limit(limits, "disk_max_stream_bytes"),
+        .needs_stream_max = security_jwt_flag(limits, "max_bytes_required"),
+    };
+}
+
 enum err nats_operator_add(struct nats_config *config, struct nats_claims *claims,
                            struct diag *diag)
 {
@@ -127,18 +161,7 @@ enum err nats_operator_add(struct nats_config *config, struct nats_claims *claim
     account->limits =
         (struct security_limits){.subscriptions_max = nats_claims_limit(limits, "subs"),
                                  .payload_size_max = nats_claims_limit(limits, "payload")};
-    account->jetstream = (struct exchange_account){
-        .memory_size_max = security_jwt_number(limits, "mem_storage"),
-        .storage_size_max = security_jwt_number(limits, "disk_storage"),
-        .streams_max = nats_claims_limit(limits, "streams"),
-        .consumers_max = nats_claims_limit(limits, "consumer"),
-        .ack_pending_max = security_jwt_number(limits, "max_ack_pending"),
-        .memory_stream_max = security_jwt_number(limits, "mem_max_stream_bytes"),
-        .storage_stream_max = security_jwt_number(limits, "disk_max_stream_bytes"),
-        .needs_stream_max = security_jwt_flag(limits, "max_bytes_required"),
-    };
-    account->jetstream.has_jetstream =
-        account->jetstream.memory_size_max != 0 || account->jetstream.storage_size_max != 0;
+    account->jetstream = read_jetstream(limits);
     enum err err = add_mappings(config, account, diag);
     if (!err)
         err = nats_config_add_account(config, account);
@@ -152,6 +175,7 @@ static enum err add_exports(struct nats_config *config, const struct nats_accoun
     const struct security_claim *exports = security_jwt_get(account->claims->jwt.nats, "exports");
     for (const struct security_claim *at = exports ? exports->first : NULL; at; at = at->next) {
         struct nats_export *export = arena_alloc_array(&config->arena, 1, sizeof(*export));
+        struct slice responses = security_jwt_text(at, "response_type");
         int64_t threshold_ms = security_jwt_number(at, "response_threshold") / 1000000;
         if (!export)
             return ERR_NO_MEMORY;
@@ -159,7 +183,8 @@ static enum err add_exports(struct nats_config *config, const struct nats_accoun
             .account = account,
             .subject = security_jwt_text(at, "subject"),
             .is_service = slice_equal_text(security_jwt_text(at, "type"), "service"),
-            .is_streamed = slice_equal_text(security_jwt_text(at, "response_type"), "Stream"),
+            .is_streamed =
+                slice_equal_text(responses, "Stream") || slice_equal_text(responses, "Chunked"),
             .is_private = security_jwt_flag(at, "token_req") ||
                           security_jwt_number(at, "account_token_position") > 0,
             .threshold_ms = threshold_ms > 0 && threshold_ms < INT32_MAX
@@ -185,6 +210,14 @@ static enum err add_imports(struct nats_config *config, struct nats_account *acc
             .local = local.size > 0 ? local : SLICE_NULL,
             .is_service = slice_equal_text(security_jwt_text(at, "type"), "service"),
         };
+        /* The older claim `to` is a stream's prefix, or a service's subject in its own account. */
+        struct slice to = local.size > 0 ? SLICE_NULL : security_jwt_text(at, "to");
+        if (to.size > 0 && import.is_service) {
+            import.local = import.subject;
+            import.subject = to;
+        } else if (to.size > 0) {
+            import.prefix = slice_make(to.data, to.size - (to.data[to.size - 1] == '.'));
+        }
         struct diag why = {0};
         enum err err = nats_account_import(config, account, &import, &why);
         if (err == ERR_INVALID && skipped)
@@ -196,6 +229,42 @@ static enum err add_imports(struct nats_config *config, struct nats_account *acc
             return err;
     }
     return ERR_OK;
+}
+
+static bool any_has(const struct security_claim *list, const char *key)
+{
+    const struct security_claim *at = list ? list->first : NULL;
+    while (at && !security_jwt_get(at, key))
+        at = at->next;
+    return at != NULL;
+}
+
+void nats_operator_list_ignored(const struct nats_config *config, struct text *out)
+{
+    const struct nats_account *account;
+    for (size_t position = 0; (account = map_next(&config->accounts, &position)) != NULL;) {
+        const struct security_claim *claims = account->claims->jwt.nats;
+        const struct security_claim *exports = security_jwt_get(claims, "exports");
+        const struct security_claim *tiers =
+            security_jwt_get(security_jwt_get(claims, "limits"), "tiered_limits");
+        const struct {
+            bool is_there;
+            const char *words;
+        } ignored[] = {
+            {tiers && tiers->first && !account->jetstream.has_jetstream,
+             "JetStream is off because tiered_limits has no storage for the tier R1"},
+            {any_has(exports, "service_latency"), "service_latency is not supported"},
+            {any_has(exports, "allow_trace") ||
+                 any_has(security_jwt_get(claims, "imports"), "allow_trace"),
+             "allow_trace is not supported"},
+            {any_has(security_jwt_get(claims, "imports"), "share"), "share is not supported"},
+            {security_jwt_get(claims, "trace") != NULL, "a trace destination is not supported"},
+        };
+        for (size_t i = 0; i < COUNT_OF(ignored); i++)
+            if (ignored[i].is_there)
+                text_add_format(out, "account %.*s: %s\n", (int)account->name.size,
+                                (const char *)account->name.data, ignored[i].words);
+    }
 }
 
 enum err nats_operator_finish(struct nats_config *config, struct text *skipped, struct diag *diag)
@@ -320,6 +389,8 @@ static const char *check_chain(struct judging *judging, enum nats_error *out_err
         judging->account = NULL;
         return "the account has expired";
     }
+    if (account->starts_s > now_s)
+        return "the account's token is not valid yet";
     *out_error = NATS_ERROR_USER_EXPIRED;
     if ((user->expires_s > 0 && user->expires_s <= now_s) || user->starts_s > now_s)
         return "the token is not valid at this time";

@@ -25,6 +25,8 @@ NODISCARD enum err nats_operator_add(struct nats_config *config, struct nats_cla
  * that no export allows; NULL: such a one is ERR_INVALID with words in diag. */
 NODISCARD enum err nats_operator_finish(struct nats_config *config, struct text *skipped,
                                         struct diag *diag);
+/* Adds a line for each claim of an account that has no effect on this server. */
+void nats_operator_list_ignored(const struct nats_config *config, struct text *out);
 
 /* What is known of a client already. */
 enum nats_operator_trust {

@@ -113,6 +113,8 @@ static enum err add_accounts(struct making *making)
         text_add_format(&making->skipped, "%s\n", diag.text);
         err = ERR_OK;
     }
+    if (!err)
+        nats_operator_list_ignored(making->made, &making->skipped);
     return err ? err : nats_operator_finish(making->made, &making->skipped, &diag);
 }
 

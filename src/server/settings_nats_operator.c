@@ -304,6 +304,8 @@ static enum err add_accounts(struct server_settings *settings, struct diag *diag
         err = add_folder(&folder, diag);
     if (!err)
         err = nats_operator_finish(settings->nats, has_folder ? &folder.skipped : NULL, diag);
+    if (!err)
+        nats_operator_list_ignored(settings->nats, &folder.skipped);
     if (!err && folder.skipped.size > 0)
         settings->nats->skipped = arena_copy(&settings->nats->arena, text_slice(&folder.skipped));
     text_deinit(&folder.skipped);

@@ -13,6 +13,7 @@ import time
 import unittest
 
 from lib import case
+from lib import jetstream
 from lib import nats
 from lib import nkey
 from server import Program
@@ -165,6 +166,59 @@ resolver_preload {{ {ACCOUNT.public}: {old} }}
         self.assertIn(b"User Authentication Revoked", client.until_closed())
         with log_in(program.port, other, USER) as admitted:
             self.assertEqual(admitted.flush(), b"")
+
+
+class Claims(unittest.TestCase):
+    LIMITS = {"subs": -1, "payload": -1, "conn": -1}
+    TIER = {"disk_storage": 10**9, "mem_storage": 10**6, "streams": 1, "consumer": -1}
+
+    def start(self, **accounts):
+        self.program = Program(config=configuration(**accounts) + "jetstream {}\n")
+        self.addCleanup(self.program.close)
+
+    def client(self, key):
+        client = jetstream.Client(self.program.port, connect=False)
+        self.addCleanup(client.close)
+        client.connect(jwt=key.token(USER, "user", {"subs": -1, "payload": -1}),
+                       sig=USER.sign(client.info["nonce"]))
+        return client
+
+    def test_tiered_limits(self):
+        self.start(
+            ACCOUNT=account(ACCOUNT, limits={**self.LIMITS, "tiered_limits": {"R1": self.TIER}}),
+            OTHER=account(OTHER, limits={**self.LIMITS, "tiered_limits": {"R3": self.TIER}}))
+        client = self.client(ACCOUNT)
+        client.must("STREAM.CREATE.A", {"name": "A"})
+        self.assertEqual(client.api("STREAM.CREATE.B", {"name": "B"})["error"]["err_code"], 10027)
+        tier = client.must("INFO")["tiers"]["R1"]
+        self.assertEqual((tier["streams"], tier["limits"]["max_storage"]), (1, 10**9))
+        self.assertIn(f"{OTHER.public}: JetStream is off because tiered_limits", self.program.said)
+
+    def test_older_imports_and_chunked_answers(self):
+        source = {"account": ACCOUNT.public}
+        self.start(
+            ACCOUNT=account(ACCOUNT, exports=[
+                {"type": "stream", "subject": "news"},
+                {"type": "service", "subject": "ask", "response_type": "Chunked",
+                 "service_latency": {"sampling": 100, "results": "latency"}}]),
+            OTHER=account(OTHER, imports=[
+                {"type": "stream", "subject": "news", "to": "from", **source},
+                {"type": "service", "subject": "local", "to": "ask", **source}]))
+        self.assertIn("service_latency is not supported", self.program.said)
+        exporter, importer = self.client(ACCOUNT), self.client(OTHER)
+        requests, news = exporter.subscribe("ask"), importer.subscribe("from.news")
+        exporter.settle()
+        answers = importer.ask("local")
+        reply = exporter.next(requests).reply
+        for subject, sid, body in ((reply, answers, b"1"), (reply, answers, b"2"),
+                                   ("news", news, b"3")):
+            exporter.publish(subject, body)
+            self.assertEqual(importer.next(sid).data, body)
+
+    def test_an_account_that_is_not_valid_yet(self):
+        self.start(ACCOUNT=OPERATOR.token(ACCOUNT, "account", {"limits": self.LIMITS},
+                                          nbf=int(time.time()) + 3600))
+        self.assertEqual(self.client(ACCOUNT).until_closed(), VIOLATION)
 
 
 class Life(unittest.TestCase):
