@@ -24,6 +24,7 @@
 #include "server/ready.h"
 #include "server/sasl.h"
 #include "server/secure.h"
+#include "server/settings_jetstream.h"
 #include "server/staple.h"
 #include "server/system.h"
 #include "server/topics.h"
@@ -485,28 +486,16 @@ static enum err open_nats(struct server *server, struct diag *diag)
 static enum err open_jetstream(struct server *server, struct diag *diag)
 {
     const struct server_settings *settings = server->options.settings;
-    const struct nats_config *config = settings->nats;
     struct jetstream_options options = {
         .reactor = server->reactor,
         .logger = server->options.logger,
         .exchange = nats_exchange(server->nats),
-        .server_name =
-            config->server_name.data ? config->server_name : slice_text(nats_id(server->nats)),
-        .view_prefix = config->view_prefix,
-        .domain = config->domain,
-        .system_account = config->system_account,
-        .payload_size_max = (int64_t)config->payload_size_max,
+        .server_name = slice_text(nats_id(server->nats)),
         .data_dir = server->options.data_dir,
-        .storage_size_max = settings->jetstream.storage_size_max,
-        .memory_size_max = settings->jetstream.memory_size_max,
-        .limits = settings->jetstream.limits,
     };
     if (!settings->jetstream.is_on)
         return ERR_OK;
-    struct os *os = server->options.os;
-    struct os_space space;
-    if (options.data_dir && os->ops->space(os, options.data_dir, &space) == 0)
-        options.disk_size = space.total_bytes;
+    server_settings_jetstream_options(settings, server->options.os, &options);
     enum err err = jetstream_open(&options, &server->jetstream);
     if (err)
         diag_set(diag, "cannot start JetStream: %s", err_text(err));

@@ -59,6 +59,15 @@ static bool same_websocket(const struct server_settings *a, const struct server_
     return same;
 }
 
+static bool same_jetstream(const struct server_settings *a, const struct server_settings *b)
+{
+    return a->jetstream.is_on == b->jetstream.is_on &&
+           a->jetstream.storage_size_max == b->jetstream.storage_size_max &&
+           a->jetstream.memory_size_max == b->jetstream.memory_size_max &&
+           memcmp(&a->jetstream.limits, &b->jetstream.limits, sizeof(a->jetstream.limits)) == 0 &&
+           slice_equal(a->nats->domain, b->nats->domain);
+}
+
 #define SAME_BOOL(a, b)   ((a) == (b))
 #define SAME_INT(a, b)    ((a) == (b))
 #define SAME_LONG(a, b)   ((a) == (b))
@@ -109,5 +118,6 @@ void server_settings_changes(const struct server_settings *now, const struct ser
     note(out, same_text(now->log_file, read->log_file), "log_file");
     note(out, same_text(now->ports_file_dir, read->ports_file_dir), "ports_file_dir");
     note(out, slice_equal(now->nats->view_prefix, read->nats->view_prefix), "leat_view");
+    note(out, same_jetstream(now, read), "jetstream");
     note_kafka(now, read, out);
 }

@@ -278,3 +278,21 @@ enum err server_settings_jetstream_account(const struct server_conf_value *value
     }
     return err;
 }
+
+void server_settings_jetstream_options(const struct server_settings *settings, struct os *os,
+                                       struct jetstream_options *options)
+{
+    const struct nats_config *config = settings->nats;
+    struct os_space space;
+    if (config->server_name.data)
+        options->server_name = config->server_name;
+    options->view_prefix = config->view_prefix;
+    options->domain = config->domain;
+    options->system_account = config->system_account;
+    options->payload_size_max = (int64_t)config->payload_size_max;
+    options->storage_size_max = settings->jetstream.storage_size_max;
+    options->memory_size_max = settings->jetstream.memory_size_max;
+    options->limits = settings->jetstream.limits;
+    if (options->data_dir && os->ops->space(os, options->data_dir, &space) == 0)
+        options->disk_size = space.total_bytes;
+}

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "jetstream/jetstream.h"
 #include "server/settings.h"
 
 /* Reads `jetstream: enabled`, `jetstream: false` or `jetstream { ... }`. */
@@ -17,3 +18,6 @@ NODISCARD enum err server_settings_jetstream_account(const struct server_conf_va
 NODISCARD enum err server_settings_jetstream_folder(struct server_settings *settings,
                                                     const struct server_conf_value *value,
                                                     struct diag *diag);
+/* Fills in the options that follow from the settings and from the disk of options->data_dir. */
+void server_settings_jetstream_options(const struct server_settings *settings, struct os *os,
+                                       struct jetstream_options *options);

@@ -32,7 +32,7 @@ class RightsCase(case.ServerCase):
         cls.config = f"""cores: 1
         listen: "127.0.0.1:{cls.nats_port}"
         http: "127.0.0.1:{cls.http_port}"
-        jetstream: enabled
+        jetstream {{ domain: hub }}
         {cls.users}
         kafka {{
             listeners: "SASL_PLAINTEXT://127.0.0.1:{cls.port}"
@@ -292,6 +292,31 @@ class AclsTest(RightsCase):
             self.assert_violation(client, f"$JS.API.CONSUMER.CREATE.{own}.c", {
                 "stream_name": own, "config": {"name": "c", "deliver_subject": f"{target}.x"}})
             self.assertEqual(self.dial(admin).request(f"{target}.x", "first").json()["seq"], 1)
+
+    def test_requests_with_a_domain_need_the_same_rights(self):
+        for admin, user in self.PAIRS:
+            name, client = self.stream(admin), self.dial(user)
+            self.stream(admin)
+            self.grant(admin, user, **{name: [rights.DESCRIBE]})
+            self.assertIn("state", client.request(f"$JS.hub.API.STREAM.INFO.{name}").json())
+            self.assertEqual(client.request("$JS.hub.API.STREAM.NAMES").json()["streams"], [name])
+            for request in ("STREAM.DELETE", "STREAM.MSG.GET", "DIRECT.GET", "STREAM.SNAPSHOT"):
+                self.assert_violation(client, f"$JS.hub.API.{request}.{name}")
+
+    def test_reserved_subjects_need_a_right_on_the_cluster(self):
+        for admin, user in self.PAIRS:
+            name, client = f"s{next(numbers)}", self.dial(user)
+            self.grant(admin, user, **{name: OWNER})
+            for subject in ("_INBOX.>", "$SYS.>", "$JS.EVENT.ADVISORY.API", "*.*.*"):
+                self.assert_refused(self.create(client, name, subjects=[subject], no_ack=True),
+                                    subject, "ALTER on the cluster")
+            self.assertNotIn("error", self.create(client, name))
+            config = {"name": name, "subjects": ["_INBOX.audit.>"]}
+            self.assert_refused(client.api(f"STREAM.UPDATE.{name}", config), "ALTER on the cluster")
+            self.grant(admin, user, **{name: OWNER}, cluster=[rights.ALTER])
+            client.must(f"STREAM.UPDATE.{name}", config)
+            self.grant(admin, user, **{name: OWNER})
+            client.must(f"STREAM.UPDATE.{name}", {**config, "max_msgs": 5})
 
     def test_lists_show_the_streams_that_a_user_may_describe(self):
         for admin, user in self.PAIRS:
