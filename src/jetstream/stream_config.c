@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "broker/note.h"
 #include "jetstream/stream_config_form.h"
 
 #define AT(member)        .offset = offsetof(struct jetstream_stream_form, member)
@@ -231,6 +232,28 @@ static struct jetstream_stream_form *read_form(struct slice json,
     return NULL;
 }
 
+/* A lower bound of the origin's size as JSON. */
+static size_t origin_size(const struct jetstream_origin *source)
+{
+    size_t size = strlen("{'name':''}") + source->name.size + source->filter.size;
+    for (size_t i = 0; i < source->mapping_count; i++)
+        size += strlen("{'dest':''}") + source->mappings[i].source.size +
+                source->mappings[i].target.size;
+    return size;
+}
+
+/* Whether the lists are too long to be stored: then no time is spent on comparing their items. */
+static bool is_too_long(const struct jetstream_stream_config *config)
+{
+    size_t origins = config->mirror_count > 0 ? origin_size(config->mirror) : 0;
+    size_t subjects = 0;
+    for (size_t i = 0; i < config->source_count; i++)
+        origins += origin_size(&config->sources[i]);
+    for (size_t i = 1; i < config->subject_count; i++) /* a topic's binding has room for one more */
+        subjects += config->subjects[i].size;
+    return MAX(origins, subjects) > BROKER_NOTE_SIZE_MAX;
+}
+
 struct jetstream_stream_config *jetstream_stream_config_read(
     struct slice json, struct slice name, enum jetstream_stream_action action,
     const struct jetstream_stream_limits *limits, struct jetstream_fault *fault)
@@ -242,6 +265,12 @@ struct jetstream_stream_config *jetstream_stream_config_read(
     bool is_good = false;
     if (!is_named && action != JETSTREAM_STREAM_UPDATE)
         jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_MISMATCH);
+    else if (is_too_long(&form->config))
+        jetstream_fault_format(fault,
+                               action == JETSTREAM_STREAM_CREATE ? JETSTREAM_ERROR_STREAM_CREATE
+                                                                 : JETSTREAM_ERROR_STREAM_UPDATE,
+                               "the configuration of the stream is longer than %d bytes",
+                               BROKER_NOTE_SIZE_MAX);
     else
         is_good = jetstream_stream_config_check(form, action, limits, fault);
     if (is_good && !is_named) {

@@ -84,6 +84,16 @@ class ManyConsumers(jetstream.StreamCase):
             got, _ = self.talk.pull("COPY", "all", 1, 1)
         self.assertEqual(got[0].data, b"m.500")
 
+    @unittest.skipIf(jetstream.IS_ORIGINAL, "nats-server stores longer configurations")
+    def test_lists_that_are_too_long_are_refused_before_their_items_are_compared(self):
+        """Each list ends with a duplicate, which a comparison would report."""
+        names = [f"o{i}" for i in (*range(15_000), 0)]
+        for config in ({"subjects": names}, {"sources": [{"name": name} for name in names]},
+                       {"mirror": {"name": "O", "subject_transforms": [
+                           {"src": name} for name in names]}}):
+            error = self.talk.api("STREAM.CREATE.M", {"name": "M", **config})["error"]
+            self.assertIn("longer than 65535 bytes", error["description"])
+
 
 if __name__ == "__main__":
     unittest.main()
