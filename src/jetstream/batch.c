@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/batch.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/digits.h"
@@ -261,11 +260,6 @@ static void batch_done(struct broker_call *call)
     struct exchange *exchange = stream->js->exchange;
     if (!call->err && batch->stored > 0 && batch->first_seq == 0)
         call->err = ERR_BUSY; /* the batch was checked against an index that is given up */
-    if (call->err && batch->first_seq > 0)
-        log_error(core_logger(stream->js->core), "jetstream",
-                  "messages of stream %.*s from sequence %" PRIu64 " on may be lost: %s",
-                  (int)stream->config->name.size, (const char *)stream->config->name.data,
-                  batch->first_seq, err_text(call->err));
     if (call->err && batch->first_seq == 0)
         batch_undo(batch);
     batch_answer(batch);

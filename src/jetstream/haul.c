@@ -231,16 +231,12 @@ enum err jetstream_haul_add(struct jetstream_haul *haul, uint64_t seq,
 
 /* --- the log ---------------------------------------------------------------------------------- */
 
+/* The sender reports a refusal; after a failed write the stream is reopened. */
 static void appended(struct broker_call *call)
 {
     struct jetstream_haul *haul = CONTAINER_OF(call, struct jetstream_haul, append.call);
     struct jetstream_stream *stream = haul->stream;
     struct jetstream *js = stream->js;
-    if (call->err)
-        log_error(core_logger(js->core), "jetstream",
-                  "messages of an origin were not stored stream=%.*s error=%s: %s",
-                  (int)stream->name.size, (const char *)stream->name.data, err_text(call->err),
-                  call->diag.text);
     stream->appends_out--;
     stream->out_size -= haul->append.batch.size;
     jetstream_publish_resume(stream);

@@ -17,8 +17,9 @@
 #include "jetstream/stream.h"
 #include "jetstream/time.h"
 
-#define LOOK_EVERY 32 /* messages between two looks at the clock */
-#define RETRY_NS   UINT64_C(1000000000)
+#define LOOK_EVERY          32                  /* messages between two looks at the clock */
+#define RETRY_NS            UINT64_C(125000000) /* after the first error */
+#define RETRY_DOUBLINGS_MAX 3U
 
 static struct jetstream_inlet *inlet_at(struct list *node)
 {
@@ -202,9 +203,10 @@ static enum err copy_one(struct jetstream_inlet *inlet, struct jetstream_haul **
 {
     struct jetstream_found found;
     /* What a message adds decides whether the next one has room. */
-    if (*haul && inlet->stream->config->discard == JETSTREAM_DISCARD_NEW &&
-        send_haul(inlet, haul) != ERR_OK)
-        return ERR_BUSY;
+    enum err err =
+        inlet->stream->config->discard == JETSTREAM_DISCARD_NEW ? send_haul(inlet, haul) : ERR_OK;
+    if (err)
+        return err;
     if (!has_room(inlet->stream)) {
         inlet->is_blocked = true;
         return ERR_AGAIN;
@@ -212,7 +214,7 @@ static enum err copy_one(struct jetstream_inlet *inlet, struct jetstream_haul **
     uint64_t seq = jetstream_filter_next(inlet->filter, inlet->next_seq);
     if (seq == 0 || seq > inlet->origin->durable_seq)
         return ERR_AGAIN;
-    enum err err = jetstream_read_get(inlet->origin, seq, true, &inlet->wait, &found);
+    err = jetstream_read_get(inlet->origin, seq, true, &inlet->wait, &found);
     if (!err)
         err = admit(inlet, &found);
     bool is_first = !*haul;
@@ -246,6 +248,23 @@ static bool may_read(const struct jetstream_inlet *inlet)
     return false;
 }
 
+/* The pause grows with each error in a row; only the first one is logged. */
+static void retry_later(struct jetstream_inlet *inlet, enum err err)
+{
+    const struct jetstream_stream *stream = inlet->stream;
+    struct core *core = stream->js->core;
+    if (inlet->failures == 0 && err != ERR_ACCESS)
+        log_warn(
+            core_logger(core), "jetstream",
+            "messages of an origin cannot be copied, will retry stream=%.*s origin=%.*s error=%s",
+            (int)stream->name.size, (const char *)stream->name.data, (int)inlet->config->name.size,
+            (const char *)inlet->config->name.data, err_text(err));
+    uint64_t pause_ns = RETRY_NS << MIN(inlet->failures, RETRY_DOUBLINGS_MAX);
+    inlet->failures++;
+    core_task_cancel(&inlet->task);
+    core_timer_set(core, &inlet->retry, core_now_ns(core) + pause_ns);
+}
+
 static void inlet_run(struct core *core, struct core_task *task)
 {
     struct jetstream_inlet *inlet = CONTAINER_OF(task, struct jetstream_inlet, task);
@@ -272,7 +291,9 @@ static void inlet_run(struct core *core, struct core_task *task)
     if (err == ERR_BUSY || err == ERR_TOO_LARGE)
         inlet->is_blocked = true; /* until the log or the configuration changes */
     else if (err)
-        core_timer_set(core, &inlet->retry, core_now_ns(core) + RETRY_NS);
+        retry_later(inlet, err);
+    else if (list_empty(&inlet->wait.node)) /* else it has not tried yet */
+        inlet->failures = 0;
     jetstream_account_count(inlet->stream);
     inlet->heard_ns = jetstream_state_now_ns(inlet->stream->js);
 }

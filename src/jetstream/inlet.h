@@ -28,6 +28,7 @@ struct jetstream_inlet {
     uint64_t lag;          /* when the origin was there last */
     int64_t heard_ns;      /* when the origin was looked at last; 0: never */
     bool is_blocked;       /* the stream takes nothing now */
+    unsigned failures;     /* runs in a row that ended with an error */
     enum err err;          /* why it took nothing last */
 };
 

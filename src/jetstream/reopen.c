@@ -13,7 +13,9 @@
 /* Between two checks whether the writes of a stream have ended. */
 #define LOOK_NS UINT64_C(10000000)
 
-#define RETRY_NS            UINT64_C(100000000) /* after the first failure to read the log */
+#define RETRY_NS            UINT64_C(100000000)   /* after the first failure to read the log */
+#define STALE_NS            UINT64_C(4000000)     /* after the first failed write */
+#define CALM_NS             UINT64_C(10000000000) /* a later failure is a first one again */
 #define RETRY_DOUBLINGS_MAX 6U
 
 static void close_outlets(struct jetstream_stream *stream)
@@ -54,6 +56,8 @@ void jetstream_reopen(struct jetstream_stream *stream)
         again->is_new = stream->is_new;
         again->failures = stream->failures;
         again->failure = stream->failure;
+        again->stale_ns = stream->stale_ns;
+        again->stale_count = stream->stale_count;
     }
     jetstream_stream_unref(stream);
     broker_topic_unref(topic);
@@ -73,11 +77,19 @@ static void reopen_if_quiet(struct core *core, struct core_timer *timer)
 void jetstream_reopen_soon(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
-    log_warn(core_logger(core), "jetstream",
-             "a write has failed: the stream is read from its log again, requests wait stream=%.*s",
-             (int)stream->name.size, (const char *)stream->name.data);
+    uint64_t now_ns = core_now_ns(core);
+    if (now_ns - stream->stale_ns > CALM_NS)
+        stream->stale_count = 0;
+    if (stream->stale_count == 0)
+        log_warn(
+            core_logger(core), "jetstream",
+            "a write has failed: the stream is read from its log again, requests wait stream=%.*s",
+            (int)stream->name.size, (const char *)stream->name.data);
     stream->stage = JETSTREAM_STAGE_STALE;
-    core_timer_set(core, &stream->reopen_timer, core_now_ns(core));
+    stream->stale_ns = now_ns;
+    core_timer_set(core, &stream->reopen_timer,
+                   now_ns + (STALE_NS << MIN(stream->stale_count, RETRY_DOUBLINGS_MAX)));
+    stream->stale_count++;
 }
 
 void jetstream_reopen_later(struct jetstream_stream *stream, enum err err)

@@ -212,13 +212,15 @@ struct jetstream_stream {
     struct broker_keeper_set keeping;
     struct core_timer keep_timer;
     struct core_timer reopen_timer;
-    bool is_kept;      /* the partition has the keeper */
-    bool is_deleted;   /* the topic is being deleted */
-    bool is_new;       /* created after the start: none of its records can have been lost */
-    bool is_suspended; /* retention by consumers removes nothing: damage.h */
-    uint64_t damage;   /* fingerprint of its consumers that cannot be restored */
-    unsigned failures; /* attempts in a row that could not read the log */
-    enum err failure;  /* of the last one */
+    uint64_t stale_ns;    /* when a write failed last; 0: never */
+    unsigned stale_count; /* writes that failed in close succession */
+    bool is_kept;         /* the partition has the keeper */
+    bool is_deleted;      /* the topic is being deleted */
+    bool is_new;          /* created after the start: none of its records can have been lost */
+    bool is_suspended;    /* retention by consumers removes nothing: damage.h */
+    uint64_t damage;      /* fingerprint of its consumers that cannot be restored */
+    unsigned failures;    /* attempts in a row that could not read the log */
+    enum err failure;     /* of the last one */
     enum jetstream_stage stage;
     struct jetstream_load *load; /* while it is loading */
     struct jetstream_index *index;

@@ -249,6 +249,30 @@ class FullTest(unittest.TestCase):
         self.assertEqual([one.subject for one in client.pull("S", "C", lost + 1, 20)[0]],
                          [f"s.{number}" for number in range(1, lost + 2)])
 
+    def test_copies_of_a_stream_retry_with_pauses(self):
+        client = jetstream.Client(self.server.nats_port)
+        self.addCleanup(client.close)
+        client.must("STREAM.CREATE.O", {"name": "O", "subjects": ["o"]})
+        client.send(b"PUB o 1\r\nx\r\n" * 19_999)
+        client.request("o")
+        copies = {"M": {"mirror": {"name": "O"}}, "S": {"sources": [{"name": "O"}]}}
+        disk.fill(self.folder)
+        self.assertTrue(case.eventually(lambda: self.health()[0] == 503, DEADLINE_S))
+        for name, config in copies.items():
+            client.must(f"STREAM.CREATE.{name}", {"name": name, **config})
+
+        def complaints():
+            return [line for line in self.server.lines if "messages of an origin" in line]
+
+        def are_complete():
+            return all(client.must(f"STREAM.INFO.{name}")["state"]["messages"] == 20_000
+                       for name in copies)
+        self.assertTrue(case.eventually(lambda: len(complaints()) >= 2, DEADLINE_S))
+        disk.free(self.folder)
+        self.assertTrue(case.eventually(are_complete, DEADLINE_S))
+        for name in copies:  # once, unless the journal has given some space back in between
+            self.assertIn(sum(f"stream={name} " in line for line in complaints()), range(1, 5))
+
 
 if __name__ == "__main__":
     if not disk.is_inside():
