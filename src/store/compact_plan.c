@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A segment takes part when it is sealed and when a published checkpoint covers it: a replay then
-// writes nothing into it. A log that is closed is judged by the numbers of its checkpoint, so that
-// looking at many costs little.
+// writes nothing into it. In a replica it must also lie below the high watermark. A log that is
+// closed is judged by the numbers of its checkpoint, so that looking at many costs little.
 #include <stdlib.h>
 
 #include "store/compact_run.h"
@@ -24,6 +24,7 @@ static bool may_rewrite(const struct store_log *log, uint32_t at)
     const struct segment *segment = log->segments.items[at];
     return at + 1 < log->segments.count && segment->is_sealed && segment->is_cut &&
            segment_end(log, at) <= log->checkpoint.segment_base &&
+           segment_end(log, at) <= log->retention.high &&
            segment_end(log, at) <= transactions_stable(log->transactions, log->committed);
 }
 

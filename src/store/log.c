@@ -73,6 +73,7 @@ struct store_log *log_make(struct store *store, struct store_log_key key)
     log->key = key;
     log->place.segment_base = -1;
     log->retention.oldest_ms = -1;
+    log->retention.high = INT64_MAX;
     log->compaction.horizon_ms = log->compaction.dirty_ms = -1;
     log->waking.is_new = store->is_claimed;
     lists_init(log);

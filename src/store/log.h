@@ -209,6 +209,8 @@ struct store {
     struct list damages; /* guarded by living on core 0 */
     store_damage_fn damage_fn;
     void *damage_arg;
+    store_damage_fn replica_damage_fn; /* replica.c */
+    void *replica_damage_arg;
     struct core_timer space_timer;
     struct space_work *space;
     _Atomic bool is_full;

@@ -48,11 +48,12 @@ struct log_entry {
 
 struct log_commit {
     unsigned inflight_count;
-    bool is_dirty;    /* on home->dirty */
-    bool is_finished; /* on home->finished */
-    bool has_sealed;  /* a segment, since the last look at retention */
-    bool must_carry;  /* the next data entry carries the partial block in front of it */
-    enum err failure; /* entries failed: the log waits for the others in flight, then goes back */
+    bool is_dirty : 1;    /* on home->dirty */
+    bool is_finished : 1; /* on home->finished */
+    bool has_sealed : 1;  /* a segment, since the last look at retention */
+    bool must_carry : 1;  /* the next data entry carries the partial block in front of it */
+    /* Entries failed: the log waits for the others in flight, then goes back. */
+    enum err failure : 16;
     uint64_t lsn_next;
     uint64_t lsn;             /* of the newest committed entry */
     uint64_t carry_lsn;       /* of the entry that carried the block */

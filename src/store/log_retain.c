@@ -199,7 +199,8 @@ static int64_t start_allowed(const struct store_log *log, bool *out_is_blind)
         const struct segment *segment = log->segments.items[i];
         bool is_last = i + 1 == log->segments.count;
         int64_t next = is_last ? log->end : log->segments.items[i + 1]->base;
-        if (segment->size == 0 || next > log->committed || (is_last && log->commit.queue_bytes > 0))
+        if (segment->size == 0 || next > MIN(log->committed, log->retention.high) ||
+            (is_last && log->commit.queue_bytes > 0))
             break;
         if (next <= log->start) { /* its file goes by itself */
             total_bytes -= segment->size;

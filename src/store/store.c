@@ -314,6 +314,9 @@ enum err store_open(const struct store_options *options, struct store **out, str
 static void damage_log(const struct store_damage *damage)
 {
     const struct store *store = damage->store;
+    if (store->replica_damage_fn)
+        store->replica_damage_fn(store->replica_damage_arg, damage->key, damage->first,
+                                 damage->next);
     if (store->damage_fn) {
         store->damage_fn(store->damage_arg, damage->key, damage->first, damage->next);
         return;
