@@ -25,6 +25,8 @@ response
         damage_next      int64  2+  tag=10001
         # Likewise: how long ago the replica had all that its leader has.
         behind_ms        int64  2+  tag=10002 default=-1
+        # Likewise: the error with which the leader refuses to send records to the replica.
+        fetch_error      int16  2+  tag=10003
     total_bytes          int64  4+  default=-1
     usable_bytes         int64  4+  default=-1
     is_cordoned          bool  5+

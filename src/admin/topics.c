@@ -7,6 +7,7 @@
 
 #include "base/exposition.h"
 #include "broker/account.h"
+#include "broker/look.h"
 #include "broker/usage.h"
 #include "group/group.h"
 
@@ -108,7 +109,8 @@ struct report {
     struct text texts[FAMILY_COUNT];
     uint64_t partition_count;
     uint64_t offline_count;
-    bool is_whole; /* a line for each partition */
+    bool is_whole;       /* a line for each partition */
+    bool is_lag_partial; /* another broker leads a partition of the group: sums would be wrong */
     bool failed;
 
     const struct broker_topic *topic; /* a reference; the one being asked */
@@ -271,8 +273,10 @@ static void add_sums(struct report *report)
     struct labels labels = {report->list.groups[report->group].group_id, report->sum_topic, -1};
     if (!labels.topic.data)
         return;
-    add_line(report, FAMILY_COMMITTED_SUM, &labels, report->sum_committed);
-    add_line(report, FAMILY_LAG_SUM, &labels, report->sum_lag);
+    if (!report->is_lag_partial) {
+        add_line(report, FAMILY_COMMITTED_SUM, &labels, report->sum_committed);
+        add_line(report, FAMILY_LAG_SUM, &labels, report->sum_lag);
+    }
     report->topic_count++;
     report->lag_all += report->sum_lag;
     report->sum_topic = SLICE_NULL;
@@ -302,23 +306,29 @@ static void offset_next(struct report *report)
         const struct group_offset *offset = &report->offsets[report->offset];
         struct labels labels = {report->list.groups[report->group].group_id, offset->topic,
                                 offset->partition};
-        const struct broker_topic *topic = broker_topic_find(report->core, offset->topic);
+        const struct broker_topic *topic = broker_look_topic(report->core, offset->topic);
         struct broker_partition *partition =
             topic ? broker_partition_at(topic, offset->partition) : NULL;
         if (!slice_equal(offset->topic, report->sum_topic))
             add_sums(report);
-        if (offset->offset < 0 || !partition)
+        if (offset->offset < 0 || !topic || (uint32_t)offset->partition >= topic->partition_count)
             continue;
         add_line(report, FAMILY_COMMITTED, &labels, offset->offset);
+        report->is_lag_partial |= !partition;
+        if (!partition)
+            continue;
         report->state = (struct broker_partition_state){.call.done = offset_is_known};
         broker_partition_state(report->core, partition, &report->state);
         return;
     }
     add_sums(report);
     const struct labels group = {report->list.groups[report->group].group_id, SLICE_NULL, -1};
-    add_line(report, FAMILY_GROUP_TOPICS, &group, report->topic_count);
-    add_line(report, FAMILY_LAG_ALL, &group, report->lag_all);
-    add_line(report, FAMILY_LAG_MAX, &group, report->lag_max);
+    if (!report->is_lag_partial) {
+        add_line(report, FAMILY_GROUP_TOPICS, &group, report->topic_count);
+        add_line(report, FAMILY_LAG_ALL, &group, report->lag_all);
+        add_line(report, FAMILY_LAG_MAX, &group, report->lag_max);
+    }
+    report->is_lag_partial = false;
     report->topic_count = report->lag_all = report->lag_max = 0;
     arena_deinit(&report->arena);
     report->group++;
@@ -429,6 +439,34 @@ static void usage_is_known(struct broker_call *call)
     topic_next(report);
 }
 
+static int64_t replica_count(struct core *core, const struct broker_topic *topic)
+{
+    struct broker_look_nodes nodes;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_known =
+        broker_look_is_of_cluster(core, topic) && broker_look_nodes(core, topic, 0, &arena, &nodes);
+    arena_deinit(&arena);
+    return is_known ? (int64_t)nodes.replica_count : 1;
+}
+
+static void add_replicas(struct report *report, const struct labels *labels)
+{
+    struct broker_look_nodes nodes;
+    struct arena arena;
+    arena_init(&arena, 0);
+    if (broker_look_nodes(report->core, report->topic, labels->partition, &arena, &nodes)) {
+        add_line(report, FAMILY_LEADER, labels, nodes.leader);
+        add_line(report, FAMILY_REPLICAS, labels, (int64_t)nodes.replica_count);
+        add_line(report, FAMILY_IN_SYNC, labels, (int64_t)nodes.in_sync_count);
+        add_line(report, FAMILY_PREFERRED, labels,
+                 nodes.replica_count > 0 && nodes.replicas[0] == nodes.leader);
+        add_line(report, FAMILY_REPLICAS_COUNT, labels, (int64_t)nodes.replica_count);
+        add_line(report, FAMILY_UNDER, labels, nodes.in_sync_count < nodes.replica_count);
+    }
+    arena_deinit(&arena);
+}
+
 static void partition_is_known(struct broker_call *call)
 {
     struct report *report = CONTAINER_OF(call, struct report, state.call);
@@ -440,6 +478,12 @@ static void partition_is_known(struct broker_call *call)
         report->message_count += state->high_watermark;
         add_line(report, FAMILY_SIZE, &labels, (int64_t)state->size_bytes);
         add_line(report, FAMILY_OFFLINE, &labels, state->offline);
+    }
+    if (!call->err && broker_look_is_of_cluster(report->core, report->topic)) {
+        add_line(report, FAMILY_DAMAGED, &labels,
+                 broker_look_is_replica_damaged(report->core, report->topic, labels.partition));
+        add_replicas(report, &labels);
+    } else if (!call->err) {
         add_line(report, FAMILY_DAMAGED, &labels, state->damaged);
         add_line(report, FAMILY_LEADER, &labels,
                  state->offline ? -1 : broker_node_id(broker_of(report->core)));
@@ -487,12 +531,26 @@ static void topic_begin(struct report *report, const struct broker_topic *topic)
     report->partition = 0;
     report->message_count = 0;
     report->used = (struct broker_usage){0};
-    report->partition_count += topic->partition_count;
-    for (uint32_t i = 0; i < topic->partition_count; i++)
-        report->offline_count += broker_partition_is_offline(topic->partitions[i]);
+    for (uint32_t i = 0; i < topic->partition_count; i++) {
+        const struct broker_partition *partition = topic->partitions[i];
+        report->partition_count += partition != NULL;
+        report->offline_count += partition && broker_partition_is_offline(partition);
+    }
     if (report->is_whole) {
         add_line(report, FAMILY_PARTITIONS, &labels, (int64_t)topic->partition_count);
-        add_line(report, FAMILY_TOPIC_REPLICAS, &labels, 1);
+        add_line(report, FAMILY_TOPIC_REPLICAS, &labels, replica_count(report->core, topic));
+    }
+}
+
+/* Of a partition that another broker leads, only the damage of this node's replica is reported. */
+static void followed_skip(struct report *report)
+{
+    const struct broker_topic *topic = report->topic;
+    while ((uint32_t)report->partition < topic->partition_count &&
+           !topic->partitions[report->partition]) {
+        struct labels labels = {SLICE_NULL, topic->name, report->partition++};
+        if (broker_look_is_replica_damaged(report->core, topic, labels.partition))
+            add_line(report, FAMILY_DAMAGED, &labels, 1);
     }
 }
 
@@ -500,6 +558,8 @@ static void topic_next(struct report *report)
 {
     for (;;) {
         const struct broker_topic *old = report->topic;
+        if (old && report->is_whole)
+            followed_skip(report);
         if (old && report->is_whole && (uint32_t)report->partition < old->partition_count) {
             report->state = (struct broker_partition_state){.call.done = partition_is_known};
             broker_partition_state(report->core, old->partitions[report->partition],
@@ -509,7 +569,7 @@ static void topic_next(struct report *report)
         if (old && report->is_whole)
             topic_finish(report);
         const struct broker_topic *topic =
-            broker_topic_after(report->core, old ? old->name : SLICE_NULL);
+            broker_look_topic_after(report->core, old ? old->name : SLICE_NULL);
         report->topic = NULL;
         if (topic)
             topic_begin(report, topic);
@@ -537,7 +597,7 @@ void admin_topics_report(struct core *core, enum admin_topics_names names, admin
     report->names = names;
     report->fn = fn;
     report->arg = arg;
-    report->is_whole = broker_partition_count_total(core) <= ADMIN_TOPICS_PARTITIONS_MAX;
+    report->is_whole = broker_look_partition_count(core) <= ADMIN_TOPICS_PARTITIONS_MAX;
     for (size_t i = 0; i < FAMILY_COUNT; i++)
         text_init(&report->texts[i]);
     topic_next(report);

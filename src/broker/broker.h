@@ -264,6 +264,12 @@ struct broker_append {
 void broker_append(struct core *core, const struct broker_topic *topic, int32_t partition,
                    struct broker_append *append);
 
+/* err_text() for a failed marker or write to an internal topic, which meet only one limit. */
+static inline const char *broker_append_internal_text(enum err err)
+{
+    return err == ERR_LIMIT ? "fewer replicas are in sync than min.insync.replicas" : err_text(err);
+}
+
 /* For work that will append on this core later: broker_drain waits until broker_release(). */
 void broker_hold(struct core *core);
 void broker_release(struct core *core);
@@ -324,13 +330,16 @@ struct broker_read {
     bool want_memory;
     const struct broker_replica *replica; /* reads all that is durable here, and has what lies
                                              before offset; NULL: a client */
+    int64_t replica_start;                /* where that replica's log starts; -1: it does not say */
     bool read_committed; /* Kafka's isolation level: reads end at the last stable offset, and
                        store.aborted lists the aborted transactions in the range by first offset */
     /* out */
     int64_t high_watermark;
     int64_t last_stable;
     int64_t log_start;
-    int64_t limit;           /* where this reader stops */
+    int64_t limit;    /* where this reader stops */
+    uint64_t version; /* not 0: the replica is in sync and has everything, so it needs no further
+                         read until a watch with this version fires */
     struct store_read store; /* release chunks with broker_read_release */
 };
 void broker_read(struct core *core, struct broker_partition *partition, struct broker_read *read);
@@ -348,8 +357,9 @@ struct broker_watch {
     struct broker_call call; /* done: fired, or disarmed with ERR_CANCELLED */
     int64_t offset;
     bool read_committed;
-    bool is_replica; /* what is durable is visible */
-    bool armed;      /* on the origin core: done is pending */
+    bool is_replica;  /* what is durable is visible */
+    uint64_t version; /* of a read; also fires when the partition has another. 0: any version */
+    bool armed;       /* on the origin core: done is pending */
     /* private to the broker */
     bool cancelling; /* on the origin core: the cancel message is in flight */
     bool fired;      /* on the origin core: done is delayed until the cancel message returns */
@@ -402,7 +412,11 @@ void broker_epoch_end(struct core *core, struct broker_partition *partition,
 struct broker_trim {
     struct broker_call call;
     int64_t offset;    /* new log start; -1: the high watermark */
+    uint64_t wait_ns;  /* in a cluster: done when all live replicas start there, or, with
+                          ERR_TIMEOUT, after this time. 0: replicas are not waited for */
     int64_t log_start; /* out */
+    /* private to the broker */
+    uint64_t deadline_ns;
 };
 void broker_trim(struct core *core, struct broker_partition *partition, struct broker_trim *call);
 

@@ -8,6 +8,7 @@
  * call the broker for this partition, except to append. */
 struct broker_keeper {
     const struct broker_keeper_ops *ops;
+    uint64_t version; /* grows with each change, other than an append, that replicas must see */
 };
 
 struct broker_keeper_ops {
@@ -25,8 +26,14 @@ struct broker_keeper_ops {
     void (*closed)(struct broker_keeper *keeper);
     /* The append is durable. True: the keeper ends the call later. NULL: it never does. */
     bool (*hold)(struct broker_keeper *keeper, struct broker_append *append);
-    /* A replica has all before read->offset. NULL: there are none. */
-    enum err (*fetched)(struct broker_keeper *keeper, const struct broker_read *read);
+    /* A replica has all before read->offset. Sets read->version. NULL: there are no replicas. */
+    enum err (*fetched)(struct broker_keeper *keeper, struct broker_read *read);
+    /* The read has met damage. ERR_CORRUPT: the reader may skip it. Another error: a replica may
+     * still have the records. NULL: damage is always skipped. */
+    enum err (*damaged)(struct broker_keeper *keeper, const struct broker_read *read);
+    /* The log's start has reached trim->offset; the keeper ends the call when that of the replicas
+     * has. NULL: there are no replicas. */
+    void (*hold_trim)(struct broker_keeper *keeper, struct broker_trim *trim);
 };
 
 /* Gives the partition a keeper, after moving it to core 0 if necessary. done: on core 0.

@@ -4,8 +4,11 @@
 
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "broker/keeper.h"
 #include "broker/lead_state.h"
+
+#define TRIM_LOOK_NS UINT64_C(250000000) /* a broker that is waited for may have been fenced */
 
 static struct broker_lead *of(struct broker_keeper *keeper)
 {
@@ -80,6 +83,40 @@ static void timer_run(struct core *core, struct core_timer *timer)
         timer_set(lead, next_ns);
 }
 
+/* --- trims that wait for the others ----------------------------------------------------------- */
+
+static struct broker_trim *trim_of(struct list *node)
+{
+    return CONTAINER_OF(LIST_ENTRY(node, struct broker_call, node), struct broker_trim, call);
+}
+
+/* Ends those that all live replicas have followed, and those that have waited long enough. */
+static void trims_look(struct broker_lead *lead)
+{
+    if (list_empty(&lead->trims))
+        return;
+    struct core *core = core_of(lead);
+    int64_t low = cluster_leads_low(lead->replica);
+    uint64_t now_ns = core_now_ns(core), next_ns = now_ns + TRIM_LOOK_NS;
+    list_for_each_safe (node, following, &lead->trims) {
+        struct broker_trim *trim = trim_of(node);
+        if (low < trim->offset && now_ns < trim->deadline_ns) {
+            next_ns = MIN(next_ns, trim->deadline_ns);
+            continue;
+        }
+        list_remove(node);
+        trim->log_start = low;
+        broker_call_finish(core, &trim->call, low < trim->offset ? ERR_TIMEOUT : ERR_OK);
+    }
+    if (!list_empty(&lead->trims))
+        core_timer_set(core, &lead->trim_timer, next_ns);
+}
+
+static void trim_timer_run(struct core *core, struct core_timer *timer)
+{
+    trims_look(CONTAINER_OF(timer, struct broker_lead, trim_timer));
+}
+
 /* --- the partition's keeper ------------------------------------------------------------------- */
 
 /* Who waits for the others cannot lose anything to another leader. */
@@ -106,6 +143,8 @@ static void keeper_visible(struct broker_keeper *keeper, int64_t next)
 
 static void keeper_trimmed(struct broker_keeper *keeper, int64_t start)
 {
+    keeper->version++;
+    broker_watch_wake(core_of(of(keeper)), of(keeper)->partition);
 }
 
 static void keeper_closed(struct broker_keeper *keeper)
@@ -115,6 +154,9 @@ static void keeper_closed(struct broker_keeper *keeper)
     core_timer_cancel(core_of(lead), &lead->timer);
     while ((node = list_pop_front(&lead->waiting)))
         broker_call_finish(core_of(lead), &append_of(node)->call, ERR_MOVED);
+    core_timer_cancel(core_of(lead), &lead->trim_timer);
+    while ((node = list_pop_front(&lead->trims)))
+        broker_call_finish(core_of(lead), &trim_of(node)->call, ERR_MOVED);
 }
 
 static bool keeper_hold(struct broker_keeper *keeper, struct broker_append *append)
@@ -128,10 +170,41 @@ static bool keeper_hold(struct broker_keeper *keeper, struct broker_append *appe
     return true;
 }
 
-static enum err keeper_fetched(struct broker_keeper *keeper, const struct broker_read *read)
+static void keeper_hold_trim(struct broker_keeper *keeper, struct broker_trim *trim)
 {
-    return cluster_leads_fetched(of(keeper)->replica, read->replica->id, read->replica->epoch,
-                                 read->offset);
+    struct broker_lead *lead = of(keeper);
+    trim->deadline_ns = core_now_ns(core_of(lead)) + trim->wait_ns;
+    list_push_back(&lead->trims, &trim->call.node);
+    trims_look(lead);
+}
+
+/* Only a replica in sync may rest: the Fetches of any other one are what brings it back. */
+static enum err keeper_fetched(struct broker_keeper *keeper, struct broker_read *read)
+{
+    struct broker_lead *lead = of(keeper);
+    const struct cluster_lead *state = lead->replica->lead;
+    struct cluster_span has = {read->replica_start, read->offset};
+    enum err err =
+        cluster_leads_fetched(lead->replica, read->replica->id, read->replica->epoch, has);
+    if (err)
+        return err;
+    trims_look(lead);
+    struct cluster_peer *peer = cluster_lead_peer(state, read->replica->id);
+    peer->is_resting = peer->is_in_sync && read->offset == state->high &&
+                       read->offset == store_log_durable(lead->partition->log);
+    if (peer->is_resting)
+        read->version = keeper->version;
+    return ERR_OK;
+}
+
+/* A client is sent to look for the leader, which is about to be another node. */
+static enum err keeper_damaged(struct broker_keeper *keeper, const struct broker_read *read)
+{
+    struct cluster_span damage = {read->offset, read->store.offset_next};
+    bool is_replica = read->replica && read->replica != &broker_cluster_self;
+    if (cluster_leads_may_skip(of(keeper)->replica, damage, is_replica))
+        return ERR_CORRUPT;
+    return is_replica ? ERR_IO : ERR_MOVED;
 }
 
 static const struct broker_keeper_ops keeper_ops = {
@@ -142,6 +215,8 @@ static const struct broker_keeper_ops keeper_ops = {
     .closed = keeper_closed,
     .hold = keeper_hold,
     .fetched = keeper_fetched,
+    .damaged = keeper_damaged,
+    .hold_trim = keeper_hold_trim,
 };
 
 /* --- begins and ends -------------------------------------------------------------------------- */
@@ -161,11 +236,13 @@ static void *lead_begin(void *arg, struct cluster_replica *replica)
         free(lead);
         return NULL;
     }
-    lead->keeper.ops = &keeper_ops;
+    lead->keeper = (struct broker_keeper){.ops = &keeper_ops, .version = 1};
     lead->broker = broker;
     lead->replica = replica;
     list_init(&lead->waiting);
+    list_init(&lead->trims);
     core_timer_init(&lead->timer, timer_run);
+    core_timer_init(&lead->trim_timer, trim_timer_run);
     list_push_back(&broker->leads, &lead->node);
     lead->partition->lead = lead;
     lead->partition->keeper = &lead->keeper;
@@ -188,6 +265,9 @@ static void lead_moved(void *arg, void *holder)
     struct broker_partition *partition = lead->partition;
     partition->high = lead->replica->lead->high;
     atomic_store_explicit(&partition->epoch, lead->replica->lead->epoch, memory_order_relaxed);
+    /* The partition epoch grows with each change of the leader or of the replicas. */
+    lead->keeper.version += lead->partition_epoch != lead->replica->lead->partition_epoch;
+    lead->partition_epoch = lead->replica->lead->partition_epoch;
     broker_watch_wake(core_of(lead), partition);
     waiting_look(lead);
 }
@@ -213,6 +293,7 @@ void broker_lead_return(struct broker_partition *partition, bool is_stopped)
         cluster_replicas_return(lead->replica);
     partition->lead = NULL;
     core_timer_cancel(core_of(lead), &lead->timer); /* a stop may leave appends that wait */
+    core_timer_cancel(core_of(lead), &lead->trim_timer);
     list_remove(&lead->node);
     free(lead);
 }

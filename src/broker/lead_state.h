@@ -17,6 +17,9 @@ struct broker_lead {
     struct list waiting;     /* appends that not all in sync have yet, of broker_call.node */
     struct core_timer timer; /* one of them has waited long enough */
     uint64_t deadline_ns;    /* of the timer */
+    struct list trims;       /* that not all live replicas have followed yet, of broker_call.node */
+    struct core_timer trim_timer;
+    int32_t partition_epoch; /* that keeper.version was last raised for */
 };
 
 /* False: the controllers may have given the partition to another node. */

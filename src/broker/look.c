@@ -8,6 +8,7 @@
 #include "cluster/cluster.h"
 #include "cluster/image.h"
 #include "cluster/reads.h"
+#include "cluster/replicas.h"
 #include "cluster/sizes.h"
 
 #define PATIENCE_NS UINT64_C(3000000000)
@@ -77,6 +78,21 @@ bool broker_look_nodes(struct core *core, const struct broker_topic *topic, int3
                                       .in_sync = found.isr,
                                       .in_sync_count = found.isr_count};
     return true;
+}
+
+bool broker_look_is_replica_damaged(struct core *core, const struct broker_topic *topic,
+                                    int32_t partition)
+{
+    const struct broker *broker = broker_core(core)->broker;
+    struct store_log_key key = {topic->id, (uint32_t)partition};
+    const struct cluster_replica *replica =
+        broker->cluster ? cluster_replicas_find(cluster_replicas_of(broker->cluster), &key) : NULL;
+    return replica && cluster_marks_damage(replica).next > 0;
+}
+
+size_t broker_look_partition_count(struct core *core)
+{
+    return broker_partition_count_total(core) + broker_core(core)->cluster.partition_count;
 }
 
 /* --- the end of a look ------------------------------------------------------------------------ */

@@ -28,6 +28,11 @@ struct broker_look_nodes {
 NODISCARD bool broker_look_nodes(struct core *core, const struct broker_topic *topic,
                                  int32_t partition, struct arena *arena,
                                  struct broker_look_nodes *out);
+/* Whether this node's replica of a cluster's partition has damaged records. */
+bool broker_look_is_replica_damaged(struct core *core, const struct broker_topic *topic,
+                                    int32_t partition);
+/* Partitions of the topics that broker_look_topic_after() lists, or a few more. */
+size_t broker_look_partition_count(struct core *core);
 bool broker_look_is_of_cluster(struct core *core, const struct broker_topic *topic);
 
 /* --- What a partition has --- */

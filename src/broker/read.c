@@ -7,9 +7,21 @@
 #include "broker/state.h"
 #include "record/build.h"
 
+/* ERR_CORRUPT lets the reader skip the damage; other replicas of a cluster may have the records. */
+static enum err damage_judge(const struct broker_read *read)
+{
+    const struct broker_partition *partition = read->call.partition;
+    struct broker_keeper *keeper = partition->keeper;
+    if (keeper && keeper->ops->damaged)
+        return keeper->ops->damaged(keeper, read);
+    return partition->lead ? ERR_MOVED : ERR_CORRUPT;
+}
+
 static void read_finish(struct core *core, struct broker_read *read, enum err err)
 {
     struct broker_usage *usage = &read->call.partition->usage;
+    if (err == ERR_CORRUPT)
+        err = damage_judge(read);
     usage->reads++;
     usage->reads_failed += err != ERR_OK;
     if (!err && read->store.size > 0) {
@@ -29,7 +41,7 @@ static void read_done(struct store_read *store)
 }
 
 /* Whether the offset can be read from; a replica says with it what it has. */
-static enum err read_judge(const struct broker_partition *partition, const struct broker_read *read)
+static enum err read_judge(const struct broker_partition *partition, struct broker_read *read)
 {
     struct broker_keeper *keeper = partition->keeper;
     enum err err = broker_partition_epoch_check(partition, read->epoch);
@@ -94,6 +106,7 @@ void broker_read(struct core *core, struct broker_partition *partition, struct b
     read->high_watermark = -1;
     read->last_stable = -1;
     read->limit = -1;
+    read->version = 0;
     broker_call_to_partition(core, partition, &read->call, read_serve);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/map.h"
 #include "store/producers.h"
+#include "store/replica.h"
 #include "store/transactions.h"
 
 struct fixture_fact {
@@ -320,6 +321,18 @@ void store_damage_watch(struct store *store, store_damage_fn fn, void *arg)
 {
     store->damage_fn = fn;
     store->damage_arg = arg;
+}
+
+void store_replica_high_set(struct store_log *log, int64_t offset)
+{
+}
+
+void store_replica_damage_watch(struct store *store, store_damage_fn fn, void *arg)
+{
+}
+
+void store_replica_damage_forget(struct store *store, const struct store_log_key *key)
+{
 }
 
 void store_logs_claimed(struct store *store)

@@ -1,6 +1,20 @@
 // Moves the start of a log.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/keeper.h"
 #include "broker/state.h"
+
+/* The start is durable on this node. */
+static void trim_finish(struct core *core, struct broker_trim *trim)
+{
+    const struct broker_partition *partition = trim->call.partition;
+    struct broker_keeper *keeper = partition->keeper;
+    if (trim->wait_ns == 0 || !partition->lead)
+        broker_call_finish(core, &trim->call, ERR_OK);
+    else if (!keeper) /* another node leads by now */
+        broker_call_finish(core, &trim->call, ERR_MOVED);
+    else
+        keeper->ops->hold_trim(keeper, trim);
+}
 
 static void trim_done(void *arg, enum err err)
 {
@@ -8,7 +22,10 @@ static void trim_done(void *arg, enum err err)
     struct broker_partition *partition = trim->call.partition;
     struct core *core = broker_partition_core(partition);
     trim->log_start = store_log_start(partition->log);
-    broker_call_finish(core, &trim->call, err);
+    if (err)
+        broker_call_finish(core, &trim->call, err);
+    else
+        trim_finish(core, trim);
     broker_partition_pending_done(core, partition);
 }
 
@@ -17,18 +34,20 @@ static void trim_serve(struct core *core, struct broker_call *call)
     struct broker_trim *trim = CONTAINER_OF(call, struct broker_trim, call);
     struct broker_partition *partition = call->partition;
     if (broker_partition_is_gone(partition)) {
-        broker_call_finish(core, call, ERR_NOT_FOUND);
+        broker_call_finish(core, call, broker_partition_absence(partition));
         return;
     }
     int64_t visible = broker_partition_visible(partition);
     int64_t offset = trim->offset == -1 ? visible : trim->offset;
     trim->log_start = store_log_start(partition->log);
+    if (trim->wait_ns > 0)
+        trim->offset = offset;
     if (offset < 0 || offset > visible) {
         broker_call_finish(core, call, ERR_OUT_OF_RANGE);
         return;
     }
     if (offset <= trim->log_start) {
-        broker_call_finish(core, call, ERR_OK);
+        trim_finish(core, trim);
         return;
     }
     partition->pending++;

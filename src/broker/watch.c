@@ -1,5 +1,6 @@
 // Watches: who waits for something to become visible.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/keeper.h"
 #include "broker/state.h"
 
 /* On the origin core, with no message of it under way. */
@@ -36,12 +37,19 @@ static int64_t watch_limit(const struct broker_partition *partition,
                              : broker_partition_limit(partition, watch->read_committed);
 }
 
+static bool watch_is_outdated(const struct broker_partition *partition,
+                              const struct broker_watch *watch)
+{
+    return watch->version != 0 && partition->keeper && partition->keeper->version != watch->version;
+}
+
 static void watch_serve(struct core *core, struct broker_call *call)
 {
     struct broker_watch *watch = CONTAINER_OF(call, struct broker_watch, call);
     struct broker_partition *partition = call->partition;
     broker_placement_count(core, partition, call->origin);
-    if (broker_partition_is_gone(partition) || watch->offset < watch_limit(partition, watch))
+    if (broker_partition_is_gone(partition) || watch->offset < watch_limit(partition, watch) ||
+        watch_is_outdated(partition, watch))
         watch_fire(core, watch, ERR_OK);
     else
         list_push_back(&partition->waiters, &watch->waiting);
@@ -81,7 +89,7 @@ void broker_watch_wake(struct core *core, struct broker_partition *partition)
     list_for_each_safe (node, following, &partition->waiters) {
         struct broker_watch *watch = LIST_ENTRY(node, struct broker_watch, waiting);
         int64_t limit = watch->is_replica ? durable : watch->read_committed ? stable : visible;
-        if (!all && watch->offset >= limit)
+        if (!all && watch->offset >= limit && !watch_is_outdated(partition, watch))
             continue;
         list_remove(node);
         watch_fire(core, watch, ERR_OK);

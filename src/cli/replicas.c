@@ -12,11 +12,15 @@
 #include "wire/kafka_describe_log_dirs.h"
 
 #define RESOURCE_TOPIC 2
+#define STORAGE_ERROR  56
+#define TIERED_STORAGE 109 /* OFFSET_MOVED_TO_TIERED_STORAGE */
 
 /* What the broker of a replica says of it. */
 struct lag {
     int64_t records;   /* that it lacks; -1: not known */
     int64_t behind_ms; /* since it had all; -1: not known */
+    int16_t error;     /* with which the leader refuses it */
+    bool is_damaged;
 };
 
 struct place {
@@ -74,7 +78,7 @@ static void places_fill(struct status *status)
                                     .in_sync_min = 1,
                                     .lags = cli_alloc(cli, MAX(replicas, 1), sizeof(struct lag))};
             for (size_t r = 0; r < replicas; r++)
-                place->lags[r] = (struct lag){-1, -1};
+                place->lags[r] = (struct lag){.records = -1, .behind_ms = -1};
             cli_lookup_put(&status->lookup, topic->name, topic->partitions[p].partition_index,
                            status->count++);
         }
@@ -127,7 +131,8 @@ static void lag_take(struct status *status, int32_t broker, struct slice topic,
     const struct place *place = &status->places[at];
     for (size_t r = 0; r < place->partition->replica_nodes_count; r++)
         if (place->partition->replica_nodes[r] == broker)
-            place->lags[r] = (struct lag){found->offset_lag, found->behind_ms};
+            place->lags[r] = (struct lag){found->offset_lag, found->behind_ms, found->fetch_error,
+                                          found->damage_next > found->damage_first};
 }
 
 static void lags_ask(struct status *status, int32_t broker)
@@ -215,6 +220,21 @@ static void add_broker(const struct status *status, const struct cli_cluster_nod
     cli_doc_add_text(cli, row, "why_not", slice_text(why));
 }
 
+static const char *lag_explain(struct cli *cli, struct lag lag)
+{
+    if (lag.error == TIERED_STORAGE)
+        return "the records that it lacks are in tiered storage, which Leat cannot read";
+    if (lag.error == STORAGE_ERROR)
+        return "the leader cannot read the records that it lacks";
+    if (lag.error)
+        return cli_words(cli, "the leader refuses it with error %d", lag.error);
+    if (lag.is_damaged)
+        return "it has damaged records, and is being repaired";
+    return lag.records > 0    ? "it catches up"
+           : lag.records == 0 ? "it has all, and is about to be in sync"
+                              : "the broker does not say how far it is";
+}
+
 static void add_missing(const struct status *status, const struct place *place, int32_t broker,
                         struct lag lag, struct cli_doc *list)
 {
@@ -223,9 +243,7 @@ static void add_missing(const struct status *status, const struct place *place, 
     bool has_leader = place->partition->leader_id >= 0;
     const char *why = !is_there(status, broker) ? "the broker is not there"
                       : !has_leader             ? "there is no leader to copy from"
-                      : lag.records > 0         ? "it catches up"
-                      : lag.records == 0        ? "it has all, and is about to be in sync"
-                                                : "the broker does not say how far it is";
+                                                : lag_explain(cli, lag);
     cli_doc_add_text(cli, row, "topic", place->topic->name);
     cli_doc_add(cli, row, "partition", CLI_DOC_NUMBER, place->partition->partition_index);
     cli_doc_add(cli, row, "leader", known(place->partition->leader_id, CLI_DOC_NUMBER),

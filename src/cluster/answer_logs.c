@@ -34,6 +34,10 @@ static void replica_tell(struct cluster_answer *answer, const struct cluster_rep
     partition->partition_size = (int64_t)MIN(store_log_size(replica->log), (uint64_t)INT64_MAX);
     partition->offset_lag = lag_of(replica);
     partition->behind_ms = behind_ms(replica, answer->call->cluster->core);
+    partition->fetch_error = replica->refusal;
+    struct cluster_span damage = cluster_marks_damage(replica);
+    partition->damage_first = damage.first;
+    partition->damage_next = damage.next;
     kafka_describe_log_dirs_response_topic_init(topic);
     topic->name = cluster_answer_text(answer, name);
     topic->partitions = partition;

@@ -436,6 +436,31 @@ static bool leads_open(struct cluster *cluster, const struct cluster_between *be
     return cluster->leads && cluster->folders && mails_open(cluster, between);
 }
 
+/* What keeps this node's replicas up to date. */
+static bool followers_open(struct cluster *cluster, const struct cluster_between *between)
+{
+    const struct cluster_options *options = &cluster->options;
+    struct cluster_followers_options followers = {
+        .core = cluster->core,
+        .replicas = options->replicas,
+        .between = *between,
+        .membership = cluster->membership,
+        .node_id = options->node_id,
+    };
+    cluster->followers = cluster_followers_new(&followers);
+    struct cluster_repairs_options repairs = {
+        .core = cluster->core,
+        .replicas = options->replicas,
+        .followers = cluster->followers,
+        .observer = cluster->observer,
+        .node_id = options->node_id,
+        .may_lead = options->leads != NULL,
+    };
+    cluster->repairs = cluster_repairs_new(&repairs);
+    cluster_replicas_configure(options->replicas, options->log_config, options->log_config_arg);
+    return cluster->followers && cluster->repairs;
+}
+
 static bool parts_open(struct cluster *cluster)
 {
     const struct cluster_options *options = &cluster->options;
@@ -469,22 +494,16 @@ static bool parts_open(struct cluster *cluster)
     cluster->membership = cluster_membership_new(&membership);
     struct cluster_between between = {
         cluster->observer, options->between, {options->take_between_tls, options->between_login}};
-    struct cluster_followers_options followers = {
-        .core = cluster->core,
-        .replicas = options->replicas,
-        .between = between,
-        .membership = cluster->membership,
-        .node_id = options->node_id,
-    };
-    cluster->followers = cluster_followers_new(&followers);
+    if (!followers_open(cluster, &between))
+        return false;
     cluster->strays = cluster_strays_new(cluster->core, options->data_dir, options->replicas);
     cluster_replicas_watch(options->replicas, on_copies, cluster);
     cluster->errands = cluster_errands_new(cluster->core, &cluster->quorum, cluster->name);
     cluster->channel = cluster_channel_new(cluster->core, cluster->name, cluster->quorum.secure);
     if (options->leads && !leads_open(cluster, &between))
         return false;
-    return cluster->observer && cluster->membership && cluster->errands && cluster->followers &&
-           cluster->channel && cluster->strays;
+    return cluster->observer && cluster->membership && cluster->errands && cluster->channel &&
+           cluster->strays;
 }
 
 /* The clock of the core stands still before it runs. */
@@ -502,6 +521,7 @@ static void parts_close(struct cluster *cluster)
     core_task_cancel(&cluster->task);
     cluster_channel_free(cluster->channel);
     cluster_replicas_watch(cluster->options.replicas, NULL, NULL);
+    cluster_repairs_free(cluster->repairs);
     cluster_followers_free(cluster->followers);
     cluster_strays_free(cluster->strays);
     cluster_folders_free(cluster->folders);
@@ -513,12 +533,19 @@ static void parts_close(struct cluster *cluster)
     cluster_observer_free(cluster->observer);
     cluster->errands = NULL;
     cluster->followers = NULL;
+    cluster->repairs = NULL;
     cluster->strays = NULL;
     cluster->leads = NULL;
     cluster->folders = NULL;
     cluster->channel = NULL;
     cluster->membership = NULL;
     cluster->observer = NULL;
+}
+
+static void marks_saved(void *arg, enum err err)
+{
+    struct cluster *cluster = arg;
+    cluster->done(cluster->done_arg);
 }
 
 /* Outside the membership's own call. */
@@ -529,7 +556,7 @@ static void leaving_run(struct core *core, struct core_task *task)
     if (cluster->leads)
         cluster_leads_end(cluster->leads);
     parts_close(cluster);
-    cluster->done(cluster->done_arg);
+    cluster_marks_flush(cluster_replicas_marks(cluster->options.replicas), marks_saved, cluster);
 }
 
 enum err cluster_open(const struct cluster_options *options, struct cluster **out,

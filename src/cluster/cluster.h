@@ -110,5 +110,10 @@ extern const struct cluster_work cluster_work;
 /* The options' own. */
 struct cluster_replicas *cluster_replicas_of(const struct cluster *cluster);
 
+/* Core 0: calls fn for each replica of this node with damage at offsets first to next - 1. The
+ * range may be empty. */
+typedef void (*cluster_damage_fn)(void *arg, struct slice topic, uint32_t partition, int64_t first,
+                                  int64_t next);
+void cluster_report_damage(const struct cluster *cluster, cluster_damage_fn fn, void *arg);
 /* Core 0: appends a JSON object: this node's state, the brokers; with_topics: topics, too. */
 void cluster_report(const struct cluster *cluster, bool with_topics, struct text *out);

@@ -3,7 +3,8 @@
 //
 // A replica whose folder is lost neither leads nor is in sync, while its broker lives on: reads,
 // deletions and retention go on, and partitions that no other replica can lead stay here. The same
-// request mends what names a folder that this node had before its disk was replaced.
+// request mends what names a folder that this node had before its disk was replaced. A damaged
+// replica is reported as lost while repairs.c works on it.
 #include "cluster/folders.h"
 
 #include <stdlib.h>
@@ -26,8 +27,9 @@ struct cluster_folders {
     struct kafka_assign_replicas_to_dirs_request request;
     struct kafka_assign_replicas_to_dirs_request_directory directories[2]; /* lost, this one */
     struct kafka_elect_leaders_request election;
-    struct arena arena; /* of the request under way */
-    uint64_t full_ns;   /* when the disk was full last; 0: never */
+    struct arena arena;   /* of the request under way */
+    uint64_t full_ns;     /* when the disk was full last; 0: never */
+    uint64_t out_changes; /* of cluster_marks, at the last look */
     bool is_full;
     bool is_asking;
     bool must_look; /* the metadata, or the disk, is another one */
@@ -56,7 +58,7 @@ static const struct uuid *folder_of(const struct cluster_folders *folders,
     return NULL;
 }
 
-static bool is_lost(const struct kafka_partition_record *partition, int32_t broker)
+bool cluster_folders_is_lost(const struct kafka_partition_record *partition, int32_t broker)
 {
     for (size_t i = 0; i < partition->replicas_count && i < partition->directories_count; i++)
         if (partition->replicas[i] == broker)
@@ -74,7 +76,7 @@ static bool can_leave(const struct cluster_folders *folders,
     for (size_t i = 0; i < partition->isr_count; i++) {
         bool is_here = partition->isr[i] == folders->options.node_id;
         is_in_sync |= is_here;
-        others += !is_here && !is_lost(partition, partition->isr[i]);
+        others += !is_here && !cluster_folders_is_lost(partition, partition->isr[i]);
     }
     if (partition->leader == folders->options.node_id)
         return others > 0;
@@ -88,9 +90,17 @@ folder_wanted(struct cluster_folders *folders, const struct kafka_partition_reco
     const struct uuid *now = folder_of(folders, partition);
     if (!now)
         return NULL;
-    if (uuid_equal(now, &lost))
-        return folders->is_full && partition->leader >= 0 ? NULL : &folders->directories[1];
-    if (folders->is_full && can_leave(folders, partition))
+    struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
+    struct cluster_replica *replica = cluster_replicas_find(folders->options.replicas, &key);
+    bool is_in_repair = replica && replica->repair.is_out;
+    if (uuid_equal(now, &lost)) {
+        if (is_in_repair || (folders->is_full && partition->leader >= 0))
+            return NULL;
+        if (replica)
+            replica->repair.is_returning = true;
+        return &folders->directories[1];
+    }
+    if (is_in_repair || (folders->is_full && can_leave(folders, partition)))
         return &folders->directories[0];
     bool is_other = !uuid_equal(now, &folders->options.folder_id) && !is_reserved(now);
     return is_other ? &folders->directories[1] : NULL;
@@ -107,7 +117,7 @@ static bool could_lead(const struct cluster_folders *folders,
         partition->isr_count ? partition->isr : partition->eligible_leader_replicas;
     size_t count =
         partition->isr_count ? partition->isr_count : partition->eligible_leader_replicas_count;
-    if (partition->leader >= 0 || is_lost(partition, folders->options.node_id))
+    if (partition->leader >= 0 || cluster_folders_is_lost(partition, folders->options.node_id))
         return false;
     for (size_t i = 0; i < count; i++)
         if (ids[i] == folders->options.node_id)
@@ -233,7 +243,8 @@ static void ask(struct cluster_folders *folders, const struct cluster_image *ima
     }
     if (leaving > 0)
         log_warn(core_logger(folders->options.core), "cluster",
-                 "the disk is full: %zu partitions are left to other brokers", leaving);
+                 "%s: %zu partitions are left to other brokers",
+                 folders->is_full ? "the disk is full" : "replicas are damaged", leaving);
     if (coming > 0)
         log_info(core_logger(folders->options.core), "cluster",
                  "%zu partitions may be in sync here again", coming);
@@ -263,6 +274,9 @@ static void disk_look(struct cluster_folders *folders)
     bool is_full = folders->full_ns > 0 && now_ns - folders->full_ns < SPACE_MS * NS_PER_MS;
     folders->must_look |= is_full != folders->is_full;
     folders->is_full = is_full;
+    uint64_t changes = cluster_replicas_marks(folders->options.replicas)->out_changes;
+    folders->must_look |= changes != folders->out_changes;
+    folders->out_changes = changes;
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)

@@ -21,5 +21,8 @@ struct cluster_followers *cluster_followers_new(const struct cluster_followers_o
 void cluster_followers_free(struct cluster_followers *followers); /* NULL is allowed */
 /* The metadata has changed for copies here. */
 void cluster_followers_update(struct cluster_followers *followers);
+/* The same for one replica: its leader, its assignment or its repair has changed. */
+void cluster_followers_touch(struct cluster_followers *followers,
+                             const struct cluster_replica *replica);
 /* It has changed anyhow: leaders may have started anew. */
 void cluster_followers_renew(struct cluster_followers *followers);

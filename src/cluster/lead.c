@@ -47,6 +47,7 @@ static struct cluster_peer peer_begin(int32_t id, bool is_in_sync, struct cluste
 {
     return (struct cluster_peer){.id = id,
                                  .end = -1,
+                                 .start = -1,
                                  .broker_epoch = -1,
                                  .caught_up_ns = is_in_sync ? at.now_ns : 0,
                                  .then_end = -1,
@@ -88,12 +89,25 @@ enum err cluster_lead_take(struct cluster_lead *lead, int32_t node_id,
 
 /* --- how far all are -------------------------------------------------------------------------- */
 
-/* Up to date at a time: it asked for what the log did not have yet at its Fetch before. */
+/* A resting replica is silent for a reason. It was up to date until the log grew. */
+static void end_take(struct cluster_lead *lead, struct cluster_moment at)
+{
+    for (size_t i = 0; i < lead->peer_count && at.end > lead->end; i++)
+        if (lead->peers[i].is_resting && lead->peers[i].end >= lead->end)
+            lead->peers[i].caught_up_ns = at.now_ns;
+    lead->end = at.end;
+}
+
+/* Up to date at a time: it asked for what the log did not have yet at its Fetch before. A replica
+ * that goes back below the high watermark has lost records, and nobody waits for it. */
 void cluster_lead_fetched(struct cluster_lead *lead, struct cluster_peer *peer, int64_t offset,
                           struct cluster_moment at)
 {
+    end_take(lead, at);
     if (offset >= at.end)
         peer->caught_up_ns = at.now_ns;
+    else if (offset < MIN(peer->end, lead->high))
+        peer->caught_up_ns = 0;
     else if (peer->then_end >= 0 && offset >= peer->then_end)
         peer->caught_up_ns = MAX(peer->caught_up_ns, peer->then_ns);
     peer->end = offset;
@@ -131,6 +145,7 @@ bool cluster_lead_lacks_replicas(const struct cluster_lead *lead)
 bool cluster_lead_advance(struct cluster_lead *lead, struct cluster_moment at)
 {
     int64_t high = at.end;
+    end_take(lead, at);
     if (cluster_lead_lacks_replicas(lead))
         return false;
     for (size_t i = 0; i < lead->peer_count; i++) {
@@ -143,6 +158,16 @@ bool cluster_lead_advance(struct cluster_lead *lead, struct cluster_moment at)
         return false;
     lead->high = high;
     return true;
+}
+
+bool cluster_lead_is_elsewhere(const struct cluster_lead *lead, int64_t first, int64_t next)
+{
+    for (size_t i = 0; i < lead->peer_count; i++) {
+        const struct cluster_peer *peer = &lead->peers[i];
+        if (peer->start < 0 || (peer->end > first && peer->start < MIN(peer->end, next)))
+            return true;
+    }
+    return false;
 }
 
 /* --- changes of who is in sync ---------------------------------------------------------------- */
@@ -158,6 +183,7 @@ static bool should_join(const struct cluster_lead *lead, const struct cluster_pe
 bool cluster_lead_judge(struct cluster_lead *lead, struct cluster_moment at)
 {
     bool is_other = false;
+    end_take(lead, at);
     if (lead->is_asking)
         return false;
     for (size_t i = 0; i < lead->peer_count; i++) {

@@ -12,11 +12,13 @@
 struct cluster_peer {
     int32_t id;
     int64_t end;           /* offset of its last Fetch: it has all below; -1: none came yet */
+    int64_t start;         /* of its log, as it said with it; -1: not known */
     int64_t broker_epoch;  /* that it said with it */
     uint64_t caught_up_ns; /* when it had all that there was */
     int64_t then_end;      /* where the log ended at its last Fetch, */
     uint64_t then_ns;      /* and when that was */
     bool is_in_sync;       /* as the controllers know it */
+    bool is_resting;       /* its fetch session leaves the partition out until the log grows */
     bool is_wanted;        /* in sync after the change that is under way */
     bool may_join;         /* its broker lives, and is the one that fetches */
 };
@@ -26,6 +28,7 @@ struct cluster_lead {
     int32_t partition_epoch;
     int64_t epoch_start; /* where the log ended when it began */
     int64_t high;        /* the high watermark: all in sync have what is below */
+    int64_t end;         /* of the log at the last call */
     int32_t in_sync_min;
     uint64_t lag_ns; /* who has not been up to date for so long is not in sync */
     bool is_asking;  /* a change of who is in sync is under way, or its outcome is unknown */
@@ -56,6 +59,8 @@ void cluster_lead_fetched(struct cluster_lead *lead, struct cluster_peer *peer, 
 bool cluster_lead_advance(struct cluster_lead *lead, struct cluster_moment at);
 /* Fewer are in sync than min.insync.replicas asks for. */
 bool cluster_lead_lacks_replicas(const struct cluster_lead *lead);
+/* Whether another replica may have records between these offsets. Only a Fetch rules that out. */
+bool cluster_lead_is_elsewhere(const struct cluster_lead *lead, int64_t first, int64_t next);
 /* Whether others should be in sync: peers[].is_wanted says who, and is_asking is set. */
 bool cluster_lead_judge(struct cluster_lead *lead, struct cluster_moment at);
 

@@ -116,6 +116,30 @@ static void a_silent_replica_leaves(void **state)
     assert_int_equal(fixture->lead->high, 11);
 }
 
+static void a_resting_replica_has_its_time_when_the_log_grows(void **state)
+{
+    struct fixture *fixture = *state;
+    fetch(fixture, 1, 10);
+    cluster_lead_peer(fixture->lead, 1)->is_resting = true;
+    fixture->at.now_ns += 2 * LAG;
+    fixture->at.end = 11;
+    assert_false(cluster_lead_judge(fixture->lead, fixture->at));
+    fixture->at.now_ns += 2 * LAG;
+    fixture->at.end = 12;
+    assert_true(cluster_lead_judge(fixture->lead, fixture->at));
+}
+
+static void nobody_waits_for_a_replica_that_goes_back(void **state)
+{
+    struct fixture *fixture = *state;
+    fetch(fixture, 1, 10);
+    fetch(fixture, 2, 10);
+    fetch(fixture, 2, 3);
+    fixture->at.end = 12;
+    fetch(fixture, 1, 12);
+    assert_int_equal(fixture->lead->high, 12);
+}
+
 static void with_too_few_in_sync_nothing_new_is_seen(void **state)
 {
     struct fixture *fixture = *state;
@@ -295,6 +319,10 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_replica_joins_when_it_has_all, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_silent_replica_leaves, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_resting_replica_has_its_time_when_the_log_grows, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(nobody_waits_for_a_replica_that_goes_back, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(with_too_few_in_sync_nothing_new_is_seen, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_unknown_outcome_is_asked_again, set_up, tear_down),

@@ -40,6 +40,12 @@ static bool is_led(const struct cluster_replica *replica)
     return replica->lead && replica->holder;
 }
 
+static void moved(struct cluster_leads *leads, struct cluster_replica *replica)
+{
+    cluster_marks_high_raise(replica, replica->lead->high);
+    leads->options.ops->moved(leads->options.arg, replica->holder);
+}
+
 /* --- who is in sync --------------------------------------------------------------------------- */
 
 static enum cluster_verdict verdict_of(int16_t code)
@@ -77,7 +83,7 @@ static void answer_take(struct cluster_leads *leads, const struct uuid *topic,
     cluster_lead_answer(replica->lead, verdict, partition->isr, partition->isr_count,
                         partition->partition_epoch);
     (void)cluster_lead_advance(replica->lead, moment_of(leads, replica));
-    leads->options.ops->moved(leads->options.arg, replica->holder);
+    moved(leads, replica);
 }
 
 static void answered(struct cluster_errand *errand, const void *message, const char *why)
@@ -233,7 +239,7 @@ static int64_t broker_epoch_of(const struct cluster_image *image, int32_t id)
 }
 
 enum err cluster_leads_fetched(struct cluster_replica *replica, int32_t id, int64_t broker_epoch,
-                               int64_t offset)
+                               struct cluster_span has)
 {
     struct cluster_leads *leads = replica->leads;
     const struct cluster_image *image = cluster_observer_image(leads->options.observer);
@@ -249,12 +255,45 @@ enum err cluster_leads_fetched(struct cluster_replica *replica, int32_t id, int6
     }
     if (!peer->may_join)
         peer->may_join = may_join(image, peer);
-    cluster_lead_fetched(replica->lead, peer, offset, at);
+    peer->start = has.first;
+    cluster_lead_fetched(replica->lead, peer, has.next, at);
     if (cluster_lead_advance(replica->lead, at))
-        leads->options.ops->moved(leads->options.arg, replica->holder);
+        moved(leads, replica);
     if (!peer->is_in_sync)
         judge(leads, replica);
     return ERR_OK;
+}
+
+static bool is_alive(const struct cluster_image *image, int32_t id)
+{
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_so = !image || (cluster_image_broker(image, id, &arena, &broker) && !broker.fenced);
+    arena_deinit(&arena);
+    return is_so;
+}
+
+int64_t cluster_leads_low(const struct cluster_replica *replica)
+{
+    const struct cluster_image *image = cluster_observer_image(replica->leads->options.observer);
+    int64_t low = store_log_start(replica->log);
+    for (size_t i = 0; i < replica->lead->peer_count; i++) {
+        const struct cluster_peer *peer = &replica->lead->peers[i];
+        if (peer->start < low && is_alive(image, peer->id))
+            low = peer->start;
+    }
+    return low;
+}
+
+bool cluster_leads_may_skip(struct cluster_replica *replica, struct cluster_span damage,
+                            bool is_replica)
+{
+    if (!cluster_lead_is_elsewhere(replica->lead, damage.first, damage.next) ||
+        (!is_replica && cluster_repairs_are_hopeless(replica)))
+        return true;
+    replica->repair.is_needed = true;
+    return false;
 }
 
 bool cluster_leads_is_sure(const struct cluster_replica *replica)
@@ -272,7 +311,7 @@ void cluster_leads_grown(struct cluster_replica *replica)
     if (store_log_state(replica->log) != ERR_OK)
         leads->options.on_offline(leads->options.offline_arg);
     if (cluster_lead_advance(replica->lead, moment_of(leads, replica)))
-        leads->options.ops->moved(leads->options.arg, replica->holder);
+        moved(leads, replica);
 }
 
 /* --- begins and ends -------------------------------------------------------------------------- */
@@ -315,8 +354,8 @@ static void lead_refresh(struct cluster_leads *leads, struct cluster_replica *re
     (void)cluster_lead_advance(replica->lead, moment_of(leads, replica));
 }
 
-/* What this copy knows of the high watermark is as old as its last Fetch, and nothing after a
- * start: those in sync tell the rest. */
+/* This copy knows the high watermark of its last Fetch, or the one that was stored before a
+ * restart: the replicas in sync tell the rest. */
 static bool lead_begin(struct cluster_leads *leads, struct cluster_replica *replica)
 {
     int64_t end = store_log_durable(replica->log);
@@ -324,7 +363,7 @@ static bool lead_begin(struct cluster_leads *leads, struct cluster_replica *repl
     replica->leads = leads;
     if (!replica->lead)
         return false;
-    replica->lead->high = MIN(MAX(replica->leader_end, store_log_start(replica->log)), end);
+    replica->lead->high = MIN(MAX(replica->mark.high, store_log_start(replica->log)), end);
     return true;
 }
 
@@ -345,8 +384,8 @@ static bool lead_take(struct cluster_leads *leads, struct cluster_replica *repli
         lead_refresh(leads, replica, image);
     if (is_fine && !replica->holder)
         replica->holder = leads->options.ops->begin(leads->options.arg, replica);
-    else if (is_fine)
-        leads->options.ops->moved(leads->options.arg, replica->holder);
+    if (is_fine && replica->holder)
+        moved(leads, replica);
     if (!replica->holder) {
         cluster_lead_free(replica->lead);
         replica->lead = NULL;

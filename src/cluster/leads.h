@@ -53,10 +53,17 @@ int32_t cluster_leads_in_sync_min(const struct cluster_image *image, struct slic
 
 /* --- For who has the log, on core 0, between begin and end --- */
 
-/* A follower with this broker epoch fetches from offset on. ERR_EPOCH_UNKNOWN: the metadata here
+/* A follower with this broker epoch has these offsets and fetches what follows; has.first is -1
+ * when it does not name its log start. ERR_EPOCH_UNKNOWN: the metadata here
  * does not name it; ERR_MOVED: it is an earlier life of that broker. */
 NODISCARD enum err cluster_leads_fetched(struct cluster_replica *replica, int32_t id,
-                                         int64_t broker_epoch, int64_t offset);
+                                         int64_t broker_epoch, struct cluster_span has);
+/* The low watermark: the lowest log start among the replicas on live brokers; -1: not known. */
+int64_t cluster_leads_low(const struct cluster_replica *replica);
+/* Whether a consumer or a replica may skip damaged records. It must not while another replica may
+ * have them; this node then hands the partition over as soon as it can. */
+bool cluster_leads_may_skip(struct cluster_replica *replica, struct cluster_span damage,
+                            bool is_replica);
 /* Whether no other node can lead the partition by now: what is written here then without the others
  * is lost. */
 bool cluster_leads_is_sure(const struct cluster_replica *replica);

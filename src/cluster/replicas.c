@@ -10,6 +10,7 @@
 
 #include "cluster/arrivals.h"
 #include "cluster/lead.h"
+#include "store/replica.h"
 
 #define PREFIX      "replica/"
 #define AGAIN_NS    UINT64_C(100000000)
@@ -30,22 +31,21 @@ struct cluster_replicas {
     int64_t epoch_next;      /* on its way to the disk, */
     unsigned epoch_puts;     /* with so many before it */
     struct cluster_arrivals arrivals;
+    struct cluster_marks marks;
+    cluster_log_config_fn log_config;
+    void *log_config_arg;
     enum err err; /* while it opens */
 };
 
-/* The leader's log start says what is deleted, so no limit of time or size is this node's. */
-#define KEEPS_ALL                                                                                  \
-    .segment_size_bytes = 1 << 30, .segment_ms = 7 * DAY_MS, .retention_ms = -1,                   \
-    .retention_bytes = -1, .index_interval_bytes = 4096, .flush_messages = INT64_MAX,              \
-    .flush_ms = INT64_MAX, .producer_expiry_ms = DAY_MS
-
-static const struct store_log_config config_plain = {KEEPS_ALL};
-static const struct store_log_config config_compacted = {
-    KEEPS_ALL,
-    .compact = true,
-    .compact_ratio = 0.5,
-    .compact_lag_max_ms = INT64_MAX,
-    .delete_retention_ms = DAY_MS,
+/* Until the metadata has given the topic's settings, nothing is deleted or compacted. */
+static const struct store_log_config config_unknown = {
+    .segment_size_bytes = 1 << 30,
+    .segment_ms = 7 * DAY_MS,
+    .retention_ms = -1,
+    .retention_bytes = -1,
+    .index_interval_bytes = 4096,
+    .flush_messages = INT64_MAX,
+    .flush_ms = INT64_MAX,
 };
 
 static void left_over_forget(struct cluster_replicas *replicas);
@@ -67,6 +67,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
 static void replica_free(struct cluster_replica *replica)
 {
     (void)map_remove(&replica->set->map, slice_make(replica->bytes, sizeof(replica->bytes)));
+    cluster_marks_deinit(&replica->mark);
     free(replica);
 }
 
@@ -95,6 +96,8 @@ static struct cluster_replica *replica_new(struct cluster_replicas *replicas,
     replica->leader = -1;
     replica->leader_end = -1;
     replica->ahead_epoch = -1;
+    replica->config = config_unknown;
+    cluster_marks_init(&replica->mark);
     key_write(key, replica->bytes);
     if (map_put(&replicas->map, slice_make(replica->bytes, sizeof(replica->bytes)), replica, NULL))
         return replica;
@@ -104,7 +107,12 @@ static struct cluster_replica *replica_new(struct cluster_replicas *replicas,
 
 static enum err log_open(struct cluster_replica *replica, struct store_log **out)
 {
-    return store_log_new(replica->set->store, replica->set->core, replica->key, &config_plain, out);
+    struct cluster_replicas *replicas = replica->set;
+    enum err err =
+        store_log_new(replicas->store, replicas->core, replica->key, &config_unknown, out);
+    if (!err)
+        store_replica_high_set(*out, 0);
+    return err;
 }
 
 /* --- the catalogue ---------------------------------------------------------------------------- */
@@ -181,6 +189,7 @@ static void fact_gone(void *arg, enum err err)
 
 static void log_gone(void *arg, enum err err)
 {
+    cluster_marks_forget(arg);
     fact_put(arg, SLICE_NULL, fact_gone);
 }
 
@@ -192,7 +201,7 @@ static void left_over_forget(struct cluster_replicas *replicas)
     size_t position = 0;
     while ((replica = map_next(&replicas->map, &position))) {
         if (replica->is_left_over)
-            fact_put(replica, SLICE_NULL, fact_gone);
+            log_gone(replica, ERR_OK);
         replica->is_left_over = false;
     }
 }
@@ -231,7 +240,7 @@ void cluster_replicas_again(struct cluster_replicas *replicas)
 
 void cluster_replicas_drop(struct cluster_replica *replica)
 {
-    store_log_config_set(replica->log, replica->is_compacted ? &config_compacted : &config_plain);
+    store_log_config_set(replica->log, &replica->config);
     replica->leader_end = replica->lead->high;
     cluster_lead_free(replica->lead);
     replica->lead = NULL;
@@ -300,20 +309,21 @@ static void replica_begin(struct cluster_replica *replica, int32_t partition_epo
         replica_free(replica);
 }
 
+/* A follower applies the topic's settings except retention: it deletes what its leader has deleted.
+ * While this node leads, the log has the settings of the partition that is served. */
 static void config_take(struct cluster_replica *replica, const struct cluster_image *image)
 {
+    struct cluster_replicas *replicas = replica->set;
     struct slice name;
-    struct arena arena;
-    arena_init(&arena, 0);
-    bool is_compacted = cluster_image_topic_name(image, &replica->key.topic, &name) &&
-                        cluster_image_topic_has(image, name, "cleanup.policy", "compact", &arena);
-    arena_deinit(&arena);
-    if (!replica->log || is_compacted == replica->is_compacted)
+    if (!replica->log || !cluster_image_topic_name(image, &replica->key.topic, &name))
         return;
-    replica->is_compacted = is_compacted;
-    if (replica->lead)
-        return; /* the topic's own settings are in force */
-    store_log_config_set(replica->log, is_compacted ? &config_compacted : &config_plain);
+    if (!replicas->log_config(replicas->log_config_arg, image, name, &replica->config)) {
+        cluster_replicas_again(replicas);
+        return;
+    }
+    replica->config.retain = false;
+    if (!replica->lead)
+        store_log_config_set(replica->log, &replica->config);
 }
 
 static void partition_take(struct cluster_replicas *replicas, const struct cluster_image *image,
@@ -335,6 +345,7 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
     if (replica->leader_epoch != partition->leader_epoch || replica->leader != partition->leader) {
         replica->retry_ns = 0;
         replica->refusals = 0;
+        replica->refusal = 0;
     }
     replica->leader = partition->leader;
     replica->leader_epoch = partition->leader_epoch;
@@ -371,6 +382,11 @@ struct cluster_arrivals *cluster_replicas_arrivals(struct cluster_replicas *repl
     return &replicas->arrivals;
 }
 
+struct cluster_marks *cluster_replicas_marks(struct cluster_replicas *replicas)
+{
+    return &replicas->marks;
+}
+
 /* --- the set ---------------------------------------------------------------------------------- */
 
 struct cluster_replica *cluster_replicas_next(const struct cluster_replicas *replicas,
@@ -384,6 +400,13 @@ void cluster_replicas_watch(struct cluster_replicas *replicas, void (*on_change)
 {
     replicas->on_change = on_change;
     replicas->arg = arg;
+}
+
+void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
+                                void *arg)
+{
+    replicas->log_config = fn;
+    replicas->log_config_arg = arg;
 }
 
 enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
@@ -400,6 +423,7 @@ enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
     map_init(&replicas->map, core_random(replicas->core));
     cluster_arrivals_init(&replicas->arrivals, replicas->core, store);
     store_fact_each(store, fact_found, replicas);
+    cluster_marks_open(&replicas->marks, replicas->core, store, replicas);
     core_task_post(replicas->core, &replicas->task);
     enum err err = replicas->arrivals.has_failed ? ERR_NO_MEMORY : replicas->err;
     if (err)
@@ -426,5 +450,6 @@ void cluster_replicas_close(struct cluster_replicas *replicas)
     core_timer_cancel(replicas->core, &replicas->timer);
     map_deinit(&replicas->map);
     cluster_arrivals_deinit(&replicas->arrivals);
+    cluster_marks_close(&replicas->marks);
     free(replicas);
 }

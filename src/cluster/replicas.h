@@ -4,6 +4,8 @@
 
 #include "base/map.h"
 #include "cluster/image.h"
+#include "cluster/marks.h"
+#include "cluster/repairs.h"
 #include "store/store.h"
 
 struct cluster_replicas; /* on core 0; outlives the cluster, since its logs are committed last */
@@ -24,20 +26,20 @@ struct cluster_replica {
     bool was_assigned; /* at some time since the start */
     bool must_go;
     bool is_deleted; /* with must_go: its topic was deleted; otherwise the replica is a stray */
-    bool is_compacted;
+    struct store_log_config config; /* of the log while this node does not lead it */
+    struct cluster_mark mark;
+    struct cluster_repair repair;
     /* cluster/followers.c */
     unsigned under_way;            /* appends and cuts */
     struct cluster_follower *turn; /* that waits for them; NULL: none */
-    int64_t asked_offset;          /* of the Fetch under way; -1: it has no part in it */
-    int32_t asked_epoch;
-    int32_t ahead_epoch;  /* of a leader that has more which all in sync have; -1: none */
-    bool is_out_of_range; /* the leader's log begins elsewhere */
-    bool is_only_looking; /* the Fetch under way is about the leader's log start */
-    uint64_t retry_ns;    /* nothing is asked before */
-    unsigned refusals;    /* of the leader, one after another */
-    int64_t leader_end;   /* the high watermark that the leader told; -1: none yet */
-    uint64_t whole_ns;    /* when nothing that the leader had was missing; 0: never yet */
-    enum err err;         /* of the last try */
+    int32_t ahead_epoch;           /* of a leader that has more which all in sync have; -1: none */
+    bool is_out_of_range;          /* the leader's log begins elsewhere */
+    int16_t refusal;               /* Kafka's error code in the leader's last answer */
+    uint64_t retry_ns;             /* nothing is asked before */
+    unsigned refusals;             /* of the leader, one after another */
+    int64_t leader_end;            /* the high watermark that the leader told; -1: none yet */
+    uint64_t whole_ns;             /* when nothing that the leader had was missing; 0: never yet */
+    enum err err;                  /* of the last try */
     /* cluster/leads.c */
     struct cluster_lead *lead; /* NULL: this node does not lead it, and has its log back */
     struct cluster_leads *leads;
@@ -54,6 +56,11 @@ void cluster_replicas_close(struct cluster_replicas *replicas);
 /* Called when a copy can be followed or has gone; NULL: nobody follows any more. */
 void cluster_replicas_watch(struct cluster_replicas *replicas, void (*on_change)(void *arg),
                             void *arg);
+/* Gives the source of the topics' settings, as cluster_options.log_config; before any update. */
+typedef bool (*cluster_log_config_fn)(void *arg, const struct cluster_image *image,
+                                      struct slice topic, struct store_log_config *out);
+void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
+                                void *arg);
 /* Begins and ends copies as the image says. The image is complete. may_end: it is also known to be
  * newer than any image of an earlier run; otherwise copies that it does not name stay. */
 void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,

@@ -86,6 +86,16 @@ static void add_followers(const struct cluster_lead *lead, struct text *out)
     text_add_text(out, "]");
 }
 
+static void add_trouble(const struct cluster_replica *replica, struct text *out)
+{
+    struct cluster_span damage = cluster_marks_damage(replica);
+    if (replica->refusal)
+        text_add_format(out, ",\"fetch_error\":%d", replica->refusal);
+    if (damage.next > damage.first)
+        text_add_format(out, ",\"damage\":[%lld,%lld]", (long long)damage.first,
+                        (long long)damage.next - 1);
+}
+
 /* What this node has on disk of the cluster's partitions. */
 static void add_copies(const struct cluster_replicas *replicas, struct text *out)
 {
@@ -105,6 +115,7 @@ static void add_copies(const struct cluster_replicas *replicas, struct text *out
                         (long long)store_log_start(replica->log),
                         (long long)store_log_durable(replica->log), (long long)replica->leader_end,
                         replica->err ? err_name(replica->err) : "");
+        add_trouble(replica, out);
         if (replica->lead)
             add_followers(replica->lead, out);
         text_add_text(out, "}");
@@ -144,6 +155,23 @@ static void add_all(const struct cluster_image *image, enum cluster_record_type 
     }
     text_add_text(out, "]");
     arena_deinit(&arena);
+}
+
+void cluster_report_damage(const struct cluster *cluster, cluster_damage_fn fn, void *arg)
+{
+    const struct cluster_image *image =
+        cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
+    list_for_each (node, &cluster_replicas_marks(cluster->options.replicas)->damaged) {
+        const struct cluster_replica *replica =
+            LIST_ENTRY(node, struct cluster_replica, mark.damaged_node);
+        struct cluster_span damage = cluster_marks_damage(replica);
+        char id[UUID_TEXT_SIZE + 1];
+        uuid_to_text(&replica->key.topic, id);
+        struct slice name;
+        if (!image || !cluster_image_topic_name(image, &replica->key.topic, &name))
+            name = slice_text(id);
+        fn(arg, name, replica->key.partition, damage.first, damage.next);
+    }
 }
 
 void cluster_report_quorum(const struct cluster *cluster, struct cluster_quorum_state *out)

@@ -33,6 +33,7 @@ struct cluster {
     struct cluster_errands *errands;
     struct cluster_channel *channel; /* to learn the cluster's id; NULL: it is known */
     struct cluster_followers *followers;
+    struct cluster_repairs *repairs;
     struct cluster_strays *strays;
     struct cluster_leads *leads;                       /* NULL: this node does not lead */
     struct cluster_folders *folders;                   /* likewise */

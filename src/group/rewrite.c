@@ -110,8 +110,8 @@ static void rewrite_abort(struct group_rewrite *rewrite, enum err err)
     }
     if (err != ERR_CLOSED)
         log_warn(core_logger(partition->groups->core), "broker",
-                 "group state could not be rewritten, will retry: %s partition=%u", err_text(err),
-                 partition->log.index);
+                 "group state could not be rewritten, will retry: %s partition=%u",
+                 broker_append_internal_text(err), partition->log.index);
     rewrite->is_active = false;
     core_task_cancel(&rewrite->task);
     list_splice_back(&partition->entries, &rewrite->todo);

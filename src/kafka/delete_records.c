@@ -22,7 +22,8 @@ struct records {
 static void part_done(struct broker_call *call)
 {
     struct records_part *part = CONTAINER_OF(call, struct records_part, trim.call);
-    part->out->error_code = kafka_error_of_read(call->err);
+    part->out->error_code =
+        call->err == ERR_TIMEOUT ? KAFKA_REQUEST_TIMED_OUT : kafka_error_of_read(call->err);
     part->out->low_watermark = call->err ? -1 : part->trim.log_start;
     kafka_request_call_end(part->request);
 }
@@ -43,6 +44,7 @@ static void part_start(struct kafka_request *request, const struct broker_topic 
                        const struct kafka_delete_records_request_partition *asked,
                        struct records_part *part)
 {
+    const struct records *state = request->state;
     struct broker_partition *partition =
         topic ? broker_partition_at(topic, asked->partition_index) : NULL;
     part->out->low_watermark = -1;
@@ -52,6 +54,7 @@ static void part_start(struct kafka_request *request, const struct broker_topic 
     part->request = request;
     part->trim.call.done = part_done;
     part->trim.offset = asked->offset;
+    part->trim.wait_ns = (uint64_t)MAX(state->asked.timeout_ms, 0) * 1000000 + 1;
     kafka_request_call_begin(request);
     broker_trim(request->core, partition, &part->trim);
 }
@@ -60,6 +63,7 @@ void kafka_delete_records_handle(struct kafka_request *request)
 {
     size_t count;
     struct records *state = kafka_request_alloc(request, 1, sizeof(*state));
+    request->state = state;
     if (!state ||
         !kafka_request_decode(request, &kafka_delete_records_request_codec, &state->asked) ||
         !kafka_request_echo(request, &kafka_delete_records_response_codec, &state->asked,

@@ -94,7 +94,11 @@ static bool part_is_included(const struct fetch *fetch, const struct fetch_part 
         .high_watermark = out->high_watermark,
         .log_start = out->log_start_offset,
     };
-    return kafka_session_update(fetch->session, part->cached, &news) || !fetch->incremental;
+    bool is_news = kafka_session_update(fetch->session, part->cached, &news);
+    if (!news.error && !news.has_records && !news.diverges && part->read.version != 0 &&
+        part->read.offset == part->want.offset)
+        kafka_session_rest(fetch->session, part->cached, part->partition, &part->read);
+    return is_news || !fetch->incremental;
 }
 
 static bool same_topic(const struct kafka_session_want *a, const struct kafka_session_want *b)
@@ -277,6 +281,7 @@ static struct kafka_session_want want_of(const struct kafka_request *request,
         .last_epoch = partition->last_fetched_epoch,
         .size_max_bytes = partition->partition_max_bytes,
         .offset = partition->fetch_offset,
+        .log_start = partition->log_start_offset,
     };
 }
 
@@ -310,10 +315,14 @@ static bool parts_from_request(struct fetch *fetch)
     return true;
 }
 
-static bool parts_from_session(struct fetch *fetch)
+static size_t session_awake_count(const struct kafka_session *session)
 {
-    if (!fetch_parts_alloc(fetch, fetch->session->count))
-        return false;
+    return session->count - session->resting_count;
+}
+
+static void parts_copy(struct fetch *fetch)
+{
+    fetch->session->has_woken = false;
     list_for_each (node, &fetch->session->partitions) {
         struct kafka_session_partition *cached =
             LIST_ENTRY(node, struct kafka_session_partition, node);
@@ -321,6 +330,13 @@ static bool parts_from_session(struct fetch *fetch)
         part->want = cached->want;
         part->cached = cached;
     }
+}
+
+static bool parts_from_session(struct fetch *fetch)
+{
+    if (!fetch_parts_alloc(fetch, session_awake_count(fetch->session)))
+        return false;
+    parts_copy(fetch);
     return true;
 }
 
@@ -361,6 +377,24 @@ static void fetch_resolve(struct fetch *fetch)
     }
 }
 
+void kafka_fetch_refill(struct fetch *fetch)
+{
+    struct arena *arena = &fetch->request->arena;
+    size_t count = session_awake_count(fetch->session);
+    struct fetch_part *parts = arena_alloc_array(arena, count, sizeof(*parts));
+    const struct broker_topic **topics = arena_alloc_array(arena, count, sizeof(*fetch->topics));
+    if (!parts || !topics)
+        return;
+    for (size_t i = 0; i < fetch->topic_count; i++)
+        broker_topic_unref(fetch->topics[i]);
+    fetch->parts = parts;
+    fetch->topics = topics;
+    fetch->watches = NULL;
+    fetch->part_count = fetch->topic_count = 0;
+    parts_copy(fetch);
+    fetch_resolve(fetch);
+}
+
 /* --- sessions --------------------------------------------------------------------------------- */
 
 static const struct security_principal *principal_of(const struct fetch *fetch)
@@ -374,13 +408,24 @@ static void session_hold(struct fetch *fetch, struct kafka_session *session)
     session->busy = true;
 }
 
+static struct kafka_session *session_new(const struct fetch *fetch)
+{
+    struct core *core = fetch->request->core;
+    struct kafka_sessions *sessions = &kafka_core(core)->sessions;
+    if (!fetch->replica)
+        return kafka_session_cache_new(sessions, asked_count(&fetch->asked), core_now_ns(core),
+                                       core_random(core));
+    if (part_judge_replica(fetch) != KAFKA_NONE)
+        return NULL;
+    return kafka_session_cache_new_replica(sessions, fetch->replica, core_now_ns(core),
+                                           core_random(core));
+}
+
 /* Opens a session with what is asked for; without room there is none, which is fine. */
 static bool session_open(struct fetch *fetch)
 {
     struct kafka_request *request = fetch->request;
-    struct kafka_session *session =
-        kafka_session_cache_new(&kafka_core(request->core)->sessions, asked_count(&fetch->asked),
-                                core_now_ns(request->core), core_random(request->core));
+    struct kafka_session *session = session_new(fetch);
     if (!session)
         return parts_from_request(fetch);
     session->by_id = by_id(request);
@@ -432,6 +477,9 @@ static int16_t session_fault(struct fetch *fetch, const struct kafka_session *se
         return KAFKA_FETCH_SESSION_ID_NOT_FOUND;
     if (!session)
         return KAFKA_FETCH_SESSION_ID_NOT_FOUND;
+    if (session->replica.id != (fetch->replica ? fetch->sender.id : -1) ||
+        (fetch->replica && session->replica.epoch != fetch->sender.epoch))
+        return KAFKA_FETCH_SESSION_ID_NOT_FOUND;
     if (session->busy || session->epoch != fetch->asked.session_epoch)
         return KAFKA_INVALID_FETCH_SESSION_EPOCH;
     return session->by_id == by_id(fetch->request) ? KAFKA_NONE
@@ -474,10 +522,8 @@ static bool fetch_parts(struct fetch *fetch)
                           : NULL;
     if (old && security_principal_is_same(old->owner, principal_of(fetch)))
         kafka_session_drop(old);
-    /* Each Fetch of a replica says what it has of each partition: a session would save nothing. */
-    return asked->session_epoch == KAFKA_SESSION_EPOCH_FINAL || fetch->replica
-               ? parts_from_request(fetch)
-               : session_open(fetch);
+    return asked->session_epoch == KAFKA_SESSION_EPOCH_FINAL ? parts_from_request(fetch)
+                                                             : session_open(fetch);
 }
 
 /* --- the request ------------------------------------------------------------------------------ */

@@ -56,6 +56,13 @@ static size_t part_counted(const struct fetch *fetch, const struct fetch_part *p
     return is_cut ? MAX(read->size, part->read.size_max) : read->size;
 }
 
+/* DeleteRecords waits until the replicas have followed a new log start. */
+static bool part_has_new_start(const struct fetch *fetch, const struct fetch_part *part)
+{
+    return fetch->replica && part->cached && part->cached->log_start >= 0 &&
+           part->cached->log_start != part->read.log_start;
+}
+
 static void part_done(struct broker_call *call)
 {
     struct fetch_part *part = CONTAINER_OF(call, struct fetch_part, read.call);
@@ -80,6 +87,7 @@ static void part_done(struct broker_call *call)
         part->chunks = (struct kafka_chunks){part->read.store.chunks, part->read.store.chunk_count};
         fetch->size += part->read.store.size;
         fetch->counted += part_counted(fetch, part);
+        fetch->cut_short |= part_has_new_start(fetch, part);
     }
     if (fetch->reading == 0)
         fetch_step(fetch);
@@ -103,6 +111,7 @@ static void part_read_at(struct fetch *fetch, struct fetch_part *part, int64_t o
         .want_one = want_one,
         .read_committed = fetch->asked.isolation_level == 1,
         .replica = part->diverging.epoch < 0 ? fetch->replica : NULL,
+        .replica_start = part->want.log_start,
     };
     fetch->reading++;
     broker_read(fetch->request->core, part->partition, &part->read);
@@ -201,7 +210,12 @@ static bool fetch_has_readable(const struct fetch *fetch)
     for (size_t i = 0; i < fetch->part_count; i++)
         if (fetch->parts[i].partition)
             return true;
-    return false;
+    return fetch->part_count == 0 && fetch->session && fetch->session->resting_count > 0;
+}
+
+static bool fetch_has_woken(const struct fetch *fetch)
+{
+    return fetch->session && fetch->session->has_woken;
 }
 
 static bool fetch_is_enough(const struct fetch *fetch)
@@ -215,6 +229,10 @@ static void fetch_reads_begin(struct fetch *fetch)
 {
     for (size_t i = 0; i < fetch->part_count; i++)
         part_release(&fetch->parts[i]);
+    if (fetch_has_woken(fetch)) {
+        kafka_fetch_refill(fetch);
+        fetch->cut_short = true; /* each refill takes memory, so a request has only one */
+    }
     fetch->size = fetch->counted = 0;
     fetch->next = 0;
     fetch->forced = false;
@@ -230,6 +248,10 @@ static void fetch_wake(struct fetch *fetch)
         return;
     fetch->waiting = false;
     core_timer_cancel(fetch->request->core, &fetch->timer);
+    if (fetch->session)
+        fetch->session->on_wake = NULL;
+    if (fetch->watching == 0)
+        core_task_post(fetch->request->core, &fetch->resume);
     for (size_t i = 0; i < fetch->part_count; i++)
         if (fetch->parts[i].watched)
             broker_watch_disarm(fetch->request->core, &fetch->watches[i].watch);
@@ -240,10 +262,19 @@ static void fetch_watched(struct broker_call *call)
     struct fetch_watch *watch = CONTAINER_OF(call, struct fetch_watch, watch.call);
     struct fetch *fetch = fetch_of(watch->part);
     watch->part->watched = false;
-    fetch->watching--;
     fetch_wake(fetch);
-    if (fetch->watching == 0)
+    if (--fetch->watching == 0)
         fetch_reads_begin(fetch);
+}
+
+static void fetch_resume(struct core *core, struct core_task *task)
+{
+    fetch_reads_begin(CONTAINER_OF(task, struct fetch, resume));
+}
+
+static void session_woken(void *arg)
+{
+    fetch_wake(arg);
 }
 
 static void fetch_timeout(struct core *core, struct core_timer *timer)
@@ -264,7 +295,15 @@ static void fetch_wait(struct fetch *fetch)
             return;
         }
     }
+    if (fetch_has_woken(fetch)) {
+        core_task_post(core, &fetch->resume);
+        return;
+    }
     fetch->waiting = true;
+    if (fetch->session) {
+        fetch->session->on_wake = session_woken;
+        fetch->session->wake_arg = fetch;
+    }
     core_timer_set(core, &fetch->timer, fetch->deadline_ns);
     for (size_t i = 0; i < fetch->part_count; i++) {
         struct fetch_part *part = &fetch->parts[i];
@@ -300,6 +339,7 @@ static void fetch_step(struct fetch *fetch)
 void kafka_fetch_read_start(struct fetch *fetch)
 {
     core_timer_init(&fetch->timer, fetch_timeout);
+    core_task_init(&fetch->resume, fetch_resume);
     fetch_step(fetch);
 }
 

@@ -57,6 +57,7 @@ struct fetch {
     /* waiting */
     uint64_t deadline_ns;
     struct core_timer timer;
+    struct core_task resume; /* ends a wait that has no watch */
     struct fetch_watch *watches;
     size_t watching;
     bool waiting;
@@ -64,6 +65,9 @@ struct fetch {
     void (*done)(struct kafka_request *request);
 };
 
+/* Takes the partitions of the session again, since some have stopped resting. Without memory the
+ * fetch keeps those that it has. Nothing is read or watched during the call. */
+void kafka_fetch_refill(struct fetch *fetch);
 /* Reads all partitions, waits until there is enough or the time is over, then calls done once:
  * perhaps inside this call. */
 void kafka_fetch_read_start(struct fetch *fetch);

@@ -6,6 +6,81 @@
 
 #include "base/endian.h"
 
+/* --- resting partitions ----------------------------------------------------------------------- */
+
+/* Outlives the rest of its partition until the watch is done. */
+struct kafka_session_rest {
+    struct broker_watch watch;
+    struct list node; /* in kafka_sessions.rests */
+    struct budget *budget;
+    struct kafka_session *session;
+    struct kafka_session_partition *partition; /* NULL: it does not rest any more */
+};
+
+static void rest_free(struct kafka_session_rest *rest)
+{
+    list_remove(&rest->node);
+    budget_release(rest->budget, sizeof(*rest));
+    free(rest);
+}
+
+static void rest_detach(struct kafka_session_rest *rest)
+{
+    struct kafka_session_partition *partition = rest->partition;
+    list_remove(&partition->node);
+    list_push_back(&rest->session->partitions, &partition->node);
+    rest->session->resting_count--;
+    rest->session->has_woken = true;
+    partition->rest = NULL;
+    rest->partition = NULL;
+}
+
+static void rest_end(struct kafka_session_partition *partition)
+{
+    struct kafka_session_rest *rest = partition->rest;
+    if (!rest)
+        return;
+    rest_detach(rest);
+    broker_watch_disarm(rest->watch.call.origin, &rest->watch);
+}
+
+static void rest_watched(struct broker_call *call)
+{
+    struct kafka_session_rest *rest = CONTAINER_OF(call, struct kafka_session_rest, watch.call);
+    if (rest->partition) {
+        rest_detach(rest);
+        if (rest->session->on_wake)
+            rest->session->on_wake(rest->session->wake_arg);
+    }
+    rest_free(rest);
+}
+
+void kafka_session_rest(struct kafka_session *session, struct kafka_session_partition *partition,
+                        struct broker_partition *watched, const struct broker_read *read)
+{
+    struct budget *budget = session->sessions->budget;
+    if (session->dropped || !budget_charge(budget, sizeof(struct kafka_session_rest)))
+        return;
+    struct kafka_session_rest *rest = calloc(1, sizeof(*rest));
+    if (!rest) {
+        budget_release(budget, sizeof(*rest));
+        return;
+    }
+    rest->watch.call.done = rest_watched;
+    rest->watch.offset = read->offset;
+    rest->watch.is_replica = true;
+    rest->watch.version = read->version;
+    rest->budget = budget;
+    rest->session = session;
+    rest->partition = partition;
+    list_push_back(&session->sessions->rests, &rest->node);
+    partition->rest = rest;
+    list_remove(&partition->node);
+    list_push_back(&session->resting, &partition->node);
+    session->resting_count++;
+    broker_watch_arm(read->call.origin, watched, &rest->watch);
+}
+
 /* --- the cache -------------------------------------------------------------------------------- */
 
 void kafka_session_cache_init(struct kafka_sessions *sessions, struct budget *budget,
@@ -14,11 +89,19 @@ void kafka_session_cache_init(struct kafka_sessions *sessions, struct budget *bu
     *sessions = (struct kafka_sessions){.budget = budget, .count_max = count_max};
     map_init(&sessions->map, seed);
     list_init(&sessions->list);
+    list_init(&sessions->rests);
 }
 
 void kafka_session_cache_deinit(struct kafka_sessions *sessions)
 {
     struct list *node;
+    while ((node = list_pop_front(&sessions->rests)) != NULL) {
+        struct kafka_session_rest *rest = LIST_ENTRY(node, struct kafka_session_rest, node);
+        if (rest->partition)
+            rest_detach(rest);
+        broker_watch_forget(&rest->watch);
+        rest_free(rest);
+    }
     while ((node = list_first(&sessions->list)) != NULL)
         kafka_session_drop(LIST_ENTRY(node, struct kafka_session, node));
     map_deinit(&sessions->map);
@@ -42,7 +125,7 @@ static struct kafka_session *sessions_victim(struct kafka_sessions *sessions, si
         if (now_ns - session->used_ns > KAFKA_SESSION_IDLE_NS)
             return session;
         if (now_ns - session->created_ns > KAFKA_SESSION_IDLE_NS && session->count < count &&
-            (!victim || session->count < victim->count))
+            session->replica.id < 0 && (!victim || session->count < victim->count))
             victim = session;
     }
     return victim;
@@ -71,14 +154,38 @@ struct kafka_session *kafka_session_cache_new(struct kafka_sessions *sessions, s
     *session = (struct kafka_session){.sessions = sessions,
                                       .id = id,
                                       .epoch = 1,
+                                      .replica = {-1, -1},
                                       .refs = 2,
                                       .charged = sizeof(*session),
                                       .created_ns = now_ns,
                                       .used_ns = now_ns};
     map_init(&session->map, random);
     list_init(&session->partitions);
+    list_init(&session->resting);
     list_push_back(&sessions->list, &session->node);
     sessions->count++;
+    return session;
+}
+
+struct kafka_session *kafka_session_cache_new_replica(struct kafka_sessions *sessions,
+                                                      const struct broker_replica *replica,
+                                                      uint64_t now_ns, uint64_t random)
+{
+    struct kafka_session *victim = NULL;
+    list_for_each_safe (node, following, &sessions->list) {
+        struct kafka_session *each = LIST_ENTRY(node, struct kafka_session, node);
+        bool is_superseded =
+            each->replica.id == replica->id && each->replica.epoch < replica->epoch;
+        if (each->replica.id < 0)
+            victim = victim ? victim : each;
+        else if (!each->busy && (is_superseded || now_ns - each->used_ns > KAFKA_SESSION_IDLE_NS))
+            kafka_session_drop(each);
+    }
+    if (victim && sessions->count >= sessions->count_max)
+        kafka_session_drop(victim);
+    struct kafka_session *session = kafka_session_cache_new(sessions, 0, now_ns, random);
+    if (session)
+        session->replica = *replica;
     return session;
 }
 
@@ -108,6 +215,8 @@ void kafka_session_drop(struct kafka_session *session)
     if (session->dropped)
         return;
     session->dropped = true;
+    list_for_each_safe (node, following, &session->resting)
+        rest_end(LIST_ENTRY(node, struct kafka_session_partition, node));
     list_remove(&session->node);
     session->sessions->count--;
     CHECK(map_remove_u64(&session->sessions->map, (uint64_t)session->id) == session);
@@ -165,6 +274,7 @@ bool kafka_session_put(struct kafka_session *session, const struct kafka_session
         struct slice topic = partition->want.topic;
         partition->want = *want;
         partition->want.topic = topic;
+        rest_end(partition);
         return true;
     }
     size_t size = key_size(want), cost = partition_cost(size);
@@ -196,6 +306,7 @@ void kafka_session_forget(struct kafka_session *session, const struct kafka_sess
     if (!partition)
         return;
     size_t cost = partition_cost(partition->key_size);
+    rest_end(partition);
     map_remove(&session->map, slice_make(partition->key, partition->key_size));
     list_remove(&partition->node);
     session->charged -= cost;

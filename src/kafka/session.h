@@ -1,11 +1,15 @@
 // Fetch sessions: what a consumer fetches is remembered, so that requests name only changes.
 // SPDX-License-Identifier: Apache-2.0
+//
+// In the session of a replica, a partition of which the replica has everything rests: fetches leave
+// it out until a watch reports a change. A fetch therefore costs nothing for idle partitions.
 #pragma once
 
 #include "base/budget.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "base/uuid.h"
+#include "broker/broker.h"
 #include "security/principal.h"
 
 /* KIP-227. */
@@ -23,10 +27,14 @@ struct kafka_session_want {
     int32_t last_epoch;   /* of the last record fetched; -1: unknown */
     int32_t size_max_bytes;
     int64_t offset;
+    int64_t log_start; /* of a replica's own log; -1: unknown */
 };
 
+struct kafka_session_rest;
+
 struct kafka_session_partition {
-    struct list node; /* in the order of service */
+    struct list node;                /* in the order of service, unless it rests */
+    struct kafka_session_rest *rest; /* NULL: it does not rest */
     struct kafka_session_want want;
     int64_t high_watermark; /* as last told; -1: tell again */
     int64_t log_start;
@@ -38,9 +46,15 @@ struct kafka_session_partition {
 struct kafka_session {
     struct list node; /* least recently used first */
     struct kafka_sessions *sessions;
-    struct map map; /* partitions by key */
-    struct list partitions;
-    size_t count;
+    struct map map;         /* partitions by key */
+    struct list partitions; /* that do not rest */
+    struct list resting;
+    size_t count; /* of both */
+    size_t resting_count;
+    struct broker_replica replica; /* that fetches; id -1: a consumer */
+    void (*on_wake)(void *arg);    /* a partition has stopped resting; NULL: nobody waits */
+    void *wake_arg;
+    bool has_woken; /* that has happened since the fetch took its partitions */
     size_t charged; /* of the budget */
     uint64_t used_ns;
     uint64_t created_ns;
@@ -56,6 +70,7 @@ struct kafka_session {
 struct kafka_sessions {
     struct map map; /* by id */
     struct list list;
+    struct list rests; /* whose watches are not done, also those of sessions that are gone */
     struct budget *budget;
     size_t count;
     size_t count_max;
@@ -71,6 +86,10 @@ struct kafka_session *kafka_session_cache_find(struct kafka_sessions *sessions, 
  * sessions that are in use and no smaller. id: random. */
 struct kafka_session *kafka_session_cache_new(struct kafka_sessions *sessions, size_t count,
                                               uint64_t now_ns, uint64_t random);
+/* The same for a replica, which takes the place of a consumer's session if necessary. */
+struct kafka_session *kafka_session_cache_new_replica(struct kafka_sessions *sessions,
+                                                      const struct broker_replica *replica,
+                                                      uint64_t now_ns, uint64_t random);
 
 struct kafka_session *kafka_session_ref(struct kafka_session *session);
 void kafka_session_unref(struct kafka_session *session);
@@ -82,6 +101,10 @@ void kafka_session_use(struct kafka_session *session, uint64_t now_ns);
 NODISCARD bool kafka_session_put(struct kafka_session *session,
                                  const struct kafka_session_want *want);
 void kafka_session_forget(struct kafka_session *session, const struct kafka_session_want *want);
+/* The partition rests until its log grows or the version of read is outdated. read->version is not
+ * 0. Without memory the partition stays as it is. */
+void kafka_session_rest(struct kafka_session *session, struct kafka_session_partition *partition,
+                        struct broker_partition *watched, const struct broker_read *read);
 
 /* What a fetch has found in a partition. */
 struct kafka_session_news {

@@ -183,7 +183,8 @@ static bool sweep_group(struct shares *shares, struct share_group *group)
     bool is_found = false;
     list_for_each (node, &group->cursors) {
         struct share_cursor *cursor = LIST_ENTRY(node, struct share_cursor, node);
-        if (cursor->is_erased || broker_topic_find_id(shares->core, &cursor->part.topic))
+        if (cursor->is_erased || !broker_cluster_is_known(shares->core) ||
+            queue_share_coordinator_topic(shares, &cursor->part.topic))
             continue;
         is_found = true;
         queue_share_cursor_reset(cursor, -1);

@@ -284,32 +284,44 @@ static const char *complaint(const struct server_pages *pages)
     return NULL;
 }
 
+struct damages {
+    struct text words;
+    size_t count;
+};
+
+static void damage_name(void *arg, struct slice topic, uint32_t partition, int64_t first,
+                        int64_t next)
+{
+    struct damages *damages = arg;
+    if (next <= first || damages->count++ >= DAMAGE_NAMED_MAX)
+        return;
+    text_add_format(&damages->words, "%s%.*s partition %u (offsets %" PRId64 " to %" PRId64 ")",
+                    damages->count > 1 ? ", " : "records are damaged or missing on disk: ",
+                    (int)topic.size, (const char *)topic.data, partition, first, next - 1);
+}
+
 /* Some records are lost; all others are served: a warning, and no reason to end the server. */
 static void add_damage(const struct server_pages *pages, struct text *out)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);
-    struct text words;
-    size_t count = 0;
-    text_init(&words);
+    struct damages damages = {.count = 0};
+    text_init(&damages.words);
     const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
     for (; topic; topic = broker_topic_after(core, topic->name))
         for (uint32_t i = 0; i < topic->partition_count; i++) {
             struct broker_span damage = broker_damage_of(topic->partitions[i]);
-            if (damage.next <= damage.first || count++ >= DAMAGE_NAMED_MAX)
-                continue;
-            text_add_format(&words, "%s%.*s partition %u (offsets %" PRId64 " to %" PRId64 ")",
-                            count > 1 ? ", " : "records are damaged or missing on disk: ",
-                            (int)topic->name.size, (const char *)topic->name.data, i, damage.first,
-                            damage.next - 1);
+            damage_name(&damages, topic->name, i, damage.first, damage.next);
         }
-    if (count > DAMAGE_NAMED_MAX)
-        text_add_format(&words, ", and %zu more", count - DAMAGE_NAMED_MAX);
-    if (count > 0) {
+    if (pages->options.cluster)
+        cluster_report_damage(pages->options.cluster, damage_name, &damages);
+    if (damages.count > DAMAGE_NAMED_MAX)
+        text_add_format(&damages.words, ", and %zu more", damages.count - DAMAGE_NAMED_MAX);
+    if (damages.count > 0) {
         text_add_text(out, ",\"warning\":");
-        text_add_json(out, text_slice(&words));
+        text_add_json(out, text_slice(&damages.words));
     }
-    out->failed |= words.failed;
-    text_deinit(&words);
+    out->failed |= damages.words.failed;
+    text_deinit(&damages.words);
 }
 
 static void answer_health(const struct server_pages *pages, int status, const char *words,

@@ -38,8 +38,8 @@ static bool marker_is_settled(const struct transaction_marker *marker)
         log_warn(core_logger(core), "broker",
                  "cannot write a transaction marker, will retry: %s topic=%.*s partition=%d "
                  "producer=%lld",
-                 err_text(err), (int)topic.size, (const char *)topic.data, partition,
-                 (long long)marker->marker.producer_id);
+                 broker_append_internal_text(err), (int)topic.size, (const char *)topic.data,
+                 partition, (long long)marker->marker.producer_id);
     return err == ERR_OK || err == ERR_NOT_FOUND || err == ERR_FENCED;
 }
 

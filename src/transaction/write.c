@@ -60,7 +60,8 @@ static void write_finish(struct transaction_write *write, enum err err)
         write->kind == WRITE_MOVE && !err && transaction_state_is_prepared(&entry->transaction);
     if (err && err != ERR_MOVED)
         log_warn(core_logger(core), "broker", "cannot write the state of a transaction: %s id=%.*s",
-                 err_text(err), (int)MIN(entry->transaction.id.size, (size_t)200),
+                 broker_append_internal_text(err),
+                 (int)MIN(entry->transaction.id.size, (size_t)200),
                  (const char *)entry->transaction.id.data);
     while ((node = list_pop_front(&write->calls)) != NULL) {
         struct transaction_call *call =

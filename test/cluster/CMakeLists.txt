@@ -17,6 +17,8 @@ leat_talk(NAME talk_cluster_shares SCRIPT shares.py LABEL talk TIMEOUT 180)
 if(TARGET leat)
   leat_talk(NAME talk_cluster_joins SCRIPT joins.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")
+  leat_talk(NAME talk_cluster_replication SCRIPT replication.py LABEL talk TIMEOUT 180
+            ENV "LEAT=$<TARGET_FILE:leat>")
   leat_talk(NAME talk_cluster_moves SCRIPT moves.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")
 endif()

@@ -1,0 +1,464 @@
+// Applies a leader's answers: appends records as they are, and truncates copies that have diverged.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "cluster/followers_state.h"
+#include "cluster/observer.h"
+
+#define REFUSED_MS 16    /* the first wait; each one is twice as long as the one before */
+#define TIERED_MS  30000 /* between two Fetches for records that are in tiered storage */
+
+static void replica_wait(struct cluster_replica *replica, struct cluster_follower *follower,
+                         enum err err)
+{
+    replica->err = err;
+    replica->retry_ns =
+        core_now_ns(follower->all->options.core) + FOLLOWERS_RETRY_MS * FOLLOWERS_NS_PER_MS;
+}
+
+/* A new leader hears of its office at the same moment as this node, or a little later. */
+static void replica_refused(struct cluster_replica *replica, struct cluster_follower *follower)
+{
+    uint64_t wait_ms = MIN(FOLLOWERS_RETRY_MS, REFUSED_MS << MIN(replica->refusals, 6u));
+    replica->err = ERR_AGAIN;
+    replica->retry_ns = core_now_ns(follower->all->options.core) + wait_ms * FOLLOWERS_NS_PER_MS;
+    replica->refusals++;
+}
+
+/* "orders-0", for logs. */
+static void name_fill(const struct cluster_follower *follower,
+                      const struct cluster_replica *replica, struct diag *out)
+{
+    const struct cluster_image *image =
+        cluster_observer_image(follower->all->options.between.observer);
+    struct slice name = SLICE_LITERAL("a deleted topic");
+    if (image)
+        (void)!cluster_image_topic_name(image, &replica->key.topic, &name);
+    diag_set(out, "%.*s-%u", (int)name.size, (const char *)name.data, replica->key.partition);
+}
+
+/* --- what an answer begins -------------------------------------------------------------------- */
+
+static void step_begin(struct cluster_follower *follower, struct cluster_replica *replica)
+{
+    follower->under_way++;
+    replica->under_way++;
+    replica->turn = follower;
+}
+
+/* Another broker leads the replica by now, and waits to be asked. */
+static void other_go_on(struct cluster_follower *follower, int32_t leader)
+{
+    for (struct cluster_follower *each = follower->all->first; each; each = each->next)
+        if (each->leader == leader && cluster_followers_is_free(each))
+            cluster_followers_go_on(each, 0);
+}
+
+/* The follower may have gone meanwhile. */
+static void step_end(struct cluster_replica *replica, enum err err)
+{
+    struct cluster_follower *follower = replica->turn;
+    if (--replica->under_way == 0)
+        replica->turn = NULL;
+    if (err && follower)
+        replica_wait(replica, follower, err);
+    if (follower) {
+        follower->under_way--;
+        if (cluster_followers_is_free(follower))
+            cluster_followers_go_on(follower, 0);
+        if (replica->under_way == 0 && replica->leader != follower->leader)
+            other_go_on(follower, replica->leader);
+    }
+    cluster_replicas_rest(replica);
+}
+
+struct append {
+    struct store_append append;
+    struct cluster_replica *replica;
+    uint32_t size;
+};
+
+static void append_done(struct store_append *append)
+{
+    struct append *step = CONTAINER_OF(append, struct append, append);
+    struct cluster_replica *replica = step->replica;
+    enum err err = append->result == ERR_DUPLICATE ? ERR_OK : append->result;
+    if (replica->turn)
+        replica->turn->unsynced_bytes -= step->size;
+    free(step);
+    step_end(replica, err);
+}
+
+static void cut_done(void *arg, enum err err)
+{
+    cluster_marks_truncated(arg);
+    step_end(arg, err);
+}
+
+static void cut(struct cluster_follower *follower, struct cluster_replica *replica, int64_t offset)
+{
+    struct diag name;
+    name_fill(follower, replica, &name);
+    log_info(core_logger(follower->all->options.core), "cluster",
+             "the copy of %s is cut from offset %lld to %lld, where the leader's log goes another "
+             "way",
+             name.text, (long long)store_log_end(replica->log), (long long)offset);
+    step_begin(follower, replica);
+    store_log_truncate(replica->log, offset, cut_done, replica);
+}
+
+static void restart(struct cluster_follower *follower, struct cluster_replica *replica,
+                    int64_t offset)
+{
+    step_begin(follower, replica);
+    store_log_restart(replica->log, offset, cut_done, replica);
+}
+
+/* Where both logs parted: behind the last batch of the epoch that both have (KIP-101, KIP-595). */
+static void diverge(struct cluster_follower *follower, struct cluster_replica *replica,
+                    const struct kafka_fetch_response_epoch_end_offset *leader)
+{
+    int32_t epoch;
+    int64_t end = store_log_start(replica->log);
+    if (store_log_epoch_end(replica->log, leader->epoch, &epoch, &end))
+        end = MIN(end, leader->end_offset);
+    end = MAX(end, store_log_start(replica->log));
+    if (end >= store_log_end(replica->log))
+        replica_wait(replica, follower, ERR_CORRUPT); /* no progress: the leader is confused */
+    else
+        cut(follower, replica, end);
+}
+
+/* ERR_AGAIN: the copy is changed first, and what follows is fetched again. */
+static enum err batch_append(struct cluster_follower *follower, struct cluster_replica *replica,
+                             struct buf_range range, const struct batch_header *header)
+{
+    int64_t end = store_log_end(replica->log);
+    if (batch_last_offset(header) < end)
+        return ERR_OK; /* it is there */
+    if (header->base_offset < end) {
+        if (replica->under_way > 0)
+            return ERR_AGAIN;
+        if (store_log_start(replica->log) == end)
+            restart(follower, replica, header->base_offset); /* the leader's log begins inside */
+        else
+            cut(follower, replica, header->base_offset);
+        return ERR_AGAIN;
+    }
+    struct append *step = calloc(1, sizeof(*step));
+    if (!step)
+        return ERR_NO_MEMORY;
+    step->replica = replica;
+    step->size = header->size;
+    step->append = (struct store_append){.batch = range, .header = *header, .done = append_done};
+    step_begin(follower, replica);
+    enum err err = store_log_append_at(replica->log, &step->append);
+    if (err) {
+        free(step);
+        follower->under_way--;
+        if (--replica->under_way == 0)
+            replica->turn = NULL;
+        return err;
+    }
+    follower->unsynced_bytes += header->size;
+    return ERR_OK;
+}
+
+/* Whole batches; what is cut off at the end comes again. */
+static enum err records_append(struct cluster_follower *follower, struct cluster_replica *replica,
+                               struct slice records)
+{
+    struct core *core = follower->all->options.core;
+    struct buf *buf = buf_pool_get(core_buffers(core), records.size);
+    enum err err = buf ? ERR_OK : ERR_NO_MEMORY;
+    size_t at = 0;
+    if (buf)
+        memcpy(buf->data, records.data, records.size);
+    while (!err && records.size - at >= BATCH_HEADER_SIZE) {
+        struct slice rest = slice_make(buf->data + at, records.size - at);
+        struct batch_header header;
+        err = batch_header_read(rest, &header);
+        if (!err && header.size > rest.size)
+            break;
+        if (!err)
+            err = batch_check(rest, &header);
+        if (!err && header.leader_epoch > replica->leader_epoch)
+            break; /* of a leader that the metadata does not know yet */
+        struct buf_range range = {buf, (uint32_t)at, header.size};
+        if (!err)
+            err = batch_append(follower, replica, range, &header);
+        at += header.size;
+    }
+    buf_unref(buf);
+    return err == ERR_AGAIN ? ERR_OK : err;
+}
+
+/* --- answers ---------------------------------------------------------------------------------- */
+
+static void start_moved(void *arg, enum err err)
+{
+    step_end(arg, err);
+}
+
+/* What the leader has deleted goes here, too. */
+static void start_take(struct cluster_follower *follower, struct cluster_replica *replica,
+                       int64_t start)
+{
+    if (start <= store_log_start(replica->log) || start > store_log_durable(replica->log))
+        return;
+    step_begin(follower, replica);
+    store_log_start_set(replica->log, start, start_moved, replica);
+}
+
+/* Whether what follows can be fetched before this is durable. A cut waits for what is under way. */
+static void ahead_judge(struct cluster_follower *follower, struct cluster_replica *replica,
+                        int64_t offset_before)
+{
+    int64_t end = store_log_end(replica->log);
+    if (end <= offset_before || end >= replica->leader_end)
+        return;
+    replica->ahead_epoch = replica->leader_epoch;
+    follower->is_ahead = true;
+}
+
+/* Why waiting does not help against the error; NULL: it may. */
+static const char *lasting_reason(int16_t code)
+{
+    switch (code) {
+    case CLUSTER_CODE_MOVED_TO_TIERED_STORAGE:
+        return "the records that this node lacks are in tiered storage, which Leat cannot read; "
+               "reassign the replica to a broker that can";
+    case CLUSTER_CODE_TOPIC_AUTHORIZATION_FAILED:
+    case CLUSTER_CODE_AUTHORIZATION_FAILED:
+        return "this node is not authorized; allow it ClusterAction on the cluster";
+    case CLUSTER_CODE_UNSUPPORTED_VERSION:
+        return "the leader cannot send the records in this version of Fetch";
+    default:
+        return NULL;
+    }
+}
+
+static void refusal_take(struct cluster_follower *follower, struct cluster_replica *replica,
+                         int16_t code)
+{
+    struct core *core = follower->all->options.core;
+    const char *reason = lasting_reason(code);
+    struct diag name;
+    name_fill(follower, replica, &name);
+    if (reason && code != replica->refusal)
+        log_error(core_logger(core), "cluster", "%s cannot be copied from broker %d (error %d): %s",
+                  name.text, follower->leader, code, reason);
+    else if (!replica->err)
+        log_info(core_logger(core), "cluster",
+                 "%s is not copied now: broker %d answers with error %d", name.text,
+                 follower->leader, code);
+    replica->refusal = code;
+    replica_refused(replica, follower);
+    if (code == CLUSTER_CODE_MOVED_TO_TIERED_STORAGE) {
+        replica->err = ERR_UNSUPPORTED;
+        replica->retry_ns = core_now_ns(core) + TIERED_MS * FOLLOWERS_NS_PER_MS;
+    }
+}
+
+static void probe_take(struct cluster_follower *follower, struct cluster_replica *replica,
+                       const struct kafka_fetch_response_partition *partition)
+{
+    int16_t code = partition->error_code;
+    struct diag name;
+    if (code == CLUSTER_CODE_NONE) {
+        replica->leader_end = partition->high_watermark;
+        if (cluster_repairs_probed(replica, partition->records.bytes, partition->high_watermark))
+            return;
+        code = CLUSTER_CODE_CORRUPT_MESSAGE;
+    }
+    bool is_damaged = code == CLUSTER_CODE_CORRUPT_MESSAGE || code == CLUSTER_CODE_STORAGE_ERROR;
+    if (!is_damaged && code != CLUSTER_CODE_OFFSET_OUT_OF_RANGE && !lasting_reason(code)) {
+        refusal_take(follower, replica, code);
+        return;
+    }
+    name_fill(follower, replica, &name);
+    log_warn(core_logger(follower->all->options.core), "cluster",
+             "the damaged replica of %s is not repaired now: broker %d cannot supply offset %lld "
+             "(error %d)",
+             name.text, follower->leader, (long long)replica->repair.offset, code);
+    cluster_repairs_give_up(replica, is_damaged);
+}
+
+static void records_take(struct cluster_follower *follower, struct cluster_replica *replica,
+                         const struct follower_part *part,
+                         const struct kafka_fetch_response_partition *partition)
+{
+    enum err err = ERR_OK, before = replica->err;
+    struct diag name;
+    replica->err = ERR_OK;
+    if (partition->diverging_epoch.epoch >= 0) {
+        if (replica->under_way == 0)
+            diverge(follower, replica, &partition->diverging_epoch);
+        return;
+    }
+    if (partition->records.bytes.size > 0)
+        err = records_append(follower, replica, partition->records.bytes);
+    cluster_marks_high_raise(replica, MIN(partition->high_watermark, store_log_end(replica->log)));
+    start_take(follower, replica, partition->log_start_offset); /* on a full disk, too */
+    if (!err) {
+        ahead_judge(follower, replica, part->end);
+        return;
+    }
+    replica_wait(replica, follower, err);
+    if (err == before)
+        return;
+    name_fill(follower, replica, &name);
+    log_warn(core_logger(follower->all->options.core), "cluster",
+             "the copy of %s cannot take records at offset %lld: %s", name.text,
+             (long long)part->end, err_text(err));
+}
+
+/* Whether the replica is still as it was when the leader was asked. */
+static bool is_current(const struct cluster_follower *follower, const struct follower_part *part,
+                       const struct cluster_replica *replica)
+{
+    if (!part->is_in_session || !cluster_followers_owns(follower, replica) || replica->lead ||
+        part->sent.current_leader_epoch != replica->leader_epoch)
+        return false;
+    if (part->purpose == FOLLOWER_PROBES)
+        return replica->repair.step == CLUSTER_REPAIR_PROBE &&
+               replica->repair.offset == part->sent.fetch_offset;
+    return replica->repair.step == CLUSTER_REPAIR_NONE && store_log_end(replica->log) == part->end;
+}
+
+static void partition_take(struct cluster_follower *follower, struct follower_part *part,
+                           const struct kafka_fetch_response_partition *partition)
+{
+    struct cluster_replica *replica =
+        cluster_replicas_find(follower->all->options.replicas, &part->key);
+    if (replica)
+        replica->ahead_epoch = -1;
+    part->is_outdated = !replica || !is_current(follower, part, replica);
+    if (part->is_outdated)
+        return;
+    if (part->purpose == FOLLOWER_PROBES) {
+        probe_take(follower, replica, partition);
+        return;
+    }
+    replica->is_out_of_range = partition->error_code == CLUSTER_CODE_OFFSET_OUT_OF_RANGE;
+    if (replica->is_out_of_range)
+        return;
+    if (partition->error_code != CLUSTER_CODE_NONE) {
+        refusal_take(follower, replica, partition->error_code);
+        return;
+    }
+    /* Within a session the leader is silent as long as nothing is missing. */
+    bool was_whole =
+        follower->session_epoch > 0 && replica->leader_end >= 0 && replica->leader_end <= part->end;
+    if (was_whole || partition->high_watermark <= part->end)
+        replica->whole_ns = core_now_ns(follower->all->options.core);
+    replica->refusals = 0;
+    replica->refusal = CLUSTER_CODE_NONE;
+    replica->leader_end = partition->high_watermark;
+    if (part->purpose == FOLLOWER_LOOKS) {
+        start_take(follower, replica, partition->log_start_offset);
+        replica_wait(replica, follower, ERR_DISK_FULL);
+        return;
+    }
+    records_take(follower, replica, part, partition);
+    part->is_outdated = partition->log_start_offset > store_log_durable(replica->log);
+}
+
+static void turn_end(struct cluster_follower *follower, uint64_t wait_ms)
+{
+    follower->is_in_answer = false;
+    if (cluster_followers_is_free(follower))
+        cluster_followers_go_on(follower, wait_ms);
+}
+
+/* The leader has lost or evicted the session, which is no failure. */
+static bool is_session_lost(const struct cluster_follower *follower,
+                            const struct kafka_fetch_response *response)
+{
+    return response && follower->session_epoch > 0 &&
+           (response->error_code == CLUSTER_CODE_SESSION_NOT_FOUND ||
+            response->error_code == CLUSTER_CODE_INVALID_SESSION_EPOCH ||
+            response->error_code == CLUSTER_CODE_SESSION_TOPIC_ID_ERROR);
+}
+
+void cluster_followers_fetched(void *arg, const void *message, const char *why)
+{
+    struct cluster_follower *follower = arg;
+    const struct kafka_fetch_response *response = message;
+    struct logger *logger = core_logger(follower->all->options.core);
+    follower->is_ahead = false;
+    if (is_session_lost(follower, response)) {
+        cluster_followers_session_end(follower);
+        turn_end(follower, 0);
+        return;
+    }
+    if (!response || response->error_code != CLUSTER_CODE_NONE) {
+        cluster_followers_session_end(follower);
+        if (!follower->is_failing)
+            log_warn(logger, "cluster", "broker %d sends no records to copy: %s error=%d",
+                     follower->leader, response ? "it refuses" : why,
+                     response ? response->error_code : 0);
+        follower->is_failing = true;
+        turn_end(follower, FOLLOWERS_RETRY_MS);
+        return;
+    }
+    if (follower->is_failing)
+        log_info(logger, "cluster", "broker %d sends records again", follower->leader);
+    follower->is_failing = false;
+    for (size_t i = 0; i < response->responses_count; i++) {
+        const struct kafka_fetch_response_topic *topic = &response->responses[i];
+        for (size_t j = 0; j < topic->partitions_count; j++) {
+            struct store_log_key key = {topic->topic_id,
+                                        (uint32_t)topic->partitions[j].partition_index};
+            struct follower_part *part = cluster_followers_part_due(follower, &key);
+            if (part)
+                partition_take(follower, part, &topic->partitions[j]);
+        }
+    }
+    follower->session_id = response->session_id;
+    if (response->session_id == 0)
+        cluster_followers_session_end(follower);
+    else
+        follower->session_epoch = follower->session_epoch % INT32_MAX + 1;
+    turn_end(follower, 0);
+}
+
+/* --- a log that begins elsewhere -------------------------------------------------------------- */
+
+/* A copy that ends before that place, or is empty, begins anew. Any other one keeps what it has:
+ * the leader has less, and says with the next records where both logs part. */
+static void start_found(struct cluster_follower *follower, struct cluster_replica *replica,
+                        int64_t start)
+{
+    struct diag name;
+    replica->is_out_of_range = false;
+    if (start <= store_log_end(replica->log) &&
+        store_log_start(replica->log) < store_log_end(replica->log)) {
+        start_take(follower, replica, start);
+        replica_wait(replica, follower, ERR_AGAIN);
+        return;
+    }
+    name_fill(follower, replica, &name);
+    log_info(core_logger(follower->all->options.core), "cluster",
+             "the copy of %s begins anew at offset %lld, where the leader's log begins", name.text,
+             (long long)start);
+    restart(follower, replica, start);
+}
+
+void cluster_followers_listed(void *arg, const void *message, const char *why)
+{
+    struct cluster_follower *follower = arg;
+    const struct kafka_list_offsets_response *response = message;
+    struct cluster_replica *replica =
+        cluster_replicas_find(follower->all->options.replicas, &follower->lost);
+    bool is_fine = response && response->topics_count == 1 &&
+                   response->topics[0].partitions_count == 1 &&
+                   response->topics[0].partitions[0].error_code == CLUSTER_CODE_NONE;
+    if (is_fine && cluster_followers_owns(follower, replica) && !replica->lead &&
+        replica->repair.step == CLUSTER_REPAIR_NONE)
+        start_found(follower, replica, response->topics[0].partitions[0].offset);
+    else if (!response)
+        log_info(core_logger(follower->all->options.core), "cluster",
+                 "broker %d does not say where its log begins: %s", follower->leader, why);
+    turn_end(follower, is_fine ? 0 : FOLLOWERS_RETRY_MS);
+}

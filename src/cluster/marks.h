@@ -1,0 +1,61 @@
+// What a restart must know about a replica besides its log: the high watermark and any damage.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "store/store.h"
+
+struct cluster_replica;
+struct cluster_replicas;
+
+/* Offsets first to next - 1; empty when next <= first. */
+struct cluster_span {
+    int64_t first;
+    int64_t next;
+};
+
+/* The marks of one replica. */
+struct cluster_mark {
+    int64_t high;               /* the records below it are known to be committed in the cluster */
+    struct cluster_span damage; /* contains all known damage */
+    bool is_cut; /* a repair has truncated the log, and the replica has not caught up yet */
+    bool is_damage_found;    /* since the start, not only by an earlier run */
+    bool is_damage_reported; /* in the server's log */
+    struct list unsaved_node;
+    struct list damaged_node;
+};
+
+/* The marks of all replicas, on core 0. */
+struct cluster_marks {
+    struct core *core;
+    struct store *store;
+    struct cluster_replicas *replicas;
+    struct list unsaved; /* replicas whose marks have changed */
+    struct list damaged; /* replicas with damage or a repair; repairs.c removes them */
+    struct core_timer timer;
+    void (*on_damage)(void *arg); /* NULL: nobody repairs */
+    void *damage_arg;
+    uint64_t out_changes; /* grows when cluster_repair.is_out of a replica changes */
+};
+
+struct cluster_marks *cluster_replicas_marks(struct cluster_replicas *replicas);
+
+/* Call after the replicas of earlier runs have their logs, and before any fact is stored. */
+void cluster_marks_open(struct cluster_marks *marks, struct core *core, struct store *store,
+                        struct cluster_replicas *replicas);
+void cluster_marks_close(struct cluster_marks *marks);
+/* Stores all changed marks. done is called on core 0, possibly inside the call. */
+void cluster_marks_flush(struct cluster_marks *marks, store_done_fn done, void *arg);
+
+void cluster_marks_init(struct cluster_mark *mark);
+void cluster_marks_deinit(struct cluster_mark *mark);
+/* Deletes the stored marks of a replica whose log is gone. */
+void cluster_marks_forget(struct cluster_replica *replica);
+/* Raises the high watermark. The new value is stored within 5 seconds. */
+void cluster_marks_high_raise(struct cluster_replica *replica, int64_t high);
+/* The log was truncated: marks beyond its end no longer apply. */
+void cluster_marks_truncated(struct cluster_replica *replica);
+/* The part of the known damage that lies inside the log. */
+struct cluster_span cluster_marks_damage(const struct cluster_replica *replica);
+void cluster_marks_damage_clear(struct cluster_replica *replica);
+/* Stores the marks now. done may be NULL. */
+void cluster_marks_save(struct cluster_replica *replica, store_done_fn done, void *arg);

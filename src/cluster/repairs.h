@@ -1,0 +1,52 @@
+// Repairs damaged replicas from the other replicas of their partitions.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "store/store.h"
+
+struct cluster_repairs; /* on core 0 */
+struct cluster_followers;
+struct cluster_observer;
+struct cluster_replica;
+struct cluster_replicas;
+
+enum cluster_repair_step {
+    CLUSTER_REPAIR_NONE,
+    CLUSTER_REPAIR_PROBE,    /* the leader's log is read from the damage on, and nothing is kept */
+    CLUSTER_REPAIR_VERIFIED, /* the leader has all; the replica waits until it cannot be elected */
+    CLUSTER_REPAIR_BUSY,     /* the log is being read or truncated */
+};
+
+/* The repair of one replica. */
+struct cluster_repair {
+    enum cluster_repair_step step;
+    int32_t leader_epoch; /* of the probe */
+    int64_t from;         /* where the probe began */
+    int64_t offset;       /* how far it has come */
+    uint64_t deadline_ns; /* for the controllers to take the replica out of the in-sync replicas */
+    uint64_t rest_ns;     /* no attempt begins before this time */
+    unsigned failures;    /* probes in a row that the leader could not serve */
+    bool is_needed;       /* this node leads, and a reader waits for the damaged records */
+    bool is_out;       /* the replica must not be elected: folders.c reports its folder as lost */
+    bool is_returning; /* folders.c has asked to undo that */
+};
+
+struct cluster_repairs_options {
+    struct core *core;
+    struct cluster_replicas *replicas;
+    struct cluster_followers *followers;
+    const struct cluster_observer *observer;
+    int32_t node_id;
+    bool may_lead; /* this node has a cluster_folders */
+};
+
+/* NULL: out of memory. */
+struct cluster_repairs *cluster_repairs_new(const struct cluster_repairs_options *options);
+void cluster_repairs_free(struct cluster_repairs *repairs); /* NULL is allowed */
+
+/* Takes the leader's answer to a probe. False: the records are damaged. */
+bool cluster_repairs_probed(struct cluster_replica *replica, struct slice records, int64_t high);
+/* Ends a probe without a repair. is_damaged: the leader cannot read the records either. */
+void cluster_repairs_give_up(struct cluster_replica *replica, bool is_damaged);
+/* Whether repairs have failed so often that no replica is expected to have the records. */
+bool cluster_repairs_are_hopeless(const struct cluster_replica *replica);

@@ -1,0 +1,458 @@
+"""Replicas of a cluster member: the high watermark, damage, settings and fetch sessions."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import pathlib
+import threading
+import time
+import unittest
+import urllib.request
+
+from member import Member
+
+from lib import api
+from lib import batch
+from lib import case
+from lib import command
+from lib import controller
+from lib import leader
+from lib import leatd
+
+ASSIGNED = controller.ASSIGNED
+LOST = bytes(15) + b"\2"  # the folder of a replica that must not be elected
+LARGE = bytes(600_000)    # two such values do not fit into one segment
+WIDE = 20                 # partitions of the topic "wide"
+WIDE_ID = controller.topic_id_of("wide")
+
+
+class SessionLeader(leader.Leader):
+    """Keeps one fetch session, and leaves partitions without news out of its answers."""
+
+    def __init__(self):
+        self.session = {}   # (topic id, partition): what the follower asked for last
+        self.told = {}      # likewise: the high watermark and log start that it knows
+        self.session_id, self.session_epoch = 0, 0
+        self.requests = []  # (epoch, partitions named, partitions forgotten)
+        self.only = None    # the one partition that has records; None: all have
+        super().__init__()
+
+    def on_fetch(self, request):
+        if request["session_epoch"] == 0:
+            self.session, self.told = {}, {}
+            self.session_id += 1
+        elif (request["session_id"], request["session_epoch"]) != (self.session_id,
+                                                                   self.session_epoch):
+            return {"error_code": 70}
+        self.session_epoch = request["session_epoch"] + 1
+        named = {(topic["topic_id"], part["partition"]): part for topic in request["topics"]
+                 for part in topic["partitions"]}
+        forgotten = [(topic["topic_id"], index) for topic in request["forgotten_topics_data"]
+                     for index in topic["partitions"]]
+        self.requests.append((request["session_epoch"], sorted(named), forgotten))
+        self.session.update(named)
+        for key in forgotten:
+            del self.session[key]
+            self.told.pop(key, None)
+        self.changed.notify_all()
+        self.changed.wait_for(self.news, min(request["max_wait_ms"] / 1000, 0.05))
+        news = self.news()
+        self.told.update({key: self.marks(answer) for key, answer in news.items()})
+        return {"session_id": self.session_id,
+                "responses": [{"topic_id": topic, "partitions": [answer]}
+                              for (topic, _), answer in news.items()]}
+
+    @staticmethod
+    def marks(answer):
+        return answer["high_watermark"], answer["log_start_offset"]
+
+    def news(self):
+        empty = {"error_code": 0, "records": b"", "high_watermark": 0, "log_start_offset": 0}
+        answers = {key: self.fetched(part) if self.only in (None, key)
+                   else {"partition_index": key[1], **empty} for key, part in self.session.items()}
+        return {key: answer for key, answer in answers.items()
+                if answer["error_code"] or answer["records"] or "diverging_epoch" in answer
+                or self.told.get(key) != self.marks(answer)}
+
+
+class Case(unittest.TestCase):
+    """Broker 7 is leatd. Broker 1 is played: as a leader by self.leader, as a follower by fetch."""
+
+    def setUp(self):
+        self.controller = controller.Controller()
+        self.addCleanup(self.controller.close)
+        self.leader = SessionLeader()
+        self.addCleanup(self.leader.close)
+        self.controller.add_broker(self.leader.port)
+        self.set({"min.insync.replicas": 1})
+        self.member = Member(f"127.0.0.1:{self.controller.port}", member="broker", extra=(
+            "replica.lag.time.max.ms=3600000\nbroker.session.timeout.ms=3600000\n"
+            "broker.heartbeat.interval.ms=100\n"
+            "log.retention.check.interval.ms=100\nlog.cleaner.backoff.ms=50"))
+        self.addCleanup(self.member.close)
+        self.addCleanup(lambda: case.has_failed(self) and print(self.member.tail()))
+        self.start()
+
+    def start(self):
+        self.member.start()
+        self.until(lambda: self.member.report()["state"] == "running")
+        self.client = self.connect()
+
+    def stop(self):
+        self.client.close()
+        self.assertEqual(self.member.stop(), 0, self.member.tail())
+
+    def connect(self):
+        client = api.Client(self.member.port)
+        self.addCleanup(client.close)
+        return client
+
+    def until(self, condition):
+        self.assertTrue(case.eventually(condition, 30 * leatd.SLOWER),
+                        self.member.report("?topics=1")["copies"])
+
+    def set(self, settings):
+        for name, value in settings.items():
+            self.controller.set(name, value, topic="assigned")
+
+    def page(self, path):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.member.http_port}{path}") as answer:
+            return answer.read().decode()
+
+    def copy(self):
+        return next(iter(self.member.report("?topics=1")["copies"]), {})
+
+    def segments(self):
+        return sorted((pathlib.Path(self.member.data) / "logs").glob("*/*.log"))
+
+    def lead(self, isr=(7, 1), epoch=0):
+        self.controller.assign(7, 1, isr=isr, epoch=epoch)
+        self.until(lambda: self.read()["error_code"] == 0)
+
+    def produce(self, key, value, topic=ASSIGNED, index=0):
+        """With acks=1; returns the offset behind the record."""
+        data = batch.build([(key, value, ())], int(time.time() * 1000))
+        part = self.client.ask("Produce", 13, acks=1, timeout_ms=30000, topic_data=[
+            {"topic_id": topic, "partition_data": [{"index": index, "records": data}]}]
+            )["responses"][0]["partition_responses"][0]
+        self.assertEqual(part["error_code"], 0)
+        return part["base_offset"] + 1
+
+    @staticmethod
+    def wanted(offset, index=0, start=0):
+        return {"partition": index, "fetch_offset": offset, "log_start_offset": start,
+                "partition_max_bytes": 10 << 20}
+
+    def read(self, offset=0, start=0, **more):
+        return self.client.ask("Fetch", 18, max_wait_ms=0, session_epoch=-1, topics=[
+            {"topic_id": ASSIGNED, "partitions": [self.wanted(offset, start=start)]}], **more
+            )["responses"][0]["partitions"][0]
+
+    def fetch(self, offset, start=0):
+        """As broker 1."""
+        return self.read(offset, start, replica_state={"replica_id": 1, "replica_epoch": 1})
+
+    def add_wide(self, *replicas):
+        self.controller.add(
+            controller.record(2, "topic", 0, name="wide", topic_id=WIDE_ID),
+            *(controller.record(3, "partition", 2, partition_id=index, topic_id=WIDE_ID,
+                                replicas=replicas, isr=replicas, leader=replicas[0], leader_epoch=0,
+                                partition_epoch=0, directories=[bytes(16)] * len(replicas))
+              for index in range(WIDE)))
+
+    def change(self, topic=ASSIGNED, index=0, **fields):
+        self.controller.add(controller.record(5, "partition_change", 2, partition_id=index,
+                                              topic_id=topic, **fields))
+
+
+class HighWatermarkTest(Case):
+    def write_past_the_high_watermark(self):
+        """Returns the high watermark. Several segments lie on each side of it."""
+        self.set({"segment.bytes": 1 << 20, "retention.ms": -1})
+        self.lead()
+        self.produce(b"filler", b"first" + LARGE)
+        self.produce(b"k", b"old value")
+        for _ in range(3):
+            high = self.produce(b"filler", LARGE)
+        self.assertEqual(self.fetch(high)["high_watermark"], high)
+        self.produce(b"k", b"new value")
+        for _ in range(3):
+            self.produce(b"filler", LARGE)
+        return high
+
+    def test_compaction_stays_below_it(self):
+        self.write_past_the_high_watermark()
+        self.set({"min.cleanable.dirty.ratio": 0.01, "cleanup.policy": "compact"})
+        self.until(lambda: b"first" not in self.read()["records"])
+        self.assertIn(b"old value", self.read()["records"])
+        self.fetch(self.copy()["end"])
+        self.until(lambda: b"old value" not in self.read()["records"])
+
+    def test_retention_stays_below_it(self):
+        high = self.write_past_the_high_watermark()
+        self.set({"retention.bytes": 1})
+        self.until(lambda: self.copy()["start"] > 0)
+        self.assertLessEqual(self.copy()["start"], high)
+        self.fetch(self.copy()["end"])
+        self.until(lambda: self.copy()["start"] > high)
+
+    def test_a_restart_keeps_it(self):
+        self.set({"min.insync.replicas": 2})
+        self.lead()
+        high = self.produce(b"k", b"committed")
+        self.fetch(high)
+        self.produce(b"k", b"on one replica")
+        self.stop()
+        self.start()
+        self.lead(isr=[7], epoch=1)
+        answer = self.read()
+        self.assertEqual(answer["high_watermark"], high)
+        self.assertIn(b"committed", answer["records"])
+
+    def delete(self, offset, timeout_ms, client=None):
+        part = (client or self.client).ask("DeleteRecords", 2, timeout_ms=timeout_ms, topics=[
+            {"name": "assigned", "partitions": [{"partition_index": 0, "offset": offset}]}]
+            )["topics"][0]["partitions"][0]
+        return part["error_code"], part["low_watermark"]
+
+    def test_delete_records_waits_for_live_replicas(self):
+        self.lead()
+        for _ in range(5):
+            end = self.produce(b"k", b"v")
+        self.fetch(end)
+        self.assertEqual(self.delete(2, 50), (7, -1))
+        answers, other = [], self.connect()
+        waiting = threading.Thread(target=lambda: answers.append(self.delete(3, 60000, other)))
+        waiting.start()
+        self.until(lambda: self.fetch(end, start=2)["log_start_offset"] == 3)
+        self.assertEqual(answers, [])
+        self.fetch(end, start=3)
+        waiting.join()
+        self.assertEqual(answers, [(0, 3)])
+        self.controller.add(controller.record(17, "broker_registration_change", 3, fenced=1,
+                                              broker_id=1, broker_epoch=1))
+        self.assertEqual(self.delete(4, 60000), (0, 4))
+
+    def test_a_failed_internal_write_names_the_limit(self):
+        self.controller.topic = "__transaction_state"
+        self.controller.set("min.insync.replicas", 2, topic=self.controller.topic)
+        self.lead(isr=[7])
+
+        def is_named():
+            self.client.ask("InitProducerId", 4, transactional_id="x", transaction_timeout_ms=60000)
+            return "fewer replicas are in sync than min.insync.replicas" in self.member.tail()
+        self.until(is_named)
+
+
+class DamageTest(Case):
+    def flip(self, value):
+        """Restarts the node with one wrong bit in the record."""
+        self.stop()
+        path = self.segments()[0]
+        data = bytearray(path.read_bytes())
+        data[data.index(value)] ^= 1
+        path.write_bytes(data)
+        self.start()
+
+    def lead_with_damage(self, isr):
+        """Ten records, of which offset 4 is damaged. Returns the good log."""
+        self.lead(isr)
+        for i in range(10):
+            self.produce(b"k", b"value %d" % i)
+        good = self.fetch(0)["records"]
+        if 1 in isr:
+            self.fetch(10)
+        self.flip(b"value 4")
+        self.until(lambda: self.read()["error_code"] == 0)
+        return good
+
+    def hand_over(self):
+        """As the controller does for a lost folder."""
+        self.controller.wait(lambda c: c.folder == LOST)
+        with self.leader.changed:
+            self.leader.epoch = 1
+        self.change(leader=1, isr=[1])
+
+    def test_a_replica_does_not_pass_damage_that_another_can_repair(self):
+        self.lead_with_damage([7, 1])
+        self.controller.assign(7, 1, 3, isr=[7, 1])
+        third = {"replica_id": 3, "replica_epoch": 1}
+        self.until(lambda: len(self.copy()["followers"]) == 2)
+        self.fetch(10)
+        answer = self.read(0, replica_state=third)["records"]
+        self.assertEqual([each.offset for each in batch.split(answer)], [0, 1, 2, 3])
+        self.assertEqual(self.read(4, replica_state=third)["error_code"], 56)
+
+    def test_a_damaged_leader_hands_over_and_is_repaired(self):
+        good = self.lead_with_damage([7, 1])
+        self.assertEqual(self.read(4)["error_code"], 6)
+        self.assertIn("assigned partition 0 (offsets 4 to 4)",
+                      json.loads(self.page("/healthz"))["warning"])
+        self.assertRegex(self.page("/metrics"), r'leat_partition_damaged{.*"assigned".*} 1')
+        self.leader.take_over(good)
+        self.hand_over()
+        self.assertIn("damaged or missing on disk topic=assigned", self.member.tail())
+        self.controller.wait(lambda c: c.folder != LOST)
+        self.assertEqual(self.copy()["end"], 10)
+        self.assertNotIn("warning", json.loads(self.page("/healthz")))
+        self.stop()
+        self.assertEqual(b"".join(path.read_bytes() for path in self.segments())[:len(good)], good)
+
+    def test_nothing_is_truncated_that_the_leader_cannot_supply(self):
+        good = self.lead_with_damage([7, 1])
+        self.leader.take_over(good.replace(b"value 7", b"valve 7"))
+        self.read(4)
+        self.hand_over()
+        self.controller.wait(lambda c: c.folder != LOST)
+        self.assertEqual((self.copy()["end"], self.copy()["damage"]), (10, [4, 4]))
+        self.assertIn("cannot supply offset 7", self.member.tail())
+
+    def test_a_truncated_replica_cannot_be_elected_before_it_has_caught_up(self):
+        self.leader.take_over(self.lead_with_damage([7, 1]))
+        answer = self.leader.fetched
+
+        def only_probes(part):
+            return {**answer(part), **({"records": b""} if part["log_start_offset"] >= 0 else {})}
+        self.leader.fetched = only_probes
+        self.read(4)
+        self.hand_over()
+        self.until(lambda: self.copy()["end"] == 4)
+        self.member.kill()
+        self.start()
+        beats = len(self.controller.heartbeats)
+        self.controller.wait(lambda c: len(c.heartbeats) > beats + 12)
+        self.assertEqual(self.controller.folder, LOST)
+        self.leader.fetched = answer
+        self.controller.wait(lambda c: c.folder != LOST)
+        self.assertEqual(self.copy()["end"], 10)
+
+    def test_damage_is_skipped_only_when_no_replica_has_the_records(self):
+        self.lead_with_damage([7])
+        self.assertEqual(self.read(4)["error_code"], 6)  # broker 1 has not said what it has
+        self.assertIn(b"value 5", self.fetch(4)["records"])
+        self.assertEqual(self.copy()["damage"], [4, 4])
+
+    def test_damage_is_remembered_until_the_file_is_restored(self):
+        self.lead_with_damage([7])
+        self.read(4)
+        self.stop()
+        self.start()
+        self.assertIn("warning", json.loads(self.page("/healthz")))
+        self.flip(b"walue 4")
+        self.until(lambda: "warning" not in json.loads(self.page("/healthz")))
+
+
+class FollowerTest(Case):
+    def follow(self):
+        self.controller.assign(1, 7)
+        self.until(lambda: self.copy().get("end") == self.leader.end)
+
+    def test_segments_have_the_size_of_the_topic(self):
+        self.set({"segment.bytes": 1 << 20})
+        for _ in range(5):
+            self.leader.write(LARGE)
+        self.follow()
+        self.leader.forget(4)
+        self.until(lambda: self.copy()["start"] == 4)
+        self.stop()
+        self.assertEqual([int(path.stem) for path in self.segments()], [4])
+
+    def has(self, value):
+        try:
+            return any(value in path.read_bytes() for path in self.segments())
+        except FileNotFoundError:  # a compaction has replaced it
+            return True
+
+    def test_compaction_follows_the_topic_and_the_high_watermark(self):
+        self.set({"segment.bytes": 1 << 20, "cleanup.policy": "compact",
+                  "min.cleanable.dirty.ratio": 0.01})
+        self.leader.high = 0
+        for i in range(6):
+            self.leader.write(b"value %d" % i + LARGE)
+        self.follow()
+        self.leader.high = 3
+        self.until(lambda: self.has(b"value 4") and not self.has(b"value 0"))
+        self.assertTrue(self.has(b"value 2"))
+
+    def test_records_in_tiered_storage(self):
+        self.leader.write(b"a")
+        self.leader.fetch_errors = [109] * 1000
+        self.controller.assign(1, 7)
+        self.until(lambda: self.copy().get("fetch_error") == 109)
+        self.assertRegex(self.member.tail(), "ERROR.*assigned-0 cannot be copied.*tiered storage")
+        self.until(lambda: "are in tiered storage" in command.run(
+            self.member.address, "cluster", "status", "--format", "json").out)
+
+    def test_a_fetch_names_only_what_has_changed(self):
+        busy = self.leader.only = (WIDE_ID, 3)
+        self.add_wide(1, 7)
+        self.leader.wait(lambda it: len(it.session) == WIDE and it.requests[-1][1] == [])
+        begun = len(self.leader.requests)
+        self.leader.write(b"a")
+        self.leader.wait(lambda it: it.session[busy]["fetch_offset"] == 1)
+        self.change(WIDE_ID, 5, leader=7)
+        self.leader.wait(lambda it: len(it.session) == WIDE - 1)
+        self.assertEqual([each[1:] for each in self.leader.requests[begun:] if any(each[1:])],
+                         [([busy], []), ([], [(WIDE_ID, 5)])])
+
+        with self.leader.changed:  # the leader loses the session
+            self.leader.session_epoch = -1
+        self.leader.write(b"b")
+        self.leader.wait(lambda it: it.session.get(busy, {}).get("fetch_offset") == 2
+                         and len(it.session) == WIDE - 1 and it.session_id == 2)
+
+
+class LeaderSessionTest(Case):
+    def setUp(self):
+        super().setUp()
+        self.follower = self.connect()
+        self.session = {"session_id": 0, "session_epoch": 0}
+        self.add_wide(7, 1)
+        self.until(lambda: ["high" in each for each in self.member.report("?topics=1")["copies"]]
+                   == [True] * WIDE)
+        self.assertEqual(len(self.turn(*(self.wanted(0, i) for i in range(WIDE)))), WIDE)
+
+    def turn(self, *parts, wait_ms=0):
+        """The partitions of the answer, by index."""
+        answer = self.follower.ask(
+            "Fetch", 18, replica_state={"replica_id": 1, "replica_epoch": 1}, max_wait_ms=wait_ms,
+            min_bytes=1, topics=[{"topic_id": WIDE_ID, "partitions": parts}], **self.session)
+        self.assertEqual(answer["error_code"], 0)
+        self.assertNotEqual(answer["session_id"], 0)
+        self.session = {"session_id": answer["session_id"],
+                        "session_epoch": self.session["session_epoch"] + 1}
+        return {part["partition_index"]: part for topic in answer["responses"]
+                for part in topic["partitions"]}
+
+    def reads(self):
+        lines = self.page("/metrics/kafka").splitlines()
+        return next(line for line in lines if "totalfetchrequests" in line and '"wide"' in line)
+
+    def test_idle_partitions_are_not_read(self):
+        before = self.reads()
+        for _ in range(3):
+            self.assertEqual(self.turn(wait_ms=1), {})
+        self.assertEqual(self.reads(), before)
+
+    def test_a_record_ends_the_wait(self):
+        answers = []
+        waiting = threading.Thread(target=lambda: answers.append(self.turn(wait_ms=600000)))
+        waiting.start()
+        self.produce(b"k", b"news", WIDE_ID, 3)
+        waiting.join()
+        self.assertEqual([(index, b"news" in part["records"])
+                          for index, part in answers[0].items()], [(3, True)])
+        self.assertEqual(self.turn(self.wanted(1, 3))[3]["high_watermark"], 1)
+        self.assertEqual(self.turn(), {})
+
+        self.client.ask("DeleteRecords", 2, timeout_ms=0, topics=[
+            {"name": "wide", "partitions": [{"partition_index": 3, "offset": 1}]}])
+        self.assertEqual(self.turn(wait_ms=600000)[3]["log_start_offset"], 1)
+
+    def test_another_leader_ends_the_wait(self):
+        self.change(WIDE_ID, 5, leader=1)
+        self.assertEqual({index: part["error_code"]
+                          for index, part in self.turn(wait_ms=600000).items()}, {5: 6})
+        self.stop()  # with resting partitions
+
+
+if __name__ == "__main__":
+    unittest.main()
