@@ -107,6 +107,8 @@ struct report {
     admin_topics_fn fn;
     void *arg;
     struct text texts[FAMILY_COUNT];
+    int64_t sums[FAMILY_COUNT]; /* unless is_whole: of the partitions of the current topic */
+    bool has_sum[FAMILY_COUNT];
     uint64_t partition_count;
     uint64_t offline_count;
     bool is_whole;       /* a line for each partition */
@@ -130,7 +132,8 @@ struct report {
     struct group_offset *offsets;
     size_t offset_count;
     size_t offset;
-    struct slice sum_topic; /* of the offsets so far; null: none */
+    struct slice sum_topic;    /* of the offsets so far; null: none */
+    struct slice summed_topic; /* likewise, also if their lag is not known */
     int64_t sum_committed;
     int64_t sum_lag;
     int64_t topic_count; /* of the group that is being asked, as the next two */
@@ -179,6 +182,11 @@ static void add_line(struct report *report, enum family family, const struct lab
     struct text *out = &report->texts[family];
     if (!name[0])
         return;
+    if (!report->is_whole && labels->partition >= 0) {
+        report->sums[family] += value;
+        report->has_sum[family] = family != FAMILY_LEADER;
+        return;
+    }
     text_add_format(out, "%s{", name);
     if (labels->group.data)
         add_label(out, names[report->names][0], broker_account_id_plain(labels->group));
@@ -199,12 +207,27 @@ static void add_line(struct report *report, enum family family, const struct lab
     text_add_format(out, "} %" PRId64 "\n", value);
 }
 
+/* The sums keep the names of their families, so that queries with sum() work at any size. */
+static void add_partition_sums(struct report *report, const struct labels *labels)
+{
+    for (size_t i = 0; !report->is_whole && i < FAMILY_COUNT; i++) {
+        if (report->has_sum[i])
+            add_line(report, (enum family)i, labels, report->sums[i]);
+        report->sums[i] = 0;
+        report->has_sum[i] = false;
+    }
+}
+
 /* --- the end ---------------------------------------------------------------------------------- */
 
 static void add_totals(const struct report *report, struct text *out)
 {
     size_t topics = broker_topic_count(report->core);
     uint64_t count = report->partition_count, offline = report->offline_count;
+    exposition_gauge(out, "leat_metrics_by_partition",
+                     "1: each partition has its own series. 0: there are too many partitions, and "
+                     "their series are sums by topic.",
+                     report->is_whole);
     if (report->names == ADMIN_TOPICS_LEAT) {
         exposition_gauge(out, "leat_topics", "Topics.", topics);
         exposition_gauge(out, "leat_partitions", "Partitions of all topics.", count);
@@ -270,8 +293,10 @@ static void report_end(struct report *report)
 /* What the group has in one topic. */
 static void add_sums(struct report *report)
 {
-    struct labels labels = {report->list.groups[report->group].group_id, report->sum_topic, -1};
-    if (!labels.topic.data)
+    struct labels labels = {report->list.groups[report->group].group_id, report->summed_topic, -1};
+    add_partition_sums(report, &labels);
+    report->summed_topic = SLICE_NULL;
+    if (!report->sum_topic.data)
         return;
     if (!report->is_lag_partial) {
         add_line(report, FAMILY_COMMITTED_SUM, &labels, report->sum_committed);
@@ -309,11 +334,12 @@ static void offset_next(struct report *report)
         const struct broker_topic *topic = broker_look_topic(report->core, offset->topic);
         struct broker_partition *partition =
             topic ? broker_partition_at(topic, offset->partition) : NULL;
-        if (!slice_equal(offset->topic, report->sum_topic))
+        if (!slice_equal(offset->topic, report->summed_topic))
             add_sums(report);
         if (offset->offset < 0 || !topic || (uint32_t)offset->partition >= topic->partition_count)
             continue;
         add_line(report, FAMILY_COMMITTED, &labels, offset->offset);
+        report->summed_topic = offset->topic;
         report->is_lag_partial |= !partition;
         if (!partition)
             continue;
@@ -395,7 +421,7 @@ static void consumers_are_described(struct broker_call *call)
 
 static void group_next(struct report *report)
 {
-    if (report->group == report->list.count || !report->is_whole) {
+    if (report->group == report->list.count) {
         report_end(report);
         return;
     }
@@ -519,6 +545,7 @@ static void topic_finish(struct report *report)
         {FAMILY_APPENDS_FAILED, used->appends_failed},
         {FAMILY_READS_FAILED, used->reads_failed},
     };
+    add_partition_sums(report, &labels);
     add_line(report, FAMILY_MESSAGES, &labels, report->message_count);
     for (size_t i = 0; i < COUNT_OF(all); i++)
         add_line(report, all[i].family, &labels, (int64_t)all[i].value);
@@ -536,10 +563,8 @@ static void topic_begin(struct report *report, const struct broker_topic *topic)
         report->partition_count += partition != NULL;
         report->offline_count += partition && broker_partition_is_offline(partition);
     }
-    if (report->is_whole) {
-        add_line(report, FAMILY_PARTITIONS, &labels, (int64_t)topic->partition_count);
-        add_line(report, FAMILY_TOPIC_REPLICAS, &labels, replica_count(report->core, topic));
-    }
+    add_line(report, FAMILY_PARTITIONS, &labels, (int64_t)topic->partition_count);
+    add_line(report, FAMILY_TOPIC_REPLICAS, &labels, replica_count(report->core, topic));
 }
 
 /* Of a partition that another broker leads, only the damage of this node's replica is reported. */
@@ -558,15 +583,15 @@ static void topic_next(struct report *report)
 {
     for (;;) {
         const struct broker_topic *old = report->topic;
-        if (old && report->is_whole)
+        if (old)
             followed_skip(report);
-        if (old && report->is_whole && (uint32_t)report->partition < old->partition_count) {
+        if (old && (uint32_t)report->partition < old->partition_count) {
             report->state = (struct broker_partition_state){.call.done = partition_is_known};
             broker_partition_state(report->core, old->partitions[report->partition],
                                    &report->state);
             return;
         }
-        if (old && report->is_whole)
+        if (old)
             topic_finish(report);
         const struct broker_topic *topic =
             broker_look_topic_after(report->core, old ? old->name : SLICE_NULL);

@@ -6,7 +6,7 @@
 #include "broker/broker.h"
 
 enum admin_topics_limit {
-    /* With more partitions than this, what would be a line each is left out. */
+    /* With more partitions than this, the values of each topic's partitions are added up. */
     ADMIN_TOPICS_PARTITIONS_MAX = 2000,
 };
 

@@ -86,6 +86,29 @@ class LagTest(MonitoringCase):
         self.assertCountEqual(offsets, [0, 1, 2])
 
 
+class ManyPartitionsTest(MonitoringCase):
+    def test_metrics_become_sums_by_topic_and_group(self):
+        topic = self.make_topic(3)
+        for partition in range(3):
+            self.write(topic, partition, 10)
+        self.commit("billing", topic, {0: 1, 2: 4})
+        self.assertEqual(self.metrics()["leat_metrics_by_partition", ()], 1)
+        self.make_topic(2000)
+        found = self.metrics() | self.metrics("/metrics/kafka") | self.metrics("/public_metrics")
+        of_topic = (("topic", topic),)
+        for series, value in (
+                (("leat_metrics_by_partition", ()), 0),
+                (("leat_partition_high_watermark", of_topic), 30),
+                (("leat_partition_damaged", of_topic), 0),
+                (("leat_group_lag", (("group", "billing"), *of_topic)), 15),
+                (("leat_group_committed_offset", (("group", "billing"), *of_topic)), 5),
+                (("kafka_topic_partitions", of_topic), 3),
+                (("kafka_consumergroup_lag_sum", (("consumergroup", "billing"), *of_topic)), 15),
+                (("redpanda_kafka_consumer_group_lag_sum", (("redpanda_group", "billing"),)), 15)):
+            self.assertEqual(found.get(series), value, series)
+        self.assertFalse([name for name, labels in found if "partition" in dict(labels)])
+
+
 class RatesTest(MonitoringCase):
     def written(self):
         """The records of each topic that the history has counted, once it has counted some."""
