@@ -1,5 +1,6 @@
 """The lag of groups, rates of topics and metrics agree with what was written and read."""
 # SPDX-License-Identifier: Apache-2.0
+import base64
 import json
 import time
 import unittest
@@ -12,6 +13,7 @@ from lib import case
 from lib import command
 from lib import exposition
 from lib import flex
+from lib import leatd
 from lib import sql
 
 TIMEOUT_S = 60 * case.SLOWER
@@ -84,6 +86,40 @@ class LagTest(MonitoringCase):
         offsets = [value for (name, labels), value in self.metrics().items()
                    if name == "leat_group_committed_offset" and ("topic", topic) in labels]
         self.assertCountEqual(offsets, [0, 1, 2])
+
+
+class AccountsTest(unittest.TestCase):
+    def test_the_lag_of_a_group_is_in_the_topic_of_its_account(self):
+        port, kafka_port, nats_port = (leatd.free_port() for _ in range(3))
+        server = leatd.Server(listens=False, config=f"""
+            listen: "127.0.0.1:{nats_port}"\nhttp: "127.0.0.1:{port}"
+            accounts {{ SHOP {{ users: [ {{ user: ann, password: s }} ] }} }}
+            kafka {{ listeners: "SASL_PLAINTEXT://127.0.0.1:{kafka_port}"
+                     group.initial.rebalance.delay.ms: 0
+                     sasl.enabled.mechanisms: PLAIN, users {{ root: s }} }}""")
+        self.addCleanup(server.close)
+        server.start()
+
+        def ask(user, path, body=None):
+            login = {"Authorization": "Basic " + base64.b64encode(user + b":s").decode()}
+            request = urllib.request.Request(f"http://127.0.0.1:{port}/api/v1/{path}", body, login)
+            with urllib.request.urlopen(request, timeout=TIMEOUT_S) as answer:
+                return answer.read()
+        for user, count in ((b"root", 1), (b"ann", 3)):
+            ask(user, "topics/create?topic=orders&partitions=1", b"")
+            for _ in range(count):
+                ask(user, "publish?topic=orders", b"x")
+        consumer = confluent_kafka.Consumer({
+            "bootstrap.servers": f"127.0.0.1:{kafka_port}", "group.id": "g",
+            "security.protocol": "sasl_plaintext", "sasl.mechanisms": "PLAIN",
+            "sasl.username": "ann", "sasl.password": "s", "enable.auto.commit": False,
+            "auto.offset.reset": "earliest"})
+        self.addCleanup(consumer.close)
+        consumer.subscribe(["orders"])
+        self.assertIsNotNone(consumer.poll(TIMEOUT_S))
+        query = b'{"sql": "SELECT topic, lag FROM sys.lag"}'
+        self.assertEqual(json.loads(ask(b"ann", "sql", query)), {"topic": "orders", "lag": 3})
+        self.assertEqual(json.loads(ask(b"ann", "groups/why?group=g&watch=100"))["lag"], 3)
 
 
 class ManyPartitionsTest(MonitoringCase):
