@@ -22,7 +22,7 @@ struct world {
     struct budget budget;
     struct reactor *reactor;
     struct admin *admin;
-    struct admin_page list[4];
+    struct admin_page list[5];
     struct admin_pages pages;
     struct admin_call *waiting; /* nobody has answered it yet */
     struct sockaddr_storage address;
@@ -101,6 +101,7 @@ static int setup(void **state)
     world->list[2] =
         (struct admin_page){.path = "/later", .fn = later, .arg = world, .rules = ADMIN_OPEN};
     world->list[3] = (struct admin_page){.path = "/echo/deep", .fn = pieces, .rules = ADMIN_OPEN};
+    world->list[4] = (struct admin_page){.path = "/unruled", .fn = pieces};
     world->pages = (struct admin_pages){.pages = world->list, .count = COUNT_OF(world->list)};
     admin_add(world->admin, &world->pages);
     address->sin_family = AF_INET;
@@ -183,6 +184,12 @@ static void test_pieces(void **state)
     ask(world, "GET /pieces?broken HTTP/1.1\r\n" HEAD, "1,2\n\r\n"); /* without the last chunk */
 }
 
+static void test_a_page_without_a_rule_is_refused(void **state)
+{
+    const char *got = ask(*state, "GET /unruled HTTP/1.1\r\n" HEAD, "no access rule\n");
+    assert_non_null(strstr(got, " 403 "));
+}
+
 static void test_old_clients(void **state)
 {
     ask(*state, "GET /pieces HTTP/1.0\r\n" HEAD, "\r\n\r\na,b\n1,2\n");
@@ -260,6 +267,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_chunked_bodies, setup, teardown),
         cmocka_unit_test_setup_teardown(test_absolute_targets, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pieces, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_page_without_a_rule_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(test_old_clients, setup, teardown),
         cmocka_unit_test(test_refused),
         cmocka_unit_test_setup_teardown(test_own_pages_may_change, setup, teardown),

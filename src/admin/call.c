@@ -82,7 +82,9 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
 void admin_call_start(struct admin_call *call)
 {
     const struct admin_options *options = &call->conn->admin->options;
-    if ((call->page->rules & ADMIN_KNOWN) && options->login)
+    if (!(call->page->rules & (ADMIN_KNOWN | ADMIN_OPEN)))
+        admin_answer(call, 403, SLICE_LITERAL("this page has no access rule\n"));
+    else if ((call->page->rules & ADMIN_KNOWN) && options->login)
         options->login(options->login_arg, admin_http_field(&call->request, "authorization"), call);
     else
         admin_admit(call, security_principal_ref(call->principal));

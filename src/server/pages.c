@@ -477,7 +477,7 @@ void server_pages_init(struct server_pages *pages, const struct server_pages_opt
             .content_type = all[i].content_type,
             .fn = is_open ? all[i].fn : pass_gate,
             .arg = is_open ? (void *)pages : &pages->gates[i],
-            .rules = is_open ? 0 : ADMIN_KNOWN,
+            .rules = is_open ? ADMIN_OPEN : ADMIN_KNOWN,
             .act = {.operation = is_open ? NULL : "describe", .resource = "page", .is_read = true},
         };
     }
