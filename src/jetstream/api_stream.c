@@ -300,7 +300,8 @@ static bool fits(const struct jetstream_request *request,
     const struct broker_topic *topic = topic_of(account, config->name);
     bool is_new = !jetstream_stream_find(account, config->name);
     int64_t max = account->limits.streams_max;
-    if (!jetstream_reserved_check(request, config, fault))
+    if (!jetstream_reserved_check(request, config, fault) ||
+        !jetstream_reserved_fits(account, config, fault))
         return false;
     if (is_taken(account, config)) {
         jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_SUBJECT_OVERLAP);

@@ -4,6 +4,7 @@
 
 #include "base/subject.h"
 #include "broker/mandate.h"
+#include "broker/topic_name.h"
 #include "jetstream/stream.h"
 
 bool jetstream_reserved_bind(const struct jetstream_stream_config *config, struct text *out)
@@ -18,6 +19,23 @@ bool jetstream_reserved_bind(const struct jetstream_stream_config *config, struc
     return count == config->subject_count;
 }
 
+bool jetstream_reserved_fits(const struct jetstream_account *account,
+                             const struct jetstream_stream_config *config,
+                             struct jetstream_fault *fault)
+{
+    bool has_binding = account == account->js->global &&
+                       broker_topic_name_judge(config->name) == BROKER_TOPIC_NAME_OK;
+    for (size_t i = 0; has_binding && i < config->subject_count; i++) {
+        struct slice subject = config->subjects[i];
+        if (broker_binding_is_reserved(subject) || !memchr(subject.data, ',', subject.size))
+            continue;
+        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                               "subjects of a stream in the account $G cannot contain a comma");
+        return false;
+    }
+    return true;
+}
+
 bool jetstream_reserved_merge(struct jetstream_stream_config *config,
                               const struct broker_binding *binding)
 {
@@ -28,7 +46,7 @@ bool jetstream_reserved_merge(struct jetstream_stream_config *config,
     size_t bound = 0;
     if (!subjects)
         return false;
-    /* Reserved subjects keep their places, and those of the binding fill the others. */
+    /* Reserved subjects keep their positions; the binding's filters fill the rest. */
     for (size_t i = 0; i < config->subject_count || bound < bound_count; i++) {
         if (i < config->subject_count && broker_binding_is_reserved(config->subjects[i])) {
             subjects[count++] = config->subjects[i];

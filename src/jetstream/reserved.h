@@ -10,6 +10,10 @@
 
 /* Adds the value of nats.subjects. False: it leaves out reserved subjects. */
 bool jetstream_reserved_bind(const struct jetstream_stream_config *config, struct text *out);
+/* Whether the value of nats.subjects can hold the subjects: a comma would split one in two. */
+NODISCARD bool jetstream_reserved_fits(const struct jetstream_account *account,
+                                       const struct jetstream_stream_config *config,
+                                       struct jetstream_fault *fault);
 /* Combines the subjects of a stored configuration with the topic's binding, which may be NULL and
  * may have been changed by a Kafka client. False: out of memory. */
 NODISCARD bool jetstream_reserved_merge(struct jetstream_stream_config *config,

@@ -321,7 +321,7 @@ static bool is_ack(struct slice reply)
 }
 
 /* Gives an answer to the client that asked, through each import that the request has passed. False:
- * nobody takes it. */
+ * the client has no subscription for it. */
 static bool send_answer(struct nats_core *home, struct nats_message *message)
 {
     struct slice to = nats_conn_address(message);

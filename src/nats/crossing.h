@@ -23,10 +23,11 @@ bool nats_crossing_vouch(struct nats_conn *conn, const struct nats_message *mess
 struct buf *nats_crossing_sign(struct nats_conn *conn, struct wire_nats_request *request,
                                struct buf *buf);
 /* Publishes a message of the server itself in an account other than $G, and wherever it is imported
- * or answers a request. False: nobody takes it. */
+ * or answers a request. False: it has no subscriber. */
 bool nats_crossing_publish(struct nats_core *home, struct nats_message *message);
 /* If the subject is the reply subject of a request from another account that this core remembers,
- * replaces both with those of the client that asked. The text is valid until the next publish. */
+ * replaces both arguments with the requester's account and reply subject. The text is valid until
+ * the next publish. */
 bool nats_crossing_asker(struct nats_core *home, uint32_t *account, struct slice *subject);
 /* Delivers an answer from another core to the account that asked. False: message is no answer. */
 bool nats_crossing_answer(struct nats_core *home, struct nats_message *message);

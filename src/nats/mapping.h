@@ -19,7 +19,7 @@ NODISCARD enum err nats_mapping_add(struct nats_config *config, struct nats_mapp
  * no mapping matches. */
 bool nats_mapping_apply(const struct nats_mapping *list, struct slice subject, uint64_t random,
                         struct text *out);
-/* The same for an account's mappings and the one that a JetStream domain adds to every account:
+/* Like nats_mapping_apply(), with the mapping that a JetStream domain adds to every account:
  * "$JS.<domain>.API.x" becomes "$JS.API.x", or "x" for the subjects of buckets. */
 bool nats_mapping_find(struct nats_core *home, const struct nats_mapping *list,
                        struct slice subject, struct text *out);

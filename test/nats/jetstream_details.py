@@ -111,6 +111,13 @@ class Details(jetstream.StreamCase):
         taken = self.js.api("STREAM.CREATE.TWO", {"name": "TWO", "subjects": ["_INBOX.audit.x"]})
         self.assertEqual(taken["error"]["err_code"], 10065)
 
+    def test_a_comma_does_not_split_a_subject(self):
+        answer = self.js.api("STREAM.CREATE.COMMA", {"name": "COMMA", "subjects": ["a,b"]})
+        if jetstream.IS_ORIGINAL:
+            self.assertEqual(answer["config"]["subjects"], ["a,b"])
+        else:
+            self.assertIn("comma", answer["error"]["description"])
+
     def test_a_stream_captures_its_own_refusals(self):
         self.stream("SELF", max_msg_size=200)
         self.js.send(b"PUB SELF SELF 201\r\n%s\r\n" % bytes(201) * 300)
