@@ -26,6 +26,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/data_format.h"
 #include "base/text.h"
 #include "store/log.h"
 
@@ -336,6 +337,10 @@ static void list_run(struct core_work *work)
         error = os->ops->stat(os, path, &stat);
         file->size = error == 0 ? stat.size_bytes : 0;
     }
+    struct os_stat format;
+    (void)snprintf(path, sizeof(path), "%s/" DATA_FORMAT_FILE, backup->store->dir);
+    if (os->ops->stat(os, path, &format) == 0)
+        file_add(&backup->files, format.size_bytes, DATA_FORMAT_FILE);
     backup->err = error < 0 ? err_from_errno(-error) : ERR_OK;
     if (backup->files.failed || backup->names.failed)
         backup->err = ERR_NO_MEMORY;

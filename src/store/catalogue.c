@@ -6,7 +6,9 @@
 // through all files and starts. Each start writes to a file of its own, from its first change on.
 // snapshot-<n> holds what changes-<m>, m < n, amount to; its head's body_size is the sequence of
 // the first group of changes-<n>. Its groups count from 1; the last has no entries, and a body of 8
-// bytes: how many entries the others have.
+// bytes: how many entries the others have. copy-of-changes-<n> and copy-of-snapshot-<n> have the
+// same bytes as their originals (catalogue_pair.c), and <dir>.end names the last change
+// (catalogue_end.c).
 //
 // Rules.
 // 1. One group of changes is in flight; so a gap in the sequence is damage, its end may be torn.
@@ -20,8 +22,11 @@
 // 5. A failed sync of changes or names ends the catalogue until a restart. Its group is cut off:
 //    the page cache may have it as if it were on the disk. A start that read it there would build
 //    on what the next loss of power takes away.
+// 6. A group is durable in the original, then in the copy, and then it is done. If only the copy
+//    fails, the change succeeds, and a snapshot replaces both files.
 #include "store/catalogue.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -169,7 +174,8 @@ enum err catalogue_open(struct core *core, const char *dir, struct catalogue **o
         return ERR_NO_MEMORY;
     catalogue->core = core;
     catalogue->os = core_os(core);
-    catalogue->dir_fd = catalogue->file.fd = catalogue->snap.fd = -1;
+    catalogue->dir_fd = catalogue->end_fd = catalogue->snap.fd = -1;
+    catalogue->file = (struct catalogue_file){.fds = {-1, -1}};
     while (catalogue->run == 0)
         catalogue->os->ops->random(catalogue->os, &catalogue->run, sizeof(catalogue->run));
     map_init(&catalogue->map, core_random(core));
@@ -185,6 +191,16 @@ enum err catalogue_open(struct core *core, const char *dir, struct catalogue **o
         diag_set(diag, "catalogue %s: %s", dir, err_text(err));
     else
         err = catalogue_load(catalogue, diag);
+    if (err == ERR_CORRUPT && diag) {
+        const struct diag why = *diag;
+        diag_set(
+            diag,
+            "the server has lost its catalogue or a part of it, in %s: %s. Nothing was changed. "
+            "Restore catalogue/ if a current copy exists, or else the whole data folder from a "
+            "backup. Otherwise start once with --recover catalogue: the records stay, in topics "
+            "named recovered-ID, and settings, users and ACLs are lost",
+            dir, why.text);
+    }
     if (err != ERR_OK) {
         catalogue_free(catalogue);
         return err;
@@ -204,7 +220,9 @@ void catalogue_free(struct catalogue *catalogue)
     struct os *os = catalogue->os;
     catalogue_clear(catalogue);
     text_deinit(&catalogue->snap.body);
-    int fds[] = {catalogue->file.fd, catalogue->snap.fd, catalogue->dir_fd};
+    catalogue_flaws_free(catalogue);
+    int fds[] = {catalogue->file.fds[CATALOGUE_ORIGINAL], catalogue->file.fds[CATALOGUE_COPY],
+                 catalogue->snap.fd, catalogue->dir_fd, catalogue->end_fd};
     for (size_t i = 0; i < COUNT_OF(fds); i++) {
         if (fds[i] >= 0)
             os->ops->close(os, fds[i]);
@@ -232,6 +250,15 @@ void catalogue_fail(struct catalogue *catalogue)
     log_error(core_logger(catalogue->core), "store",
               "catalogue offline until a restart: a write or sync failed dir=%s", catalogue->dir);
     core_task_post_end(catalogue->core, &catalogue->task, 0);
+}
+
+void catalogue_copy_failed(struct catalogue *catalogue, enum err err)
+{
+    if (!catalogue->is_copy_incomplete)
+        log_warn(core_logger(catalogue->core), "store",
+                 "cannot write the catalogue's second copy, will be tried again error=%s dir=%s",
+                 err_name(err), catalogue->dir);
+    catalogue->is_copy_incomplete = true;
 }
 
 /* --- changes --- */
@@ -265,25 +292,29 @@ static void group_take(struct catalogue *catalogue)
 
 static void file_close(struct os *os, struct catalogue_file *file)
 {
-    if (file->fd >= 0)
-        os->ops->close(os, file->fd);
-    file->fd = -1;
+    for (size_t i = 0; i < CATALOGUE_ROLE_COUNT; i++) {
+        if (file->fds[i] >= 0)
+            os->ops->close(os, file->fds[i]);
+        file->fds[i] = -1;
+    }
 }
 
 /* On the helper. */
-static enum err group_write(struct catalogue_commit *commit, struct os *os)
+static enum err group_write(struct catalogue_commit *commit, struct os *os,
+                            enum catalogue_role role)
 {
     struct journal_writer *writer = &commit->writer;
     struct catalogue_file *file = &commit->file;
+    int fd = file->fds[role];
     uint8_t file_head[JOURNAL_HEAD_SIZE];
     uint8_t group_head[JOURNAL_HEAD_SIZE];
     uint64_t end = file->used + JOURNAL_GROUP_BLOCK + journal_group_size(commit->body_size) +
                    CATALOGUE_RESERVE_BYTES;
-    if (end > file->reserved &&
-        os->ops->reserve(os, file->fd, file->used, end + CATALOGUE_RESERVE_BYTES - file->used) == 0)
-        file->reserved = end + CATALOGUE_RESERVE_BYTES; /* else there is what was reserved before */
+    if (role == CATALOGUE_ORIGINAL && end > file->reserved &&
+        os->ops->reserve(os, fd, file->used, end + CATALOGUE_RESERVE_BYTES - file->used) == 0)
+        file->reserved = end + CATALOGUE_RESERVE_BYTES; /* else the earlier reserve remains */
     commit->head.number = file->number;
-    journal_writer_init(writer, os, file->fd, file->used);
+    journal_writer_init(writer, os, fd, file->used);
     if (file->used == 0) {
         struct journal_head head = commit->head;
         head.magic = JOURNAL_MAGIC_CHANGES;
@@ -303,9 +334,9 @@ static enum err group_write(struct catalogue_commit *commit, struct os *os)
     }
     journal_writer_pad(writer, sizeof(group_head) + commit->body_size);
     enum err err = journal_writer_flush(writer);
-    if (err == ERR_OK && os->ops->fdatasync(os, file->fd) < 0) {
+    if (err == ERR_OK && os->ops->fdatasync(os, fd) < 0) {
         err = ERR_OFFLINE;
-        (void)os->ops->truncate(os, file->fd, file->used);
+        (void)os->ops->truncate(os, fd, file->used);
     }
     return err;
 }
@@ -321,8 +352,13 @@ static enum err new_file_write(struct catalogue_commit *commit, struct os *os)
     int fd = os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_EXCLUSIVE);
     enum err err = fd < 0 ? err_from_errno(-fd) : ERR_OK;
     if (err == ERR_OK) {
-        commit->file = (struct catalogue_file){.fd = fd, .number = commit->number_new};
-        err = group_write(commit, os);
+        commit->file = (struct catalogue_file){.fds = {fd, -1}, .number = commit->number_new};
+        /* on a full disk the reserve of the old file is worth more than a snapshot */
+        if (old.reserved > old.used &&
+            os->ops->reserve(os, fd, 0, CATALOGUE_RESERVE_BYTES) == -ENOSPC)
+            err = ERR_DISK_FULL;
+        else
+            err = group_write(commit, os, CATALOGUE_ORIGINAL);
         if (err == ERR_OK && os->ops->fsync(os, catalogue->dir_fd) < 0)
             err = ERR_OFFLINE;
         if (err == ERR_OK) {
@@ -337,6 +373,37 @@ static enum err new_file_write(struct catalogue_commit *commit, struct os *os)
     return err;
 }
 
+/* Call when the group is durable in the original. */
+static enum err copy_write(struct catalogue_commit *commit, struct os *os)
+{
+    struct catalogue *catalogue = CONTAINER_OF(commit, struct catalogue, commit);
+    struct catalogue_file *file = &commit->file;
+    bool is_new = file->fds[CATALOGUE_COPY] < 0;
+    if (is_new) {
+        const char *kind = catalogue_pair_kind(false, CATALOGUE_COPY);
+        char *path = catalogue_path(catalogue->dir, kind, file->number);
+        if (!path)
+            return ERR_NO_MEMORY;
+        int fd = os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
+        free(path);
+        if (fd < 0)
+            return err_from_errno(-fd);
+        file->fds[CATALOGUE_COPY] = fd;
+    }
+    enum err err = group_write(commit, os, CATALOGUE_COPY);
+    return err == ERR_OK && is_new && os->ops->fsync(os, catalogue->dir_fd) < 0 ? ERR_IO : err;
+}
+
+static enum err original_write(struct catalogue_commit *commit, struct os *os)
+{
+    if (commit->is_new_wanted) {
+        enum err err = new_file_write(commit, os);
+        if (err == ERR_OK || err == ERR_OFFLINE || commit->file.fds[CATALOGUE_ORIGINAL] < 0)
+            return err;
+    }
+    return group_write(commit, os, CATALOGUE_ORIGINAL);
+}
+
 static void commit_run(struct core_work *work)
 {
     struct catalogue_commit *commit = CONTAINER_OF(work, struct catalogue_commit, work);
@@ -348,20 +415,18 @@ static void commit_run(struct core_work *work)
             crc = crc32c(crc, item->bytes, catalogue_item_size(item));
     }
     commit->head.crc = crc;
-    commit->err = ERR_OK;
-    if (commit->is_new_wanted) {
-        commit->err = new_file_write(commit, os);
-        if (commit->err == ERR_OK || commit->err == ERR_OFFLINE || commit->file.fd < 0)
-            return;
-    }
-    commit->err = group_write(commit, os);
+    commit->err = original_write(commit, os);
+    if (commit->err != ERR_OK)
+        return;
+    commit->copy_err = copy_write(commit, os);
+    catalogue_end_put(CONTAINER_OF(commit, struct catalogue, commit), &commit->head);
 }
 
 static void commit_prepare(struct catalogue *catalogue)
 {
     struct catalogue_commit *commit = &catalogue->commit;
-    commit->is_new_wanted =
-        catalogue->file.fd < 0 || catalogue->snap.state == CATALOGUE_SNAP_WANTED;
+    commit->is_new_wanted = catalogue->file.fds[CATALOGUE_ORIGINAL] < 0 ||
+                            catalogue->snap.state == CATALOGUE_SNAP_WANTED;
     commit->number_new = catalogue->number_next;
     if (commit->is_new_wanted)
         catalogue->number_next++;
@@ -477,8 +542,8 @@ void catalogue_release(struct catalogue *catalogue)
 
 bool catalogue_cut_has(const struct catalogue_cut *cut, const char *name, uint64_t *out_size)
 {
-    uint64_t changes = catalogue_number(name, "changes");
-    uint64_t snapshot = catalogue_number(name, "snapshot");
+    uint64_t changes = catalogue_pair_number(name, false);
+    uint64_t snapshot = catalogue_pair_number(name, true);
     *out_size = changes > 0 && changes == cut->changes ? cut->changes_size : UINT64_MAX;
     return (snapshot > 0 && snapshot == cut->snapshot) ||
            (changes > 0 && changes >= cut->snapshot && changes < cut->number_next);
@@ -504,6 +569,8 @@ static void commit_done(struct core *core, struct core_work *work)
         catalogue->sequence_next++;
         /* before the changes are applied: a snapshot that begins now is without them */
         catalogue_snap_maintain(catalogue, is_new);
+        if (commit->copy_err != ERR_OK)
+            catalogue_copy_failed(catalogue, commit->copy_err);
         catalogue->changes_bytes += size;
         catalogue->changes_count += is_new;
     } else if (commit->err == ERR_OFFLINE) {

@@ -4,13 +4,20 @@
 
 #include "store/store.h"
 
+/* The path of the catalogue's folder with this suffix is the file that records its last change. */
+#define CATALOGUE_END_SUFFIX ".end"
+
 struct catalogue;
 
 /* Reads snapshot and changes from dir (<data>/catalogue); makes it when there is none. What a crash
- * tore at the end is cut; damage elsewhere is ERR_CORRUPT with words, unless the snapshot before is
- * still there with all changes since. Lives on core 0. */
+ * tore at the end is cut. Other damage and a lost tail are ERR_CORRUPT with words, unless the
+ * file's copy, or the snapshot before with all changes since, has what is missing. Changes no file.
+ * Lives on core 0. */
 NODISCARD enum err catalogue_open(struct core *core, const char *dir, struct catalogue **out,
                                   struct diag *diag);
+/* Repairs the files that catalogue_open() found damaged, and creates missing copies. Call before
+ * the reactor runs. A failure is logged; the next snapshot replaces the files then. */
+void catalogue_repair(struct catalogue *catalogue);
 /* Changes not yet done are forgotten, without a call of done. */
 void catalogue_close(struct catalogue *catalogue);
 
@@ -30,7 +37,7 @@ struct catalogue_change {
  * ERR_DISK_FULL: nothing happened, a later change may fare better. ERR_OFFLINE: a sync failed. */
 void catalogue_put(struct catalogue *catalogue, struct catalogue_change *change);
 /* All changes or none, durable when it returns; done has been called for each then. Before the
- * reactor runs, of a catalogue that nobody has changed since it was opened. */
+ * reactor runs, while no other change is queued. */
 NODISCARD enum err catalogue_put_all(struct catalogue *catalogue, struct list *changes);
 /* The durable value (a change counts when its done is called), valid until the next change of that
  * key is done; SLICE_NULL when absent. On core 0. */

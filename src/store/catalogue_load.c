@@ -13,12 +13,12 @@ struct numbers {
 
 struct load {
     struct catalogue *catalogue;
-    struct journal_scan scan;
+    struct catalogue_pair pair;
     struct numbers snapshots;
     struct numbers changes;
     struct diag *diag;
-    uint64_t expected;    /* sequence of the next change */
-    uint64_t number_last; /* of the changes file with the last group */
+    uint64_t expected;  /* sequence of the next change */
+    uint64_t good_size; /* bytes of the current file that have been applied */
     uint64_t entry_count;
     enum err err;
 };
@@ -45,8 +45,8 @@ static void file_found(void *arg, const char *name, bool is_directory)
     struct load *load = arg;
     if (is_directory)
         return;
-    number_add(load, &load->snapshots, catalogue_number(name, "snapshot"));
-    number_add(load, &load->changes, catalogue_number(name, "changes"));
+    number_add(load, &load->snapshots, catalogue_pair_number(name, true));
+    number_add(load, &load->changes, catalogue_pair_number(name, false));
 }
 
 static int number_compare(const void *a, const void *b)
@@ -56,10 +56,17 @@ static int number_compare(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
+/* An original and its copy have one number, which stays once. */
 static void numbers_sort(struct numbers *numbers)
 {
+    size_t kept = 0;
     if (numbers->count > 0)
         qsort(numbers->items, numbers->count, sizeof(*numbers->items), number_compare);
+    for (size_t i = 0; i < numbers->count; i++) {
+        if (kept == 0 || numbers->items[kept - 1] != numbers->items[i])
+            numbers->items[kept++] = numbers->items[i];
+    }
+    numbers->count = kept;
 }
 
 /* ERR_CORRUPT when the body is not what its head says. */
@@ -89,105 +96,122 @@ static enum err group_apply(struct load *load, const struct journal_scan_step *s
     return body.size == 0 ? ERR_OK : ERR_CORRUPT;
 }
 
-static enum err corrupt(struct load *load, const char *path, const struct journal_scan_step *step)
+static enum err corrupt(struct load *load)
 {
-    diag_set(load->diag, "catalogue file %s is damaged: bytes %llu to %llu, groups %llu to %llu",
-             path, (unsigned long long)step->begin, (unsigned long long)step->end,
-             (unsigned long long)step->sequence, (unsigned long long)step->sequence_next);
+    const struct catalogue_pair *pair = &load->pair;
+    diag_set(load->diag,
+             "catalogue file %s-%016llx is damaged or incomplete after byte %llu, and %s",
+             catalogue_pair_kind(pair->name.is_snapshot, CATALOGUE_ORIGINAL),
+             (unsigned long long)pair->name.number, (unsigned long long)load->good_size,
+             pair->sides[CATALOGUE_COPY].fd < 0 ? "it has no copy" : "so is its copy");
     return ERR_CORRUPT;
 }
 
 /* Groups without a gap from 1 on, and the last says how many entries there were. */
-static enum err snapshot_scan(struct load *load, const char *path)
+static enum err snapshot_scan(struct load *load)
 {
-    struct journal_scan *scan = &load->scan;
-    struct journal_scan_step step = {.kind = JOURNAL_SCAN_END};
+    struct catalogue_pair *pair = &load->pair;
+    const struct journal_scan_step *step = NULL;
     bool is_whole = false;
-    if (!scan->has_head || scan->head.sequence != 1)
-        return corrupt(load, path, &step);
+    enum err err;
+    if (!pair->head || pair->head->sequence != 1 || pair->head->body_size == 0)
+        return ERR_CORRUPT;
     load->entry_count = 0;
-    load->expected = scan->head.body_size;
-    for (;;) {
-        enum err err = journal_scan_next(scan, &step);
+    load->expected = pair->head->body_size;
+    for (uint64_t sequence = 1; (err = catalogue_pair_next(pair, &step)) == ERR_OK; sequence++) {
+        if (is_whole || step->sequence != sequence)
+            return ERR_CORRUPT;
+        is_whole = step->head.entry_count == 0;
+        if (is_whole && (step->body.size != 8 || le64_get(step->body.data) != load->entry_count))
+            return ERR_CORRUPT;
+        err = is_whole ? ERR_OK : group_apply(load, step);
         if (err != ERR_OK)
             return err;
-        if (step.kind == JOURNAL_SCAN_END && is_whole && load->expected > 0)
-            return ERR_OK;
-        if (step.kind != JOURNAL_SCAN_GROUP || is_whole)
-            return corrupt(load, path, &step);
-        if (step.head.entry_count == 0) {
-            is_whole = step.body.size == 8 && le64_get(step.body.data) == load->entry_count;
-            if (!is_whole)
-                return corrupt(load, path, &step);
-            continue;
-        }
-        err = group_apply(load, &step);
-        if (err != ERR_OK)
-            return err == ERR_CORRUPT ? corrupt(load, path, &step) : err;
+        load->good_size = step->end;
     }
+    if (err != ERR_NOT_FOUND)
+        return err;
+    return is_whole ? ERR_OK : ERR_CORRUPT;
 }
 
-/* A good group that is not the one expected, or the damage before it, means that changes are
- * missing. Nothing good at the end is what a crash leaves. */
-static enum err changes_scan(struct load *load, const char *path)
+/* A good group that is not the one expected means that changes are missing. Nothing good at the end
+ * is what a crash leaves. */
+static enum err changes_scan(struct load *load)
 {
-    struct journal_scan *scan = &load->scan;
-    struct journal_scan_step step;
+    const struct journal_scan_step *step = NULL;
     enum err err;
-    while ((err = journal_scan_next(scan, &step)) == ERR_OK) {
-        if (step.kind == JOURNAL_SCAN_END)
-            return step.is_unreadable ? corrupt(load, path, &step) : ERR_OK;
-        if (step.sequence < load->expected && step.kind == JOURNAL_SCAN_GROUP)
-            return corrupt(load, path, &step);
-        bool is_next = step.kind == JOURNAL_SCAN_GROUP && step.sequence == load->expected;
-        bool is_before_next = step.kind == JOURNAL_SCAN_BAD && step.sequence + 1 == load->expected;
-        if (is_next) {
-            err = group_apply(load, &step);
-            load->expected++;
-            load->number_last = scan->number;
-        } else if (step.kind == JOURNAL_SCAN_BAD && step.sequence == load->expected &&
-                   step.head.magic != 0) {
-            /* the head is good, the body is not: torn, if nothing comes behind it */
-            continue;
-        } else if (!is_before_next) {
-            return corrupt(load, path, &step);
-        }
+    while ((err = catalogue_pair_next(&load->pair, &step)) == ERR_OK) {
+        err = step->sequence == load->expected ? group_apply(load, step) : ERR_CORRUPT;
         if (err != ERR_OK)
-            return err == ERR_CORRUPT ? corrupt(load, path, &step) : err;
+            return err;
+        load->expected++;
+        load->good_size = step->end;
+        load->catalogue->last = step->head;
     }
-    return err;
+    if (err != ERR_NOT_FOUND)
+        return err;
+    return catalogue_pair_lacks(&load->pair, load->expected) ? ERR_CORRUPT : ERR_OK;
 }
 
-static enum err file_load(struct load *load, const char *kind, uint64_t number)
+/* A crash or an earlier release leaves a copy without its end. Everything else is damage. */
+static enum err flaw_note(struct load *load)
+{
+    const struct catalogue_pair *pair = &load->pair;
+    const struct catalogue_side *original = &pair->sides[CATALOGUE_ORIGINAL];
+    const struct catalogue_side *copy = &pair->sides[CATALOGUE_COPY];
+    if (!original->is_incomplete && !copy->is_incomplete && !pair->is_superseded)
+        return ERR_OK;
+    struct catalogue_flaw *flaw = malloc(sizeof(*flaw));
+    if (!flaw)
+        return ERR_NO_MEMORY;
+    *flaw = (struct catalogue_flaw){
+        .next = load->catalogue->flaws,
+        .name = pair->name,
+        .is_damaged = {original->is_incomplete, copy->is_incomplete && copy->is_damaged},
+        .is_superseded = pair->is_superseded,
+    };
+    load->catalogue->flaws = flaw;
+    return ERR_OK;
+}
+
+static enum err file_load(struct load *load, const struct catalogue_pair_name *name)
 {
     struct catalogue *catalogue = load->catalogue;
-    struct os *os = catalogue->os;
-    bool is_snapshot = strcmp(kind, "snapshot") == 0;
-    const uint32_t magics[2] = {is_snapshot ? JOURNAL_MAGIC_SNAPSHOT : JOURNAL_MAGIC_CHANGES,
-                                is_snapshot ? JOURNAL_MAGIC_SNAPPED : JOURNAL_MAGIC_CHANGE};
-    char *path = catalogue_path(catalogue->dir, kind, number);
-    if (!path)
-        return ERR_NO_MEMORY;
-    int fd = os->ops->open(os, path, OS_OPEN_READ);
-    enum err err = fd < 0 ? err_from_errno(-fd) : ERR_OK;
-    /* what only the cache of a killed process has must be durable before anybody acts on it */
-    if (err == ERR_OK && os->ops->fdatasync(os, fd) < 0)
-        err = ERR_IO;
+    load->pair = (struct catalogue_pair){.os = catalogue->os, .dir = catalogue->dir, .name = *name};
+    load->good_size = 0;
+    enum err err = catalogue_pair_open(&load->pair);
     if (err == ERR_OK)
-        err = journal_scan_start(&load->scan, fd, number, magics);
-    if (err == ERR_OK) {
-        uint64_t size = load->scan.file_size;
-        err = is_snapshot ? snapshot_scan(load, path) : changes_scan(load, path);
-        catalogue->snapshot_bytes = is_snapshot ? size : catalogue->snapshot_bytes;
-        catalogue->changes_bytes += is_snapshot ? 0 : MIN(size, load->scan.position);
-        catalogue->changes_count += !is_snapshot;
-    } else {
-        diag_set(load->diag, "catalogue file %s: %s", path, err_text(err));
-    }
-    if (fd >= 0)
-        os->ops->close(os, fd);
-    free(path);
+        err = name->is_snapshot ? snapshot_scan(load) : changes_scan(load);
+    if (err == ERR_OK)
+        err = flaw_note(load);
+    if (err == ERR_CORRUPT)
+        err = corrupt(load);
+    else if (err != ERR_OK)
+        diag_set(load->diag, "catalogue file %s/%s-%016llx or its copy: %s", catalogue->dir,
+                 catalogue_pair_kind(name->is_snapshot, CATALOGUE_ORIGINAL),
+                 (unsigned long long)name->number, err_text(err));
+    catalogue->snapshot_bytes = name->is_snapshot ? load->good_size : catalogue->snapshot_bytes;
+    catalogue->changes_bytes += name->is_snapshot ? 0 : load->good_size;
+    catalogue->changes_count += !name->is_snapshot;
+    catalogue_pair_close(&load->pair);
     return err;
+}
+
+/* The sequence with which the original of a changes file begins; 0: unknown. */
+static uint64_t sequence_first(const struct catalogue *catalogue, uint64_t number)
+{
+    struct os *os = catalogue->os;
+    uint8_t bytes[JOURNAL_HEAD_SIZE];
+    struct journal_head head = {0};
+    char *path = catalogue_path(catalogue->dir, "changes", number);
+    int fd = path ? os->ops->open(os, path, OS_OPEN_READ) : -1;
+    free(path);
+    if (fd < 0)
+        return 0;
+    if (os->ops->pread(os, fd, bytes, sizeof(bytes), 0) == (ssize_t)sizeof(bytes))
+        (void)journal_head_get(bytes, JOURNAL_MAGIC_CHANGES, &head);
+    os->ops->close(os, fd);
+    return head.sequence;
 }
 
 /* The snapshot (0: none) and what came after it. */
@@ -201,11 +225,17 @@ static enum err load_from(struct load *load, uint64_t snapshot)
     catalogue->snapshot_bytes = catalogue->changes_bytes = 0;
     catalogue->changes_count = 0;
     load->expected = 1;
-    load->number_last = 0;
-    enum err err = snapshot ? file_load(load, "snapshot", snapshot) : ERR_OK;
+    catalogue->last = (struct journal_head){0};
+    catalogue_flaws_free(catalogue);
+    struct catalogue_pair_name name = {.is_snapshot = true, .number = snapshot};
+    enum err err = snapshot ? file_load(load, &name) : ERR_OK;
     for (size_t i = 0; i < load->changes.count && err == ERR_OK; i++) {
-        if (load->changes.items[i] >= snapshot)
-            err = file_load(load, "changes", load->changes.items[i]);
+        if (load->changes.items[i] < snapshot)
+            continue;
+        name = (struct catalogue_pair_name){.number = load->changes.items[i]};
+        if (i + 1 < load->changes.count)
+            name.sequence_limit = sequence_first(catalogue, load->changes.items[i + 1]);
+        err = file_load(load, &name);
     }
     return err;
 }
@@ -222,8 +252,8 @@ static enum err load_best(struct load *load, struct diag *diag)
     load->diag = &words;
     for (size_t i = count + 1; i > 0 && err == ERR_CORRUPT; i--) {
         err = load_from(load, i > 1 ? load->snapshots.items[i - 2] : 0);
-        if (err == ERR_OK && load->number_last < newest) {
-            diag_set(&words, "catalogue: changes-%016llx is missing or damaged",
+        if (err == ERR_OK && load->catalogue->last.number < newest) {
+            diag_set(&words, "catalogue file changes-%016llx is missing or damaged",
                      (unsigned long long)newest);
             err = ERR_CORRUPT;
         }
@@ -240,7 +270,7 @@ static enum err load_best(struct load *load, struct diag *diag)
 
 enum err catalogue_load(struct catalogue *catalogue, struct diag *diag)
 {
-    struct load load = {.catalogue = catalogue, .scan = {.os = catalogue->os}, .diag = diag};
+    struct load load = {.catalogue = catalogue, .diag = diag};
     struct os *os = catalogue->os;
     int error = os->ops->list(os, catalogue->dir, file_found, &load);
     enum err err = error < 0 ? err_from_errno(-error) : load.err;
@@ -251,6 +281,8 @@ enum err catalogue_load(struct catalogue *catalogue, struct diag *diag)
     numbers_sort(&load.snapshots);
     numbers_sort(&load.changes);
     err = load_best(&load, diag);
+    if (err == ERR_OK)
+        err = catalogue_end_check(catalogue, diag);
     if (err != ERR_OK)
         goto out;
     catalogue->sequence_next = load.expected;
@@ -261,8 +293,54 @@ enum err catalogue_load(struct catalogue *catalogue, struct diag *diag)
         catalogue->number_next =
             MAX(catalogue->number_next, load.changes.items[load.changes.count - 1] + 1);
 out:
-    free(load.scan.buffer);
     free(load.snapshots.items);
     free(load.changes.items);
     return err;
+}
+
+/* --- repair --- */
+
+void catalogue_flaws_free(struct catalogue *catalogue)
+{
+    while (catalogue->flaws) {
+        struct catalogue_flaw *flaw = catalogue->flaws;
+        catalogue->flaws = flaw->next;
+        free(flaw);
+    }
+}
+
+static void flaw_log(const struct catalogue *catalogue, const struct catalogue_flaw *flaw)
+{
+    struct logger *logger = core_logger(catalogue->core);
+    for (enum catalogue_role i = 0; i < CATALOGUE_ROLE_COUNT; i++) {
+        const char *kind = catalogue_pair_kind(flaw->name.is_snapshot, i);
+        unsigned long long number = flaw->name.number;
+        if (flaw->is_damaged[i])
+            log_warn(logger, "store",
+                     "a catalogue file is damaged and is repaired from its other copy; no entry "
+                     "is lost file=%s/%s-%016llx",
+                     catalogue->dir, kind, number);
+        if (flaw->is_superseded && i == CATALOGUE_ORIGINAL)
+            log_error(logger, "store",
+                      "an earlier release has continued a damaged catalogue file; the changes that "
+                      "it did not find are lost file=%s/%s-%016llx",
+                      catalogue->dir, kind, number);
+    }
+}
+
+void catalogue_repair(struct catalogue *catalogue)
+{
+    struct os *os = catalogue->os;
+    for (const struct catalogue_flaw *flaw = catalogue->flaws; flaw; flaw = flaw->next) {
+        flaw_log(catalogue, flaw);
+        enum err err = catalogue_pair_repair(os, catalogue->dir, &flaw->name);
+        if (err != ERR_OK)
+            catalogue_copy_failed(catalogue, err);
+    }
+    if (catalogue->flaws && os->ops->fsync(os, catalogue->dir_fd) < 0)
+        catalogue_copy_failed(catalogue, ERR_IO);
+    catalogue_flaws_free(catalogue);
+    if (catalogue->is_end_stale && catalogue->last.sequence > 0 &&
+        catalogue->last.sequence + 1 == catalogue->sequence_next)
+        catalogue_end_put(catalogue, &catalogue->last);
 }

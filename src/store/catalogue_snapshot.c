@@ -21,7 +21,8 @@ struct old_files {
 static void old_file_found(void *arg, const char *name, bool is_directory)
 {
     struct old_files *old = arg;
-    static const char *const kinds[] = {"snapshot", "changes"};
+    const char *const kinds[] = {"snapshot", "changes", catalogue_pair_kind(true, CATALOGUE_COPY),
+                                 catalogue_pair_kind(false, CATALOGUE_COPY)};
     for (size_t i = 0; i < COUNT_OF(kinds); i++) {
         uint64_t number = catalogue_number(name, kinds[i]);
         if (number == 0 || number >= old->number)
@@ -112,6 +113,10 @@ static enum err snap_publish(struct catalogue *catalogue, const char *temporary)
     snap->is_sync_failed = os->ops->fsync(os, catalogue->dir_fd) < 0;
     if (snap->is_sync_failed)
         return ERR_OFFLINE;
+    const struct catalogue_pair_name name = {.is_snapshot = true, .number = snap->number};
+    snap->copy_err = catalogue_pair_repair(os, catalogue->dir, &name);
+    if (snap->copy_err == ERR_OK && os->ops->fsync(os, catalogue->dir_fd) < 0)
+        snap->copy_err = ERR_IO;
     if (!snap->is_old_kept)
         old_files_remove(catalogue, snap->number_before);
     return ERR_OK;
@@ -177,10 +182,15 @@ static void snap_end(struct catalogue *catalogue, enum err err)
     if (snap->is_sync_failed)
         catalogue_fail(catalogue);
     if (err != ERR_OK) {
+        catalogue->is_copy_incomplete |= snap->is_for_copy;
         log_warn(core_logger(catalogue->core), "store",
                  "catalogue snapshot failed, will be tried again error=%s", err_name(err));
         retry_later(catalogue);
         return;
+    }
+    if (snap->copy_err != ERR_OK) {
+        catalogue_copy_failed(catalogue, snap->copy_err);
+        retry_later(catalogue);
     }
     catalogue->snapshot_number = snap->number;
     catalogue->snapshot_bytes = snap->offset;
@@ -236,6 +246,8 @@ static void snap_start(struct catalogue *catalogue)
     snap->changes_count = catalogue->changes_count;
     snap->entry_count = 0;
     snap->is_sync_failed = false;
+    snap->is_for_copy = catalogue->is_copy_incomplete;
+    catalogue->is_copy_incomplete = false;
     snap->head = (struct journal_head){
         .magic = JOURNAL_MAGIC_SNAPPED,
         .number = snap->number,
@@ -259,8 +271,8 @@ void catalogue_snap_maintain(struct catalogue *catalogue, bool is_new)
         retry_later(catalogue);
     }
     uint64_t limit = MAX(catalogue->snapshot_bytes, (uint64_t)CATALOGUE_CHANGES_BYTES_MIN);
-    bool is_due =
-        catalogue->changes_bytes > limit || catalogue->changes_count > CATALOGUE_CHANGES_COUNT_MAX;
+    bool is_due = catalogue->is_copy_incomplete || catalogue->changes_bytes > limit ||
+                  catalogue->changes_count > CATALOGUE_CHANGES_COUNT_MAX;
     if (is_due && snap->state == CATALOGUE_SNAP_NONE && !core_timer_is_set(&catalogue->retry) &&
         !catalogue->is_offline)
         snap->state = CATALOGUE_SNAP_WANTED;

@@ -5,7 +5,7 @@
 #include "base/map.h"
 #include "base/text.h"
 #include "store/catalogue.h"
-#include "store/journal_group.h"
+#include "store/catalogue_pair.h"
 
 #define CATALOGUE_GROUP_BODY_MAX    (4u << 20)
 #define CATALOGUE_GROUP_COUNT_MAX   4096
@@ -30,12 +30,20 @@ struct catalogue_item {
     uint8_t bytes[];
 };
 
-/* A file of changes. */
+/* A file of changes and its copy. */
 struct catalogue_file {
-    int fd; /* -1: none */
+    int fds[CATALOGUE_ROLE_COUNT]; /* -1: none */
     uint64_t number;
     uint64_t used;
-    uint64_t reserved;
+    uint64_t reserved; /* of the original */
+};
+
+/* A file that differs from its copy. */
+struct catalogue_flaw {
+    struct catalogue_flaw *next;
+    struct catalogue_pair_name name;
+    bool is_damaged[CATALOGUE_ROLE_COUNT];
+    bool is_superseded;
 };
 
 struct catalogue_commit {
@@ -49,6 +57,7 @@ struct catalogue_commit {
     uint64_t number_new;
     struct journal_writer writer;
     enum err err;
+    enum err copy_err; /* does not fail the commit */
 };
 
 enum catalogue_snap_state {
@@ -68,6 +77,7 @@ struct catalogue_snap {
     uint64_t number_before;  /* the snapshot before: what is older than that goes */
     uint64_t changes_bytes;  /* covered by it */
     unsigned changes_count;
+    bool is_for_copy;         /* it replaces files whose copy is incomplete */
     bool is_old_kept;         /* files of before stay, for a backup */
     struct journal_head head; /* of the next group */
     struct text body;
@@ -78,6 +88,7 @@ struct catalogue_snap {
     struct journal_writer writer;
     bool is_sync_failed;
     enum err err;
+    enum err copy_err; /* does not fail the snapshot */
 };
 
 struct catalogue {
@@ -85,6 +96,11 @@ struct catalogue {
     struct os *os;
     char *dir;
     int dir_fd;
+    int end_fd;                   /* -1: not open; the helper's while a group is in flight */
+    struct journal_head last;     /* of the last group that was loaded */
+    bool is_end_stale;            /* the record of the end names another group than last */
+    struct catalogue_flaw *flaws; /* found by the load */
+    bool is_copy_incomplete;      /* a snapshot is due, which replaces all files */
     uint64_t run;
     struct map map;
     struct list items;
@@ -132,9 +148,18 @@ void catalogue_free(struct catalogue *catalogue);
 char *catalogue_path(const char *dir, const char *kind, uint64_t number);
 /* The number in such a name; 0 for another name. */
 uint64_t catalogue_number(const char *name, const char *kind);
+/* A copy could not be written: logs that, and makes a snapshot due. */
+void catalogue_copy_failed(struct catalogue *catalogue, enum err err);
 
 /* catalogue_load.c */
 NODISCARD enum err catalogue_load(struct catalogue *catalogue, struct diag *diag);
+void catalogue_flaws_free(struct catalogue *catalogue);
+
+/* catalogue_end.c */
+/* After the load. ERR_CORRUPT: the catalogue once had later changes. */
+NODISCARD enum err catalogue_end_check(struct catalogue *catalogue, struct diag *diag);
+/* The group with this head is durable. Blocks. */
+void catalogue_end_put(struct catalogue *catalogue, const struct journal_head *last);
 
 /* catalogue_snapshot.c: on the core. */
 /* A group is durable; is_new: in a new file. */

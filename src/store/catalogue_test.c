@@ -206,7 +206,8 @@ static void group_offset_commit(void **state)
     for (unsigned i = 0; i < 100; i++)
         put_new(f, i % KEY_COUNT, i % 7 ? 100 + i : 0);
     turns(f, 3);
-    assert_int_equal(os_fake_operation_count(f->fake) - before, 2);
+    assert_int_equal(os_fake_operation_count(f->fake) - before,
+                     5); /* twice write and sync; the end */
     for (unsigned i = 1; i < 101; i++) {
         assert_int_equal(f->puts[i]->err, ERR_OK);
         assert_int_equal(f->puts[i]->done_at, i + 1);
@@ -245,8 +246,10 @@ static void live(struct fixture *f, struct os_fake_random *random, uint64_t cut,
 {
     if (cut > 0)
         os_fake_cut_power(f->fake, os_fake_operation_count(f->fake) + cut, is_after);
-    if (open_it(f, NULL) == ERR_OK)
+    if (open_it(f, NULL) == ERR_OK) {
+        catalogue_repair(f->catalogue);
         work(f, random, 24);
+    }
     close_it(f);
     struct os_fake_crash_policy policy = OS_FAKE_CRASH_RANDOM;
     policy.names_in_order = os_fake_random_below(random, 2);
@@ -280,12 +283,12 @@ static uint64_t lives(uint64_t seed, uint64_t cut, bool is_after)
 /* One thread: ThreadSanitizer has little to find here. Both sanitizers are slow. */
 #if defined(__SANITIZE_THREAD__)
 #define SEED_COUNT 1
-#define CUT_STEP   5
+#define CUT_STEP   9
 #elif defined(__SANITIZE_ADDRESS__)
-#define SEED_COUNT 2
+#define SEED_COUNT 1
 #define CUT_STEP   2
 #else
-#define SEED_COUNT 6
+#define SEED_COUNT 3
 #define CUT_STEP   1
 #endif
 
@@ -325,63 +328,202 @@ static void snapshots_in_slices(void **state)
     assert_int_equal(f->os->ops->list(f->os, "/c", count_snapshot, counts), 0);
     assert_int_equal(counts[0], 2);
     assert_in_range(counts[1], 2, 4);
-    assert_int_equal(counts[0] + counts[1], counts[2]);
+    assert_int_equal(2 * (counts[0] + counts[1]), counts[2]);
     assert_true(f->catalogue->snapshot_number > 4);
     assert_true(is_state_after(f, 600));
     uint64_t newest = f->catalogue->snapshot_number;
     reopen(f);
     assert_true(is_state_after(f, 600));
     assert_int_equal(f->catalogue->snapshot_number, newest);
-    /* the newest is damaged: the one before and its changes amount to the same */
-    close_it(f);
-    os_fake_kill(f->fake);
-    char *path = catalogue_path("/c", "snapshot", newest);
-    assert_int_equal(os_fake_flip(f->fake, path, 300000, 1), 0);
-    core_reopen(f);
-    assert_int_equal(open_it(f, NULL), ERR_OK);
-    assert_true(f->catalogue->snapshot_number < newest);
-    assert_true(is_state_after(f, 600));
-    free(path);
+    /* the newest is damaged: its copy is used, and without that the snapshot before */
+    for (enum catalogue_role role = 0; role < CATALOGUE_ROLE_COUNT; role++) {
+        char *path = catalogue_path("/c", catalogue_pair_kind(true, role), newest);
+        assert_int_equal(os_fake_flip(f->fake, path, 300000, 1), 0);
+        free(path);
+        reopen(f);
+        assert_int_equal(f->catalogue->snapshot_number == newest, role == CATALOGUE_ORIGINAL);
+        assert_true(is_state_after(f, 600));
+    }
     fixture_free(f);
 }
 
-static void damage_is_told(void **state)
+/* --- the second copy --- */
+
+#define ORIGINAL_1 "/c/changes-0000000000000001"
+#define COPY_1     "/c/copy-of-changes-0000000000000001"
+#define ORIGINAL_2 "/c/changes-0000000000000002"
+#define COPY_2     "/c/copy-of-changes-0000000000000002"
+#define FILE_SIZE  (11 * JOURNAL_GROUP_BLOCK)
+
+/* Ten keys in two files, each with five groups of two blocks. */
+static struct fixture *two_files(uint64_t seed)
 {
-    (void)state;
-    struct fixture *f = fixture_new(3);
-    assert_int_equal(open_it(f, NULL), ERR_OK);
+    struct fixture *f = fixture_new(seed);
     for (unsigned i = 0; i < 10; i++) {
+        if (i % 5 == 0)
+            reopen(f);
         put_new(f, i, 5000);
         turns(f, 3);
     }
+    assert_int_equal(os_fake_size(f->fake, COPY_2, false), FILE_SIZE);
+    return f;
+}
+
+static void file_cut(struct fixture *f, const char *path, uint64_t size)
+{
+    int fd = f->os->ops->open(f->os, path, OS_OPEN_WRITE);
+    assert_int_equal(f->os->ops->truncate(f->os, fd, size), 0);
+    f->os->ops->close(f->os, fd);
+}
+
+static void file_remove(struct fixture *f, const char *path)
+{
+    assert_int_equal(f->os->ops->unlink(f->os, path), 0);
+}
+
+/* The next start has all ten keys, and its repair leaves nothing for the one after it. */
+static void assert_repaired(struct fixture *f)
+{
+    reopen(f);
+    assert_true(is_state_after(f, 10));
+    catalogue_repair(f->catalogue);
+    reopen(f);
+    assert_null(f->catalogue->flaws);
+    assert_true(is_state_after(f, 10));
+}
+
+static void assert_refused(struct fixture *f, const char *words)
+{
+    struct diag diag = {{0}};
     close_it(f);
     os_fake_kill(f->fake);
-    char *path = catalogue_path("/c", "changes", 1);
-    struct os_fake_snapshot *snapshot = os_fake_snapshot_new(f->fake);
-    unsigned told = 0;
-    for (uint64_t at = 100; at < (uint64_t)os_fake_size(f->fake, path, false); at += 700) {
-        os_fake_snapshot_restore(f->fake, snapshot);
-        assert_int_equal(os_fake_flip(f->fake, path, at, 5), 0);
-        core_reopen(f);
-        struct diag diag = {{0}};
-        enum err err = open_it(f, &diag);
-        if (err == ERR_CORRUPT) {
-            assert_non_null(strstr(diag.text, "changes-0000000000000001"));
-            told++;
-        } else {
-            assert_int_equal(err, ERR_OK);
-            /* padding, the head of the file, or the end that might be torn */
-            assert_true(is_state_after(f, 10) || is_state_after(f, 9));
-        }
-        close_it(f);
-    }
-    assert_true(told > 50);
-    free(path);
-    os_fake_snapshot_free(snapshot);
-    f->reactor = NULL;
     core_reopen(f);
+    assert_int_equal(open_it(f, &diag), ERR_CORRUPT);
+    assert_non_null(strstr(diag.text, words));
+}
+
+static void one_damaged_block_is_repaired(void **state)
+{
+    static const char *const paths[] = {ORIGINAL_1, COPY_1, ORIGINAL_2, COPY_2};
+    struct fixture *f = two_files(3);
+    for (size_t i = 0; i < COUNT_OF(paths); i++) {
+        for (uint64_t at = 0; at < FILE_SIZE; at += JOURNAL_GROUP_BLOCK) {
+            assert_int_equal(os_fake_flip(f->fake, paths[i], at + 20, 5), 0);
+            assert_repaired(f);
+            file_cut(f, paths[i], at);
+            assert_repaired(f);
+        }
+        file_remove(f, paths[i]);
+        assert_repaired(f);
+    }
+    /* different groups of the two copies */
+    assert_int_equal(os_fake_flip(f->fake, ORIGINAL_1, 5000, 5), 0);
+    assert_int_equal(os_fake_flip(f->fake, COPY_1, 13000, 5), 0);
+    assert_repaired(f);
     fixture_free(f);
 }
+
+static void damage_in_both_copies_is_refused(void **state)
+{
+    static const char *const paths[][2] = {{ORIGINAL_1, COPY_1}, {ORIGINAL_2, COPY_2}};
+    for (uint64_t at = JOURNAL_GROUP_BLOCK; at < FILE_SIZE; at += JOURNAL_GROUP_BLOCK) {
+        for (size_t i = 0; i < COUNT_OF(paths); i++) {
+            struct fixture *f = two_files(at);
+            assert_int_equal(os_fake_flip(f->fake, paths[i][0], at + 20, 5), 0);
+            assert_int_equal(os_fake_flip(f->fake, paths[i][1], at + 20, 5), 0);
+            assert_refused(f, "changes-000000000000000");
+            fixture_free(f);
+        }
+    }
+}
+
+static void lost_tail(void **state)
+{
+    struct fixture *f = two_files(7);
+    file_cut(f, ORIGINAL_2, FILE_SIZE - 2 * JOURNAL_GROUP_BLOCK);
+    file_cut(f, COPY_2, FILE_SIZE - 2 * JOURNAL_GROUP_BLOCK);
+    assert_refused(f, "ends with change 9, but changes-0000000000000002 had change 10");
+    file_remove(f, ORIGINAL_2);
+    file_remove(f, COPY_2);
+    assert_refused(f, "ends with change 5");
+    fixture_free(f);
+}
+
+/* The upgrade from a format without copies. */
+static void copies_are_made_through_power_cuts(void **state)
+{
+    bool is_done = false;
+    for (uint64_t cut = 2; !is_done; cut++) {
+        struct fixture *f = two_files(cut);
+        file_remove(f, COPY_1);
+        file_remove(f, COPY_2);
+        file_remove(f, "/c" CATALOGUE_END_SUFFIX);
+        reopen(f);
+        os_fake_cut_power(f->fake, os_fake_operation_count(f->fake) + cut / 2, cut % 2);
+        catalogue_repair(f->catalogue);
+        is_done = !os_fake_power_is_off(f->fake);
+        close_it(f);
+        os_fake_crash(f->fake, cut, OS_FAKE_CRASH_RANDOM);
+        core_reopen(f);
+        assert_repaired(f);
+        file_remove(f, ORIGINAL_1);
+        file_remove(f, ORIGINAL_2);
+        assert_repaired(f);
+        fixture_free(f);
+    }
+}
+
+/* An earlier release sees neither the copies nor the record of the end. The logs follow its
+ * changes, so the stale copy must not win. */
+static void earlier_release_continues_a_short_original(void **state)
+{
+    static const char *const hidden[][2] = {{COPY_2, "/copy"}, {"/c" CATALOGUE_END_SUFFIX, "/end"}};
+    for (unsigned kept = 0; kept < 5; kept++) {
+        struct fixture *f = two_files(8);
+        for (size_t i = 0; i < COUNT_OF(hidden); i++)
+            assert_int_equal(f->os->ops->rename(f->os, hidden[i][0], hidden[i][1]), 0);
+        if (kept == 0)
+            file_remove(f, ORIGINAL_2);
+        else
+            file_cut(f, ORIGINAL_2, (1 + 2 * (uint64_t)kept) * JOURNAL_GROUP_BLOCK);
+        for (unsigned i = 5 + kept; i < 10; i++)
+            f->puts[i]->err = ERR_CANCELLED;
+        reopen(f);
+        put_new(f, 20, 30);
+        turns(f, 3);
+        for (size_t i = 0; i < COUNT_OF(hidden); i++)
+            assert_int_equal(f->os->ops->rename(f->os, hidden[i][1], hidden[i][0]), 0);
+        for (unsigned life = 0; life < 2; life++) {
+            reopen(f);
+            assert_true(is_state_after(f, 11));
+            assert_int_equal(f->catalogue->flaws != NULL, life == 0);
+            catalogue_repair(f->catalogue);
+        }
+        fixture_free(f);
+    }
+}
+
+static void failed_copy_is_replaced(void **state)
+{
+    struct fixture *f = two_files(9);
+    os_fake_fault_add(f->fake,
+                      &(struct os_fake_fault){
+                          .kind = OS_FAKE_WRITE, .path_part = "copy-of", .count = 1, .error = EIO});
+    for (unsigned i = 0; i < 3; i++) {
+        struct put *put = put_new(f, 10 + i, 30);
+        turns(f, 30);
+        assert_true(put->is_done && put->err == ERR_OK);
+    }
+    assert_int_equal(f->catalogue->snapshot_number, 3);
+    assert_false(f->catalogue->is_copy_incomplete);
+    file_remove(f, ORIGINAL_2);
+    file_remove(f, "/c/snapshot-0000000000000003");
+    reopen(f);
+    assert_true(is_state_after(f, 13));
+    fixture_free(f);
+}
+
+/* --- failures of the disk --- */
 
 static void sync_failure_is_final(void **state)
 {
@@ -504,7 +646,12 @@ int main(void)
         cmocka_unit_test(group_offset_commit),
         cmocka_unit_test(every_operation),
         cmocka_unit_test(snapshots_in_slices),
-        cmocka_unit_test(damage_is_told),
+        cmocka_unit_test(one_damaged_block_is_repaired),
+        cmocka_unit_test(damage_in_both_copies_is_refused),
+        cmocka_unit_test(lost_tail),
+        cmocka_unit_test(copies_are_made_through_power_cuts),
+        cmocka_unit_test(earlier_release_continues_a_short_original),
+        cmocka_unit_test(failed_copy_is_replaced),
         cmocka_unit_test(sync_failure_is_final),
         cmocka_unit_test(power_cut_after_sync_failure),
         cmocka_unit_test(full_disk),

@@ -13,6 +13,7 @@
 
 #include "base/endian.h"
 #include "base/text.h"
+#include "store/format.h"
 #include "store/tail_write.h"
 
 struct log_publish {
@@ -37,7 +38,8 @@ struct slice checkpoint_key(const struct store_log_key *key, uint8_t out[CHECKPO
 
 bool checkpoint_key_read(struct slice bytes, struct store_log_key *out)
 {
-    if (bytes.size != CHECKPOINT_KEY_SIZE || bytes.data[0] != 'c')
+    if (bytes.size != CHECKPOINT_KEY_SIZE || bytes.data[0] != 'c' ||
+        store_format_is_sentinel(bytes))
         return false;
     memcpy(out->topic.bytes, bytes.data + 1, sizeof(out->topic.bytes));
     out->partition = le32_get(bytes.data + 17);

@@ -17,6 +17,7 @@
 
 #include "base/text.h"
 #include "store/catalogue_state.h"
+#include "store/format.h"
 #include "store/log.h"
 #include "store/rebuild.h"
 
@@ -115,7 +116,9 @@ static enum err lock_take(struct store *store, struct diag *diag)
     }
     if (os->ops->lock(os, store->lock_fd) == 0)
         return ERR_OK;
-    diag_set(diag, "another process uses the data folder %s", store->dir);
+    diag_set(diag,
+             "another process uses the data folder %s: stop it, or name another folder with --data",
+             store->dir);
     return ERR_BUSY;
 }
 
@@ -154,8 +157,8 @@ static void piece_listed(void *arg, const char *name, bool is_directory)
 static void catalogue_listed(void *arg, const char *name, bool is_directory)
 {
     struct folder_found *folder = arg;
-    folder->catalogue_count += !is_directory && (catalogue_number(name, "snapshot") > 0 ||
-                                                 catalogue_number(name, "changes") > 0);
+    folder->catalogue_count += !is_directory && (catalogue_pair_number(name, true) > 0 ||
+                                                 catalogue_pair_number(name, false) > 0);
 }
 
 static enum err part_list(struct store *store, const char *name, os_list_fn fn, struct diag *diag)
@@ -226,20 +229,69 @@ static enum err incomplete_refuse(struct store *store, struct diag *diag)
     return ERR_OK;
 }
 
+/* The record of the end goes last: until then a start without the option is still refused. */
+static enum err catalogue_set_aside(struct store *store, const char *path, struct diag *diag)
+{
+    struct os *os = store->os;
+    char other[LOG_PATH_SIZE];
+    (void)snprintf(other, sizeof(other), "%s/catalogue.unusable-%lld", store->dir,
+                   (long long)os->ops->wall_ms(os));
+    int error = store->folder.catalogue_count > 0 ? os->ops->rename(os, path, other) : 0;
+    if (error >= 0 && store->folder.catalogue_count > 0)
+        log_warn(store->logger, "store", "the unusable catalogue has been moved to %s", other);
+    if (error >= 0)
+        error = folder_sync(os, store->dir);
+    (void)snprintf(other, sizeof(other), "%s/catalogue" CATALOGUE_END_SUFFIX, store->dir);
+    if (error >= 0)
+        error = os->ops->unlink(os, other);
+    if (error >= 0 || error == -ENOENT)
+        error = folder_sync(os, store->dir);
+    if (error >= 0)
+        return ERR_OK;
+    diag_set(diag,
+             "cannot move the damaged catalogue %s aside: %s. Move its files to another folder, "
+             "then start with --recover catalogue again",
+             path, err_text(err_from_errno(-error)));
+    return err_from_errno(-error);
+}
+
+/* A catalogue that its copies can repair is not given up. */
+static enum err catalogue_give_up(struct store *store, struct diag *diag)
+{
+    struct catalogue *catalogue;
+    struct diag why = {""};
+    char path[LOG_PATH_SIZE];
+    (void)snprintf(path, sizeof(path), "%s/catalogue", store->dir);
+    enum err err = catalogue_open(store->cores[0].core, path, &catalogue, &why);
+    if (err == ERR_CORRUPT)
+        return catalogue_set_aside(store, path, diag);
+    if (err == ERR_OK)
+        catalogue_close(catalogue);
+    else
+        diag_set(diag, "%s", why.text);
+    return err;
+}
+
 enum err folder_open(struct store *store, struct diag *diag)
 {
-    const struct folder_found *folder = &store->folder;
-    enum err err = foreign_refuse(store, diag);
+    struct folder_found *folder = &store->folder;
+    enum err err = store_format_read(store->os, store->dir, &folder->format, diag);
+    if (err == ERR_OK)
+        err = foreign_refuse(store, diag);
     if (err == ERR_OK)
         err = incomplete_refuse(store, diag);
     if (err == ERR_OK)
         err = lock_take(store, diag);
+    if (err == ERR_OK) /* a newer server may have come and gone before the lock was taken */
+        err = store_format_read(store->os, store->dir, &folder->format, diag);
     if (err == ERR_OK)
         err = look(store, diag);
     if (err == ERR_OK && folder->catalogue_count == 0 &&
         folder->log_count + folder->piece_count > 0 &&
         !(store->options.recover & STORE_RECOVER_CATALOGUE))
         err = catalogue_refuse(store, diag);
+    if (err == ERR_OK && (store->options.recover & STORE_RECOVER_CATALOGUE))
+        err = catalogue_give_up(store, diag);
     return err;
 }
 
@@ -260,7 +312,7 @@ static void item_compare(void *arg, struct slice key, struct slice value)
     struct store *store = comparison->store;
     struct store_log_key log = {0};
     int64_t start, end;
-    comparison->item_count++;
+    comparison->item_count += !store_format_is_sentinel(key);
     if (!checkpoint_key_read(key, &log) || !log_checkpoint_span(value, &start, &end))
         return;
     comparison->known_count++;

@@ -13,6 +13,7 @@ struct folder_found {
     struct map by_key; /* of logs */
     size_t piece_count;
     size_t catalogue_count; /* its files */
+    uint64_t format;        /* the version that the folder states; 0: none */
     bool has_journal;
     bool has_tallies; /* it can be known whether the last stop was clean */
     bool is_rebuilt;  /* the catalogue was lost: no coordinator knows of transactions */
@@ -20,7 +21,8 @@ struct folder_found {
 };
 
 /* Refuses what belongs to another server, locks the folder, looks what is there, and refuses data
- * without a catalogue. Makes nothing but the folder itself and its lock. */
+ * without a catalogue. Makes nothing but the folder itself and its lock. With
+ * STORE_RECOVER_CATALOGUE it renames a catalogue that is damaged beyond repair. */
 NODISCARD enum err folder_open(struct store *store, struct diag *diag);
 /* The catalogue is open: does the rest belong to it? Makes the folders that are missing. Logs that
  * lack theirs are damage then. */

@@ -1,5 +1,9 @@
 // Tests of starts from data folders that lack something, and of deletions that lost their power.
 // SPDX-License-Identifier: Apache-2.0
+#include "base/data_format.h"
+#include "store/catalogue.h"
+#include "store/format.h"
+#include "store/log.h"
 #include "store/log_fixture.h"
 
 #define BATCHES 12
@@ -55,9 +59,10 @@ static void lost_catalogue(void **state)
         if (way == 0)
             (void)names_in(f, "/data/catalogue", true);
         else
-            for (unsigned i = 1; i < 4; i++) {
+            for (unsigned i = 2; i < 8; i++) {
                 char path[64];
-                (void)snprintf(path, sizeof(path), "/data/catalogue/changes-%016x", i);
+                (void)snprintf(path, sizeof(path), "/data/catalogue/%schanges-%016x",
+                               i % 2 ? "copy-of-" : "", i / 2);
                 int fd = f->os->ops->open(f->os, path, OS_OPEN_WRITE);
                 if (fd >= 0)
                     assert_int_equal(f->os->ops->truncate(f->os, fd, 0), 0);
@@ -68,7 +73,7 @@ static void lost_catalogue(void **state)
         uint64_t operations = os_fake_operation_count(f->fake);
         assert_int_equal(log_fixture_open(f), ERR_CORRUPT);
         assert_int_equal(log_fixture_open(f), ERR_CORRUPT);
-        assert_true(os_fake_operation_count(f->fake) <= operations + 8); /* folders, their syncs */
+        assert_true(os_fake_operation_count(f->fake) <= operations + 12); /* folders, syncs */
         assert_int_equal(names_in(f, "/data/logs", false), FIXTURE_LOG_COUNT);
         assert_int_equal(names_in(f, "/data/journal", false), pieces);
         log_fixture_free(f);
@@ -152,6 +157,69 @@ static void interrupted_deletion(void **state)
     }
 }
 
+static void sentinel_deleted(struct catalogue_change *change, enum err err)
+{
+    assert_int_equal(err, ERR_OK);
+}
+
+/* The release of format 1 replays the journal, deletes its pieces and the sentinel, and leaves the
+ * file `running` as it was. Without that release a missing piece is a loss. */
+static void earlier_release_after_a_kill(void **state)
+{
+    for (unsigned has_run = 0; has_run < 2; has_run++) {
+        struct log_fixture *f = filled(11);
+        struct log_fixture_batch batch = {.count = 1, .size = 10, .seed = 1};
+        const struct store_log_key nobody = {.partition = UINT32_MAX};
+        uint8_t key[CHECKPOINT_KEY_SIZE];
+        struct catalogue_change change = {.key = checkpoint_key(&nobody, key),
+                                          .done = sentinel_deleted};
+        assert_int_equal(log_fixture_open(f), ERR_OK);
+        (void)log_fixture_put(f, 0, &batch);
+        if (has_run)
+            catalogue_put(f->store->catalogue, &change);
+        log_fixture_turns(f, 10);
+        log_fixture_close(f);
+        assert_true(names_in(f, "/data/journal", true) > 0);
+        for (unsigned life = 0; life < 2; life++) {
+            assert_int_equal(log_fixture_open(f), has_run ? ERR_OK : ERR_TRUNCATED);
+            log_fixture_close(f);
+        }
+        log_fixture_free(f);
+    }
+}
+
+static void first_format_restore(struct log_fixture *f)
+{
+    assert_int_equal(f->os->ops->unlink(f->os, "/data/format"), 0);
+    assert_int_equal(f->os->ops->unlink(f->os, "/data/catalogue.end"), 0);
+    for (unsigned i = 1; i < 4; i++) {
+        char path[64];
+        (void)snprintf(path, sizeof(path), "/data/catalogue/copy-of-changes-%016x", i);
+        (void)f->os->ops->unlink(f->os, path);
+    }
+}
+
+/* The power goes at every step of the first start on a folder of an earlier format. */
+static void interrupted_upgrade(void **state)
+{
+    bool is_done = false;
+    for (uint64_t cut = 2; !is_done; cut++) {
+        struct log_fixture *f = filled(cut);
+        uint64_t version = 0;
+        first_format_restore(f);
+        os_fake_cut_power(f->fake, os_fake_operation_count(f->fake) + cut / 2, cut % 2);
+        is_done = log_fixture_open(f) == ERR_OK && !os_fake_power_is_off(f->fake);
+        log_fixture_close(f);
+        os_fake_crash(f->fake, cut, OS_FAKE_CRASH_RANDOM);
+        assert_int_equal(log_fixture_open(f), ERR_OK);
+        assert_int_equal(store_format_read(f->os, "/data", &version, NULL), ERR_OK);
+        assert_int_equal(version, DATA_FORMAT_VERSION);
+        for (unsigned i = 0; i < FIXTURE_LOG_COUNT; i++)
+            assert_int_equal(store_log_end(f->logs[i]), BATCHES);
+        log_fixture_free(f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -159,6 +227,8 @@ int main(void)
         cmocka_unit_test(lost_logs),
         cmocka_unit_test(unknown_log),
         cmocka_unit_test(interrupted_deletion),
+        cmocka_unit_test(earlier_release_after_a_kill),
+        cmocka_unit_test(interrupted_upgrade),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -195,7 +195,7 @@ void journal_commit_run(struct core_work *work)
         const struct journal_piece *piece = commit->piece;
         uint64_t begin = piece->used == 0 ? JOURNAL_BLOCK_SIZE : piece->used;
         struct tally tally = {commit->head.run, commit->head.sequence, piece->number,
-                              begin + journal_group_size(commit->body_size)};
+                              begin + journal_group_size(commit->body_size), true};
         tally_put(os, commit->tally_fd, core_id(work->core), &tally);
     }
     commit->err = err;

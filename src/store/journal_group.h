@@ -32,6 +32,7 @@ enum journal_magic {
     JOURNAL_MAGIC_SNAPSHOT = 0x314e534c, /* "LSN1" */
     JOURNAL_MAGIC_SNAPPED = 0x3147534e,  /* "NSG1" */
     JOURNAL_MAGIC_TALLY = 0x314c544c,    /* "LTL1" */
+    JOURNAL_MAGIC_END = 0x3145434c,      /* "LCE1" */
 };
 
 struct journal_head {

@@ -84,6 +84,18 @@ static struct log_fixture_place place_next(struct crash *c, struct model_log *mo
     return place;
 }
 
+/* A truncation forgets a producer whose batches all lie below the log's start. After a marker its
+ * next sequence must be 0 then, as in Kafka. */
+static bool may_be_forgotten(const struct model_log *model, int64_t producer_id, int64_t start)
+{
+    for (unsigned i = 0; i < model->count; i++) {
+        const struct model_batch *batch = &model->batches[i];
+        if (batch->made.producer_id == producer_id && !batch->made.marker && batch->base >= start)
+            return false;
+    }
+    return model->was_cut;
+}
+
 static void work_append(struct crash *c, unsigned log)
 {
     struct model_log *model = &c->logs[log];
@@ -109,7 +121,10 @@ static void work_append(struct crash *c, unsigned log)
     bool is_old = batch->made.producer_epoch < *marked;
     if (batch->made.marker)
         *marked = MAX(*marked, batch->made.producer_epoch);
-    ENSURE(c, err != ERR_UNVERIFIED && (c->is_tight || err != ERR_SEQUENCE));
+    ENSURE(c, err != ERR_UNVERIFIED);
+    ENSURE(c,
+           c->is_tight || err != ERR_SEQUENCE ||
+               may_be_forgotten(model, batch->made.producer_id, store_log_start(c->f->logs[log])));
     ENSURE(c, c->is_tight || is_old || err != ERR_FENCED);
     if (!batch->append) {
         gap_take(c, log);

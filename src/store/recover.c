@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/endian.h"
+#include "store/format.h"
 #include "store/log.h"
 
 static enum err log_of(struct store *store, const struct store_log_key *key, struct store_log **out)
@@ -332,15 +333,20 @@ enum err recover_replay(struct store *store, struct journal_replay_result *out, 
         .tallies = &store->tallies,
         .is_loss_accepted = store->options.recover & STORE_RECOVER_JOURNAL,
     };
+    /* The release of format 1 deletes replayed pieces and leaves the tallies that name them. */
+    bool is_downgraded = !store->folder.is_rebuilt && !store_format_has_sentinel(store) &&
+                         tally_drop_guarded(&store->tallies);
     enum err err = journal_replay(&folder, found_entry, store, out);
     if (err == ERR_TRUNCATED)
         missing_diag(store, out, diag);
-    else if (err == ERR_OK && out->missing_count > 0)
+    else if (err == ERR_OK && (out->missing_count > 0 || is_downgraded))
         err = tally_reset(&store->tallies);
     free(dir);
     size_t position = 0;
     struct store_log *log;
     while (err == ERR_OK && (log = map_next(&store->found, &position)))
         settle(log);
+    if (err == ERR_OK) /* the replay is the last step that can refuse the folder */
+        store_format_upgrade(store);
     return err;
 }

@@ -4,7 +4,7 @@
 // Format. While a server runs, its data folder has the file "running"; after a stop with nothing
 // left in the journal it is named "stopped". It has 64 bytes for each core: a head as in
 // journal_group.h, with the magic "LTL1", of the last group that was durable: number is that of its
-// piece, body_size what the piece held with it.
+// piece, body_size what the piece held with it, and crc is 1 from data format 3 on, else 0.
 //
 // A start keeps the newest piece of each run that the file names, so that what it names is there.
 #include "store/tally.h"
@@ -41,7 +41,7 @@ static enum err slots_read(struct tallies *tallies)
             os->ops->pread(os, tallies->fd, bytes, sizeof(bytes), (uint64_t)i * TALLY_SLOT_SIZE);
         if (size == (ssize_t)sizeof(bytes) && journal_head_get(bytes, JOURNAL_MAGIC_TALLY, &head))
             tallies->items[tallies->count++] =
-                (struct tally){head.run, head.sequence, head.number, head.body_size};
+                (struct tally){head.run, head.sequence, head.number, head.body_size, head.crc != 0};
     }
     return ERR_OK;
 }
@@ -74,6 +74,17 @@ enum err tally_open(struct tallies *tallies, struct os *os, const char *dir)
     return ERR_OK;
 }
 
+bool tally_drop_guarded(struct tallies *tallies)
+{
+    size_t before = tallies->count;
+    tallies->count = 0;
+    for (size_t i = 0; i < before; i++) {
+        if (!tallies->items[i].is_guarded)
+            tallies->items[tallies->count++] = tallies->items[i];
+    }
+    return tallies->count < before;
+}
+
 enum err tally_reset(struct tallies *tallies)
 {
     struct os *os = tallies->os;
@@ -103,6 +114,7 @@ void tally_put(struct os *os, int fd, unsigned core, const struct tally *tally)
     uint8_t bytes[TALLY_SLOT_SIZE];
     struct journal_head head = {
         .magic = JOURNAL_MAGIC_TALLY,
+        .crc = tally->is_guarded,
         .number = tally->piece,
         .run = tally->run,
         .sequence = tally->sequence,

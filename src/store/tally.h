@@ -12,7 +12,8 @@ struct tally {
     uint64_t run;
     uint64_t sequence; /* of the last group */
     uint64_t piece;
-    uint64_t used; /* bytes of the piece, that group included */
+    uint64_t used;   /* bytes of the piece, that group included */
+    bool is_guarded; /* its server had put the sentinel (format.c) into the catalogue */
 };
 
 enum tally_stop {
@@ -32,6 +33,9 @@ struct tallies {
 /* Reads what the run before left in the folder dir, and begins anew. Durable once the folder is
  * synced, which is to come before anything is written or removed. */
 NODISCARD enum err tally_open(struct tallies *tallies, struct os *os, const char *dir);
+/* An earlier release has run since the guarded tallies were written, and may have deleted their
+ * pieces. Drops these tallies from memory; false: there were none. */
+bool tally_drop_guarded(struct tallies *tallies);
 /* Once what is missing has been accepted: it is not asked for again. */
 NODISCARD enum err tally_reset(struct tallies *tallies);
 /* is_clean: nothing in the journal is needed any more. */

@@ -1,0 +1,106 @@
+// Reads and writes the format version of a data folder.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Format 3 only adds to format 2, so each step of the upgrade is valid without the others, and the
+// releases that wrote formats 1 and 2 can still use the folder. They do not read the file `format`
+// (base/data_format.h). Their traces are recognised by the sentinel: a catalogue entry with an
+// empty value and the checkpoint key of a log that cannot exist. An earlier release takes it for
+// the remnant of a deleted log and deletes it when it starts.
+#include "store/format.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "base/data_format.h"
+#include "store/catalogue.h"
+#include "store/log.h"
+#include "store/write_all.h"
+
+static struct slice sentinel_key(uint8_t out[CHECKPOINT_KEY_SIZE])
+{
+    const struct store_log_key key = {.partition = UINT32_MAX};
+    return checkpoint_key(&key, out);
+}
+
+bool store_format_is_sentinel(struct slice key)
+{
+    uint8_t bytes[CHECKPOINT_KEY_SIZE];
+    return slice_equal(key, sentinel_key(bytes));
+}
+
+bool store_format_has_sentinel(const struct store *store)
+{
+    uint8_t bytes[CHECKPOINT_KEY_SIZE];
+    return catalogue_get(store->catalogue, sentinel_key(bytes)).data != NULL;
+}
+
+enum err store_format_read(struct os *os, const char *dir, uint64_t *out_version, struct diag *diag)
+{
+    char path[LOG_PATH_SIZE];
+    uint8_t bytes[DATA_FORMAT_READ_MAX];
+    (void)snprintf(path, sizeof(path), "%s/" DATA_FORMAT_FILE, dir);
+    int fd = os->ops->open(os, path, OS_OPEN_READ);
+    if (fd == -ENOENT || fd == -ENOTDIR) {
+        *out_version = 0;
+        return ERR_OK;
+    }
+    ssize_t size = fd < 0 ? fd : os->ops->pread(os, fd, bytes, sizeof(bytes), 0);
+    if (fd >= 0)
+        os->ops->close(os, fd);
+    if (size >= 0)
+        return data_format_check(slice_make(bytes, (size_t)size), dir, out_version, diag);
+    enum err err = err_from_errno((int)-size);
+    diag_set(diag, "cannot use the data folder %s: %s (reading its file " DATA_FORMAT_FILE ")", dir,
+             err_text(err));
+    return err;
+}
+
+/* A crash leaves the previous file or the new one. */
+static enum err version_write(struct os *os, const char *dir)
+{
+    char path[LOG_PATH_SIZE], temporary[LOG_PATH_SIZE], line[16];
+    (void)snprintf(path, sizeof(path), "%s/" DATA_FORMAT_FILE, dir);
+    (void)snprintf(temporary, sizeof(temporary), "%s/" DATA_FORMAT_FILE ".tmp", dir);
+    struct iovec part = {line, (size_t)snprintf(line, sizeof(line), "%d\n", DATA_FORMAT_VERSION)};
+    int fd = os->ops->open(os, temporary, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
+    if (fd < 0)
+        return err_from_errno(-fd);
+    enum err err = write_all(os, fd, &part, 1, 0);
+    int error = err == ERR_OK ? os->ops->fsync(os, fd) : 0;
+    os->ops->close(os, fd);
+    if (err == ERR_OK && error >= 0)
+        error = os->ops->rename(os, temporary, path);
+    if (err == ERR_OK && error >= 0)
+        error = folder_sync(os, dir);
+    return error < 0 ? err_from_errno(-error) : err;
+}
+
+static void sentinel_done(struct catalogue_change *change, enum err err)
+{
+    /* catalogue_put_all() returns the result */
+}
+
+static enum err sentinel_write(struct store *store)
+{
+    uint8_t key[CHECKPOINT_KEY_SIZE];
+    struct list changes;
+    struct catalogue_change change = {
+        .key = sentinel_key(key), .value = SLICE_LITERAL(""), .done = sentinel_done};
+    list_init(&changes);
+    list_push_back(&changes, &change.node);
+    return catalogue_put_all(store->catalogue, &changes);
+}
+
+void store_format_upgrade(struct store *store)
+{
+    enum err err = ERR_OK;
+    if (store->folder.format < DATA_FORMAT_VERSION)
+        err = version_write(store->os, store->dir);
+    catalogue_repair(store->catalogue);
+    if (err == ERR_OK && !store_format_has_sentinel(store))
+        err = sentinel_write(store);
+    if (err != ERR_OK)
+        log_warn(store->logger, "store",
+                 "cannot record data format %d, the next start tries again: %s dir=%s",
+                 DATA_FORMAT_VERSION, err_text(err), store->dir);
+}
