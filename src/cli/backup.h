@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include <sys/types.h>
+
 #include "cli/cli.h"
 
 /* A file or folder to copy. */
@@ -11,6 +13,11 @@ struct cli_backup_item {
     uint64_t size;        /* so many bytes of it */
     uint64_t stored_size; /* that the disk has of them: less with holes */
     bool is_folder;
+    struct {
+        mode_t mode;
+        uid_t uid;
+        gid_t gid;
+    } folder; /* as it was when it was listed: the server may delete it before it is copied */
 };
 
 /* A data folder of which nothing changes that is to be copied. */

@@ -199,12 +199,10 @@ static int file_copy(struct copy *copy, const struct cli_backup_item *item)
 
 static int folder_copy(struct copy *copy, const struct cli_backup_item *item)
 {
-    struct stat stat;
-    if (fstatat(copy->source->fd, item->path, &stat, 0) != 0)
-        return errno == ENOENT ? 0 : errno;
-    if (mkdirat(copy->target_fd, item->path, stat.st_mode & 0777) != 0)
+    if (mkdirat(copy->target_fd, item->path, item->folder.mode) != 0)
         return errno;
-    if (copy->is_root && fchownat(copy->target_fd, item->path, stat.st_uid, stat.st_gid, 0) != 0)
+    if (copy->is_root &&
+        fchownat(copy->target_fd, item->path, item->folder.uid, item->folder.gid, 0) != 0)
         return errno;
     return 0;
 }

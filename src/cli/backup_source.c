@@ -14,6 +14,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/data_format.h"
 #include "cli/backup.h"
 
 #define SOCKET_NAME  "leatd.socket"
@@ -46,6 +47,20 @@ static struct cli_backup_item *item_add(struct cli *cli, struct cli_backup_sourc
     struct cli_backup_item *item = &source->items[source->count++];
     *item = (struct cli_backup_item){.path = cli_string(cli, slice_text(path))};
     return item;
+}
+
+/* 0 or an errno. */
+static int folder_add(struct cli *cli, struct cli_backup_source *source, const char *path)
+{
+    struct stat stat;
+    if (fstatat(source->fd, path, &stat, 0) != 0)
+        return errno;
+    struct cli_backup_item *item = item_add(cli, source, path);
+    item->is_folder = true;
+    item->folder.mode = stat.st_mode & 0777;
+    item->folder.uid = stat.st_uid;
+    item->folder.gid = stat.st_gid;
+    return 0;
 }
 
 static void item_measure(struct cli_backup_item *item, const struct stat *stat, uint64_t size)
@@ -189,13 +204,13 @@ static enum cli_exit tree_link(struct cli *cli, struct cli_backup_source *source
                                const char *end)
 {
     struct names files = {0}, folders = {0};
-    int error = EAGAIN;
     int fd = openat(source->fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 && errno == ENOENT) /* it was being removed already */
-        return CLI_OK;
-    if (fd < 0)
-        return fail_file(cli, source, path, errno);
-    item_add(cli, source, path)->is_folder = true;
+    int error = fd < 0 ? errno : folder_add(cli, source, path);
+    if (error != 0 && fd >= 0)
+        close(fd);
+    if (error != 0) /* ENOENT: it was being removed already */
+        return error == ENOENT ? CLI_OK : fail_file(cli, source, path, error);
+    error = EAGAIN;
     for (unsigned i = 0; i < ATTEMPTS_MAX && error == EAGAIN; i++) {
         names_free(&files);
         names_free(&folders);
@@ -294,8 +309,8 @@ static enum cli_exit line_obey(struct cli *cli, struct cli_backup_source *source
     if ((rest = behind(line, "file")))
         return file_link(cli, source, rest);
     if ((rest = behind(line, "folder"))) {
-        item_add(cli, source, rest)->is_folder = true;
-        return CLI_OK;
+        int error = folder_add(cli, source, rest);
+        return error ? fail_file(cli, source, rest, error) : CLI_OK;
     }
     if ((rest = behind(line, "tree"))) {
         char *end = strchr(rest, ' ');
@@ -373,8 +388,8 @@ static enum cli_exit tree_list(struct cli *cli, struct cli_backup_source *source
                        strcmp(folders.names[i], "stray") == 0))
             continue;
         const char *name = cli_words(cli, "%s%s%s", path, between, folders.names[i]);
-        item_add(cli, source, name)->is_folder = true;
-        result = tree_list(cli, source, name);
+        error = folder_add(cli, source, name);
+        result = error ? fail_file(cli, source, name, error) : tree_list(cli, source, name);
     }
     names_free(&files);
     names_free(&folders);
@@ -411,11 +426,31 @@ static enum cli_exit folder_find(struct cli *cli, struct cli_backup_source *sour
     return source->lock_fd < 0 ? fail_file(cli, source, "lock", errno) : CLI_OK;
 }
 
+/* A newer format may have files that this program would copy wrongly. */
+static enum cli_exit format_check(struct cli *cli, const struct cli_backup_source *source)
+{
+    uint8_t bytes[DATA_FORMAT_READ_MAX];
+    struct diag diag = {""};
+    uint64_t version;
+    int fd = openat(source->fd, DATA_FORMAT_FILE, O_RDONLY | O_CLOEXEC);
+    ssize_t size = fd < 0 ? -1 : read(fd, bytes, sizeof(bytes));
+    int error = errno;
+    if (fd >= 0)
+        close(fd);
+    if (size < 0)
+        return error == ENOENT ? CLI_OK : fail_file(cli, source, DATA_FORMAT_FILE, error);
+    if (data_format_check(slice_make(bytes, (size_t)size), source->data, &version, &diag) != ERR_OK)
+        return cli_fail(cli, CLI_FAILED, NULL, "%s", diag.text);
+    return CLI_OK;
+}
+
 enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *source)
 {
     *source = (struct cli_backup_source){
         .fd = -1, .lock_fd = -1, .server_fd = -1, .links_fd = -1, .alive_ms = cli_now_ms()};
     enum cli_exit result = folder_find(cli, source);
+    if (!result)
+        result = format_check(cli, source);
     if (result)
         return result;
     if (server_connect(cli, source)) {

@@ -1,5 +1,6 @@
 """leat backup: the copy is one moment of a server under load, which goes on undisturbed."""
 # SPDX-License-Identifier: Apache-2.0
+import fcntl
 import os
 import pathlib
 import pty
@@ -337,6 +338,31 @@ class CommandTest(BackupCase):
         self.backup(self.folder / "again")
         self.assertTrue(case.eventually(
             lambda: not (self.server.data / "backup.links").exists(), DEADLINE_S))
+
+    def test_a_topic_that_is_deleted_meanwhile(self):
+        """A full pipe holds the command at its first message, when all links are made."""
+        name = self.make_topic()
+        self.leat("produce", name, "a", "b")
+        self.server.restart()
+        logs = self.server.data / "logs"
+        before = len(os.listdir(logs))
+        reader, writer = os.pipe()
+        os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+        target = self.folder / "deleted" / "data"
+        target.parent.mkdir()
+        with subprocess.Popen([command.BINARY, "backup", target, "--data", self.server.data],
+                              stdout=subprocess.DEVNULL, stderr=writer) as backup, \
+                os.fdopen(reader, "rb") as said:
+            os.close(writer)
+            links = self.server.data / "backup.links"
+            self.assertTrue(case.eventually(
+                lambda: links.is_dir() and os.listdir(links), DEADLINE_S))
+            self.leat("topic", "delete", name, "--yes")
+            self.assertTrue(case.eventually(lambda: len(os.listdir(logs)) < before, DEADLINE_S))
+            words = said.read().lstrip(b"\0")
+            self.assertEqual(backup.wait(DEADLINE_S), 0, words)
+        self.assertEqual(scan(self.restored("deleted").address, name),
+                         [(0, None, b"a"), (1, None, b"b")])
 
     def ask(self):
         """Begins a backup by hand: the connection, and what the server said."""
