@@ -81,6 +81,9 @@ enum err broker_partition_new(struct broker *broker, struct core *core,
         return err;
     }
     partition_begin(partition, core, log);
+    /* An imported log has Kafka's epochs, which its consumers remember: they must not go back. */
+    int32_t epoch = store_log_epoch_last(log);
+    atomic_init(&partition->epoch, MAX(epoch, 0));
     *out = partition;
     return ERR_OK;
 }

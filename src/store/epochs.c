@@ -100,6 +100,13 @@ enum err epochs_encode(const struct epochs *epochs, struct text *out)
     return out->failed ? ERR_NO_MEMORY : ERR_OK;
 }
 
+int32_t epochs_encoded_last(struct slice bytes)
+{
+    if (bytes.size < EPOCHS_ENTRY_SIZE)
+        return -1;
+    return (int32_t)le32_get(bytes.data + bytes.size - EPOCHS_ENTRY_SIZE);
+}
+
 enum err epochs_decode(struct epochs *epochs, struct slice bytes)
 {
     if (bytes.size % EPOCHS_ENTRY_SIZE != 0)

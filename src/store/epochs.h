@@ -29,4 +29,6 @@ void epochs_truncate_end(struct epochs *epochs, int64_t offset);
 /* The log now starts at offset: drops what lies wholly before it. */
 void epochs_truncate_start(struct epochs *epochs, int64_t offset);
 NODISCARD enum err epochs_encode(const struct epochs *epochs, struct text *out);
+/* epochs_last() of encoded epochs. */
+int32_t epochs_encoded_last(struct slice bytes);
 NODISCARD enum err epochs_decode(struct epochs *epochs, struct slice bytes);

@@ -356,7 +356,9 @@ bool store_log_epoch_end(const struct store_log *log, int32_t epoch, int32_t *ou
 
 int32_t store_log_epoch_last(const struct store_log *log)
 {
-    log_decode((struct store_log *)log);
+    /* a start asks this of every log, and must not decode them all */
+    if (!log->is_decoded && log->checkpoint.encoded.data)
+        return log_checkpoint_epoch_last(log->checkpoint.encoded);
     return epochs_last(&log->epochs);
 }
 

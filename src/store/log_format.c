@@ -186,6 +186,11 @@ bool log_checkpoint_span(struct slice value, int64_t *out_start, int64_t *out_en
     return *out_start < *out_end && le32_get(value.data + 4) + le64_get(value.data + 56) > 0;
 }
 
+int32_t log_checkpoint_epoch_last(struct slice tail)
+{
+    return epochs_encoded_last(slice_make(tail.data + 16, le32_get(tail.data + 4)));
+}
+
 enum err log_checkpoint_decode_tail(struct store_log *log, struct slice tail, int64_t now_ms)
 {
     uint32_t transactions_size = le32_get(tail.data);

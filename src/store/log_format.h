@@ -30,5 +30,7 @@ NODISCARD enum err log_checkpoint_encode(struct store_log *log, struct text *out
 NODISCARD enum err log_checkpoint_read(struct store_log *log, struct slice value);
 /* The offsets that lie in segments. False: there are none, or value is not a checkpoint. */
 bool log_checkpoint_span(struct slice value, int64_t *out_start, int64_t *out_end);
+/* The last leader epoch, or -1, without the cost of decoding the tail. */
+int32_t log_checkpoint_epoch_last(struct slice tail);
 NODISCARD enum err log_checkpoint_decode_tail(struct store_log *log, struct slice tail,
                                               int64_t now_ms);

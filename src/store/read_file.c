@@ -84,8 +84,9 @@ bool read_file_check(const struct read_scope *scope, struct slice batch)
     if (batch_check(batch, &header) != ERR_OK)
         return false;
     int32_t epoch = epochs_at(&scope->epochs, header.base_offset);
-    /* not known: older than the log's start */
-    return epoch < 0 || header.leader_epoch == epoch;
+    /* Not known: older than the log's start. Releases before data format 3 append with epoch 0 to
+     * an imported log, whatever its last epoch is. */
+    return epoch < 0 || header.leader_epoch == epoch || header.leader_epoch == 0;
 }
 
 /* Does something good begin behind the batch? */
