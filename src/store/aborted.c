@@ -64,6 +64,21 @@ uint32_t aborted_find(const struct aborted *aborted, int64_t offset)
     return low;
 }
 
+void aborted_insert(struct aborted *aborted, int64_t producer_id, int64_t first_offset,
+                    int64_t last_offset)
+{
+    uint32_t at = aborted_find(aborted, last_offset);
+    CHECK(aborted->count < aborted->capacity);
+    struct aborted_entry *entry = &aborted->entries[at];
+    /* a stable offset that is too low only makes a reader look further */
+    int64_t stable = at > 0 ? entry[-1].stable : 0;
+    memmove(entry + 1, entry, (aborted->count++ - at) * sizeof(*entry));
+    *entry = (struct aborted_entry){.producer_id = producer_id,
+                                    .first_offset = first_offset,
+                                    .last_offset = last_offset,
+                                    .stable = stable};
+}
+
 bool aborted_touches(const struct aborted_entry *entry, int64_t to, bool *out_is_last)
 {
     *out_is_last = entry->stable >= to;

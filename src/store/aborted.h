@@ -26,6 +26,10 @@ void aborted_deinit(struct aborted *aborted);
 NODISCARD enum err aborted_reserve(struct aborted *aborted, uint32_t count);
 /* There is room; last_offset is beyond all others. */
 void aborted_add(struct aborted *aborted, const struct aborted_entry *entry);
+/* The same for a transaction without a marker, at its place in the list. last_offset: of its last
+ * record. */
+void aborted_insert(struct aborted *aborted, int64_t producer_id, int64_t first_offset,
+                    int64_t last_offset);
 /* Index of the first with last_offset >= offset; count: none. */
 uint32_t aborted_find(const struct aborted *aborted, int64_t offset);
 /* Whether the entry may have records in [from, to); *out_is_last: nor has any behind it. */

@@ -172,6 +172,22 @@ static struct producers_entry *producers_use(struct producers *producers,
     return entry;
 }
 
+int64_t producers_last_offset(const struct producers *producers, int64_t producer_id)
+{
+    const struct producers_entry *entry =
+        producers->known ? map_get_u64(&producers->known->by_id, (uint64_t)producer_id) : NULL;
+    return entry && entry->batch_count > 0 ? entry->batches[entry->batch_count - 1].last_offset
+                                           : -1;
+}
+
+void producers_coordinators_forget(struct producers *producers)
+{
+    if (!producers->known)
+        return;
+    list_for_each (node, &producers->known->by_use)
+        LIST_ENTRY(node, struct producers_entry, node)->coordinator_epoch = -1;
+}
+
 int64_t producers_marker_offset(const struct producers *producers, int64_t producer_id)
 {
     const struct producers_entry *entry = producers_find(producers, producer_id);

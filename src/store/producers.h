@@ -70,6 +70,10 @@ NODISCARD enum err producers_add_marker(struct producers *producers,
                                         int32_t coordinator_epoch, int64_t now_ms);
 /* Offset of the producer's last marker, or -1. */
 int64_t producers_marker_offset(const struct producers *producers, int64_t producer_id);
+/* Last offset of the producer's last batch, or -1. */
+int64_t producers_last_offset(const struct producers *producers, int64_t producer_id);
+/* From now on a marker of any coordinator epoch is accepted. */
+void producers_coordinators_forget(struct producers *producers);
 /* Forgets who was not seen since before_ms, but nobody whose transaction is open. */
 struct transactions;
 void producers_expire(struct producers *producers, const struct transactions *transactions,

@@ -3,9 +3,9 @@
 //
 // Each log gets the checkpoint that it would have had: its end is that of its last good batch, and
 // of the journal's entries those count that say no more than the segments do; the replay that
-// follows adds the others. Transactions that are open then are aborted. What the broker knew of the
-// topics it makes up itself. All of it becomes durable at once: of half a catalogue the next start
-// would take the rest for deleted.
+// follows adds the others. Transactions that are open then are aborted, except in an import. What
+// the broker knew of the topics it makes up itself. All of it becomes durable at once: of half a
+// catalogue the next start would take the rest for deleted.
 #include "store/rebuild.h"
 
 #include <errno.h>
@@ -27,6 +27,7 @@ struct rebuild {
     size_t log_count;
     struct read_window window;
     int64_t producer_next;
+    size_t open_count;   /* of imported logs with an open transaction */
     struct list changes; /* of rebuild_change */
 };
 
@@ -231,7 +232,7 @@ static void change_done(struct catalogue_change *change, enum err err)
     free(self);
 }
 
-static struct rebuild_change *change_new(struct rebuild *rebuild)
+static struct rebuild_change *change_new(struct list *changes)
 {
     struct rebuild_change *self = calloc(1, sizeof(*self));
     if (!self)
@@ -239,7 +240,7 @@ static struct rebuild_change *change_new(struct rebuild *rebuild)
     text_init(&self->key);
     text_init(&self->value);
     self->change.done = change_done;
-    list_push_back(&rebuild->changes, &self->change.node);
+    list_push_back(changes, &self->change.node);
     return self;
 }
 
@@ -250,12 +251,35 @@ static enum err change_set(struct rebuild_change *self)
     return self->key.failed || self->value.failed ? ERR_NO_MEMORY : ERR_OK;
 }
 
+enum err rebuild_fact_add(struct list *facts, const struct text *key, struct slice value)
+{
+    struct rebuild_change *change = key->failed ? NULL : change_new(facts);
+    if (!change)
+        return ERR_NO_MEMORY;
+    text_add_text(&change->key, "f");
+    text_add(&change->key, text_slice(key));
+    text_add(&change->value, value);
+    return change_set(change);
+}
+
+enum err rebuild_facts_put(struct store *store, struct list *facts)
+{
+    return list_empty(facts) ? ERR_OK : catalogue_put_all(store->catalogue, facts);
+}
+
+void rebuild_facts_free(struct list *facts)
+{
+    struct list *node;
+    while ((node = list_pop_front(facts)))
+        change_done(LIST_ENTRY(node, struct catalogue_change, node), ERR_OK);
+}
+
 /* topic NULL: what the broker knows besides topics. */
 static enum err fact_add(struct rebuild *rebuild, const struct uuid *topic, uint32_t count)
 {
     struct store_lost lost = {topic, count, rebuild->producer_next,
                               rebuild->store->options.lost_arg};
-    struct rebuild_change *change = change_new(rebuild);
+    struct rebuild_change *change = change_new(&rebuild->changes);
     if (!change)
         return ERR_NO_MEMORY;
     text_add_text(&change->key, "f");
@@ -269,7 +293,7 @@ static enum err checkpoint_add(struct rebuild *rebuild, struct store_log *log)
     uint8_t key[CHECKPOINT_KEY_SIZE];
     if (log->place.segment_base < 0)
         return ERR_OK;
-    struct rebuild_change *change = change_new(rebuild);
+    struct rebuild_change *change = change_new(&rebuild->changes);
     const struct store_options *options = &rebuild->store->options;
     if (!change)
         return ERR_NO_MEMORY;
@@ -277,10 +301,14 @@ static enum err checkpoint_add(struct rebuild *rebuild, struct store_log *log)
         log->start =
             MIN(MAX(log->start, options->lost_start(options->lost_arg, &log->key)), log->committed);
     epochs_truncate_start(&log->epochs, log->start);
+    producers_coordinators_forget(&log->producers); /* this server's epochs begin anew */
     if (log->transactions) {
         transactions_commit(log->transactions, log->committed);
-        if (log->commit.lsn_next == log->commit.lsn + 1) /* else the replay goes on with them */
-            transactions_abort_open(log->transactions, log->committed);
+        /* an import has their coordinator; with more entries the replay goes on with them */
+        if (options->recover & STORE_RECOVER_IMPORT)
+            rebuild->open_count += log->transactions->open_count > 0;
+        else if (log->commit.lsn_next == log->commit.lsn + 1)
+            transactions_abort_open(log->transactions, &log->producers);
         transactions_truncate_start(log->transactions, log->start);
     }
     text_add(&change->key, checkpoint_key(&log->key, key));
@@ -329,9 +357,7 @@ static void rebuild_free(struct rebuild *rebuild)
 {
     size_t position = 0;
     struct store_log *log;
-    struct list *node;
-    while ((node = list_pop_front(&rebuild->changes)))
-        change_done(LIST_ENTRY(node, struct catalogue_change, node), ERR_OK);
+    rebuild_facts_free(&rebuild->changes);
     while ((log = map_next(&rebuild->logs, &position)))
         log_destroy(log);
     map_deinit(&rebuild->logs);
@@ -364,6 +390,11 @@ enum err rebuild_catalogue(struct store *store, struct diag *diag)
         log_warn(store->logger, "store",
                  "the catalogue was lost and has been rebuilt from the logs topics=%zu logs=%zu",
                  topic_count, rebuild.log_count);
+    if (err == ERR_OK && rebuild.open_count > 0)
+        log_warn(store->logger, "store",
+                 "open transactions stay open until they end or time out; abort those whose "
+                 "coordinator was another broker with kafka-transactions.sh partitions=%zu",
+                 rebuild.open_count);
     if (err != ERR_OK)
         diag_set(diag, "the catalogue of %s cannot be rebuilt from its logs: %s", store->dir,
                  err_text(err));

@@ -299,8 +299,9 @@ static enum err found_entry(void *arg, const struct journal_found *found)
 /* The replay is over: what is committed is the end. */
 static void settle(struct store_log *log)
 {
-    if (log->store->folder.is_rebuilt && log->transactions)
-        transactions_abort_open(log->transactions, log->committed);
+    if (log->store->folder.is_rebuilt && log->transactions &&
+        !(log->store->options.recover & STORE_RECOVER_IMPORT))
+        transactions_abort_open(log->transactions, &log->producers);
     log->end = log->committed;
     log->next = log->place;
     log->commit.lsn_next = log->commit.lsn + 1;

@@ -16,6 +16,7 @@
 
 #include "base/endian.h"
 #include "base/text.h"
+#include "store/producers.h"
 
 /* Snapshot, little-endian: open_count u32, then producer_id i64, first_offset i64, start_ms i64,
  * epoch i16 for each, by first_offset; then the aborted ones (aborted.c). */
@@ -140,7 +141,9 @@ enum err transactions_check_marker(const struct transactions *transactions,
         return ERR_OK;
     if (header->producer_epoch < open->epoch)
         return ERR_FENCED;
-    return strict && header->producer_epoch == open->epoch ? ERR_FENCED : ERR_OK;
+    /* No epoch is greater than INT16_MAX, so a marker with that epoch must be able to end it. */
+    bool must_be_greater = strict && open->epoch < INT16_MAX;
+    return must_be_greater && header->producer_epoch == open->epoch ? ERR_FENCED : ERR_OK;
 }
 
 enum err transactions_check_room(const struct transactions *transactions)
@@ -238,17 +241,19 @@ void transactions_commit(struct transactions *transactions, int64_t offset)
     account(transactions);
 }
 
-void transactions_abort_open(struct transactions *transactions, int64_t offset)
+void transactions_abort_open(struct transactions *transactions, const struct producers *producers)
 {
-    const struct transactions_marker marker = {.commit = false};
-    list_for_each (node, &transactions->open) {
-        const struct transactions_open *open = LIST_ENTRY(node, struct transactions_open, node);
-        const struct batch_header header = {.producer_id = open->producer_id,
-                                            .base_offset = offset - 1};
-        if (open->marker_offset < 0)
-            transactions_end(transactions, &header, &marker);
+    list_for_each_safe (node, following, &transactions->open) {
+        struct transactions_open *open = LIST_ENTRY(node, struct transactions_open, node);
+        if (open->marker_offset >= 0)
+            continue;
+        int64_t last = producers_last_offset(producers, open->producer_id);
+        aborted_insert(&transactions->aborted, open->producer_id, open->first_offset,
+                       MAX(last, open->first_offset));
+        map_remove_u64(&transactions->by_id, (uint64_t)open->producer_id);
+        open_forget(transactions, open);
     }
-    transactions_commit(transactions, offset);
+    account(transactions);
 }
 
 /* Those that began at and after offset did not. */

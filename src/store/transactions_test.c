@@ -135,6 +135,12 @@ static void batches_fit_the_state_of_their_producer(void **state)
     assert_int_equal(transactions_check_marker(t, &batch, true), ERR_OK); /* once more */
     assert_int_equal(transactions_check(t, &plain), ERR_OK);
     assert_int_equal(transactions_check(t, &batch), ERR_UNVERIFIED);
+    /* no marker can have a greater epoch than the last one */
+    batch.producer_epoch = INT16_MAX;
+    assert_int_equal(transactions_add(t, &batch, 0), ERR_OK);
+    assert_int_equal(transactions_check_marker(t, &batch, true), ERR_OK);
+    batch.producer_epoch = INT16_MAX - 1;
+    assert_int_equal(transactions_check_marker(t, &batch, true), ERR_FENCED);
     transactions_free(t);
 }
 

@@ -11,6 +11,7 @@ from lib import case
 from lib import leatd
 from lib import raw
 from lib import transactional
+from upgrade import state
 
 COUNT = 40
 
@@ -168,6 +169,36 @@ class MissingTest(unittest.TestCase):
                         self.assertEqual((code, high, stable), (0, COUNT // 2 + 1, COUNT // 2 + 1))
                         self.assertEqual(reader.array(lambda: reader.take("qq")),
                                          [(producer.id, COUNT // 2)])
+                    server.restart()
+
+    def test_several_open_transactions_without_a_catalogue(self):
+        """They interleave, and the marker of an aborted one is the last batch."""
+        for kill in (False, True):
+            with self.subTest(kill=kill):
+                server = leatd.Server()
+                self.addCleanup(server.close)
+                with raw.Client(server.start().port) as client:
+                    self.assertEqual(client.create_topic("t", 1)[0], 0)
+                    producers = [transactional.Producer(client, name, 2) for name in "abc"]
+                    for index in (0, 1, 2, 1, 0):
+                        self.assertEqual(producers[index].produce("t"), 0)
+                    sent = batch.build([(None, b"plain", ())], int(time.time() * 1000))
+                    self.assertEqual(client.produce("t", 0, sent)[0], 0)
+                    self.assertEqual(producers[2].end(False), 0)
+                    self.assertTrue(case.eventually(
+                        lambda client=client: client.list_offset("t", 0, -1)[2] == 7,
+                        30 * case.SLOWER))
+                server.kill() if kill else server.stop()
+                shutil.rmtree(server.data / "catalogue")
+                server.args = ["--recover", "catalogue"]
+                server.start()
+                server.args = []
+                for _ in range(2):
+                    with raw.Client(server.port) as client:
+                        found = [one.offset for name in client.metadata()
+                                 for one in state.batches_of(client, name, 0, True)[2]
+                                 if one.sent() == batch.Batch(sent).sent() or one.producer_id >= 0]
+                        self.assertEqual(found, [5])
                     server.restart()
 
     def test_logs_alone_in_a_new_folder(self):
