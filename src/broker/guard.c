@@ -348,6 +348,27 @@ bool broker_guard_allows_any(const struct core *core, const struct broker_caller
            security_acl_allows_any(set, &query);
 }
 
+/* --- of an import ----------------------------------------------------------------------------- */
+
+enum err broker_guard_import(struct slice record, struct text *out_key, struct diag *diag)
+{
+    struct uuid id;
+    struct security_acl acl = {0};
+    struct text key;
+    if (broker_guard_record_decode(record, &id, &acl) != ERR_OK ||
+        acl.principal.size > UINT16_MAX || !broker_account_has_id(NULL, acl.principal)) {
+        if (security_acl_check(&acl, diag) == ERR_OK)
+            diag_set(diag, "Its record or its principal has a form that Leat does not know");
+        return ERR_INVALID;
+    }
+    key_of(SLICE_NULL, &acl, &key);
+    text_add_text(out_key, broker_guard_table.prefix);
+    text_add(out_key, text_slice(&key));
+    out_key->failed |= key.failed;
+    text_deinit(&key);
+    return ERR_OK;
+}
+
 /* --- of a cluster ----------------------------------------------------------------------------- */
 
 bool broker_guard_is_adopted(const struct core *core)

@@ -39,7 +39,12 @@ bool broker_guard_has_acls(const struct core *core, const struct security_princi
 /* At a member of a cluster, on core 0: the ACLs are those of its metadata from now on. arg is the
  * broker. False: out of memory, or one of them cannot be read; those before stay in force. */
 struct cluster_image;
+struct text;
 bool broker_guard_adopt(void *arg, const struct cluster_image *image);
+/* For an import: appends the key of the fact whose value is this AccessControlEntryRecord.
+ * ERR_INVALID, with words: Leat does not accept the ACL. */
+NODISCARD enum err broker_guard_import(struct slice record, struct text *out_key,
+                                       struct diag *diag);
 /* Whether all cores have them. */
 bool broker_guard_is_adopted(const struct core *core);
 /* Another number after each change of ACLs: answers that were kept count no longer. 0: no

@@ -233,6 +233,7 @@ static enum err end_keep(struct out *out, int64_t next)
     if (next <= 0)
         return ERR_OK;
     copy->first = copy->end = next - 1;
+    out->epoch = copy->epoch;
     enum err err = segment_begin(out, copy->end);
     return err == ERR_OK ? fill(out, next) : err;
 }

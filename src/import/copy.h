@@ -9,6 +9,7 @@ struct import_copy {
     const char *from; /* folder of the partition */
     const char *to;   /* folder of the log: there and empty */
     int64_t start;    /* first offset wanted; batches wholly below it are left out */
+    int32_t epoch;    /* last leader epoch, for a log that has no batch left */
     /* Called for each MiB or so; may be NULL. */
     void (*on_bytes)(void *arg, uint64_t count);
     void *arg;

@@ -121,6 +121,21 @@ static bool name_split(const char *name, struct slice *out_topic, uint32_t *out_
     return true;
 }
 
+/* leader-epoch-checkpoint has a version, a count, and lines "epoch offset" in rising order. */
+static enum err epoch_read(struct import_folder *folder, const char *dir, int32_t *out)
+{
+    struct slice text, line;
+    enum err err = file_read(folder, dir, "leader-epoch-checkpoint", &text);
+    while (line_next(&text, &line)) {
+        const uint8_t *blank = memchr(line.data, ' ', line.size);
+        int64_t epoch;
+        if (blank && text_parse_i64(slice_make(line.data, (size_t)(blank - line.data)), &epoch) &&
+            epoch >= 0 && epoch <= INT32_MAX)
+            *out = (int32_t)epoch;
+    }
+    return err;
+}
+
 static enum err partition_add(struct import_folder *folder, const char *dir, const char *name)
 {
     struct slice topic_name;
@@ -143,7 +158,7 @@ static enum err partition_add(struct import_folder *folder, const char *dir, con
     struct slice id = value_of(text, "topic_id: ");
     if (err == ERR_OK && id.size > 0 && !uuid_from_text(id, &topic->id))
         err = ERR_CORRUPT;
-    return err;
+    return err == ERR_OK ? epoch_read(folder, path, &partition->epoch) : err;
 }
 
 static void entry_found(void *arg, const char *name, bool is_directory)
@@ -253,13 +268,16 @@ static void ids_complete(struct import_folder *folder)
 /* What the controllers know of the topics that are there. */
 static void settings_take(struct import_folder *folder)
 {
+    size_t found_count = 0;
     list_for_each (node, &folder->topics) {
         struct import_topic *topic = LIST_ENTRY(node, struct import_topic, node);
         const struct import_topic *known =
             map_get(&folder->by_id, slice_make(topic->id.bytes, sizeof(topic->id.bytes)));
         if (known)
             topic->settings = known->settings;
+        found_count += known != NULL;
     }
+    folder->absent_topic_count = folder->by_id.count - MIN(found_count, folder->by_id.count);
 }
 
 enum err import_folder_read(struct import_folder *folder, struct os *os, const char *const *dirs,
@@ -272,6 +290,8 @@ enum err import_folder_read(struct import_folder *folder, struct os *os, const c
     list_init(&folder->topics);
     map_init(&folder->by_name, seed);
     map_init(&folder->by_id, seed);
+    map_init(&folder->acls, seed);
+    map_init(&folder->credentials, seed);
     enum err err = ERR_OK;
     for (size_t i = 0; i < count && err == ERR_OK; i++)
         err = dir_read(folder, dirs[i], diag);
@@ -286,6 +306,8 @@ void import_folder_deinit(struct import_folder *folder)
 {
     map_deinit(&folder->by_name);
     map_deinit(&folder->by_id);
+    map_deinit(&folder->acls);
+    map_deinit(&folder->credentials);
     arena_deinit(&folder->arena);
 }
 

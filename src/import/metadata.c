@@ -1,10 +1,13 @@
-// Names and settings of topics, from the log of a KRaft controller.
+// Topics, their settings, ACLs and SCRAM users, from the log of a KRaft controller.
 // SPDX-License-Identifier: Apache-2.0
 //
 // The log begins with the newest snapshot (<offset>-<epoch>.checkpoint); segments follow. Each
 // record's value has a frame version (1), the record's type and version, and fields in the flexible
 // encoding:
 //   2 Topic: name, id      4 Config: resource type i8, its name, name, value      9 RemoveTopic: id
+//   11 UserScramCredential and 22 its removal: user, mechanism i8, ...
+//   15 ProducerIds: broker i32, its epoch i64, next producer id i64
+//   18 AccessControlEntry: id, resource type i8, its name, ...      19 its removal: id
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -19,7 +22,16 @@
 #define FRAME_VERSION     1
 #define RESOURCE_IS_TOPIC 2
 
-enum metadata_type { METADATA_TOPIC = 2, METADATA_CONFIG = 4, METADATA_REMOVE_TOPIC = 9 };
+enum metadata_type {
+    METADATA_TOPIC = 2,
+    METADATA_CONFIG = 4,
+    METADATA_REMOVE_TOPIC = 9,
+    METADATA_CREDENTIAL = 11,
+    METADATA_PRODUCER_IDS = 15,
+    METADATA_ACL = 18,
+    METADATA_REMOVE_ACL = 19,
+    METADATA_REMOVE_CREDENTIAL = 22,
+};
 
 struct metadata {
     struct import_folder *folder;
@@ -86,7 +98,49 @@ static enum err config_take(struct import_folder *folder, struct wire_reader *r)
     if (r->error != ERR_OK)
         return r->error;
     struct import_topic *topic = type == RESOURCE_IS_TOPIC ? topic_named(folder, resource) : NULL;
+    folder->omitted[METADATA_CONFIG] += type != RESOURCE_IS_TOPIC;
     return topic ? setting_put(folder, topic, name, value) : ERR_OK;
+}
+
+/* value null: the record is removed. */
+static enum err record_put(struct import_folder *folder, struct map *map, struct slice key,
+                           struct slice name, struct slice value)
+{
+    if (!value.data) {
+        (void)map_remove(map, key);
+        return ERR_OK;
+    }
+    struct import_record *record = arena_alloc_array(&folder->arena, 1, sizeof(*record));
+    if (!record)
+        return ERR_NO_MEMORY;
+    key = arena_copy(&folder->arena, key);
+    record->name = arena_copy(&folder->arena, name);
+    record->value = arena_copy(&folder->arena, value);
+    bool is_copied = key.data && (record->name.data || name.size == 0) && record->value.data;
+    return is_copied && map_put(map, key, record, NULL) ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err acl_take(struct import_folder *folder, struct wire_reader *r, struct slice value)
+{
+    struct uuid id = wire_reader_uuid(r);
+    struct slice name = SLICE_NULL;
+    if (value.data) {
+        (void)wire_reader_int8(r);
+        name = wire_reader_string(r);
+    }
+    return r->error != ERR_OK ? r->error
+                              : record_put(folder, &folder->acls, key_of(&id), name, value);
+}
+
+static enum err credential_take(struct import_folder *folder, struct wire_reader *r,
+                                struct slice value)
+{
+    struct slice name = wire_reader_string(r);
+    const uint8_t *mechanism = wire_reader_take(r, 1);
+    if (r->error != ERR_OK)
+        return r->error;
+    struct slice key = slice_make(mechanism - name.size, name.size + 1); /* they are adjacent */
+    return record_put(folder, &folder->credentials, key, name, value);
 }
 
 static enum err record_take(struct import_folder *folder, struct slice value)
@@ -99,19 +153,37 @@ static enum err record_take(struct import_folder *folder, struct slice value)
     (void)wire_reader_uvarint(&r);
     if (r.error != ERR_OK || frame != FRAME_VERSION)
         return ERR_CORRUPT;
-    if (type == METADATA_CONFIG)
+    switch (type) {
+    case METADATA_CONFIG:
         return config_take(folder, &r);
-    if (type == METADATA_TOPIC) {
+    case METADATA_TOPIC: {
         struct slice name = wire_reader_string(&r);
         struct uuid id = wire_reader_uuid(&r);
         return r.error != ERR_OK ? r.error : topic_put(folder, name, &id);
     }
-    if (type == METADATA_REMOVE_TOPIC) {
+    case METADATA_REMOVE_TOPIC: {
         struct uuid id = wire_reader_uuid(&r);
         if (r.error == ERR_OK)
             (void)map_remove(&folder->by_id, key_of(&id));
+        return r.error;
     }
-    return r.error;
+    case METADATA_ACL:
+    case METADATA_REMOVE_ACL:
+        return acl_take(folder, &r, type == METADATA_ACL ? value : SLICE_NULL);
+    case METADATA_CREDENTIAL:
+    case METADATA_REMOVE_CREDENTIAL:
+        return credential_take(folder, &r, type == METADATA_CREDENTIAL ? value : SLICE_NULL);
+    case METADATA_PRODUCER_IDS: {
+        (void)wire_reader_int32(&r);
+        (void)wire_reader_int64(&r);
+        int64_t next = wire_reader_int64(&r);
+        folder->producer_next = MAX(folder->producer_next, next);
+        return r.error;
+    }
+    default:
+        folder->omitted[MIN(type, (uint32_t)IMPORT_RECORD_TYPE_COUNT - 1)]++;
+        return ERR_OK;
+    }
 }
 
 static enum err batch_take(struct metadata *metadata, const struct import_batches *in)
@@ -140,6 +212,9 @@ static enum err file_take(struct metadata *metadata, const char *dir, const char
     enum err err = import_batches_open(&in, metadata->folder->os, path);
     while (err == ERR_OK && (err = import_batches_next(&in, &is_old)) == ERR_OK)
         err = batch_take(metadata, &in);
+    struct os_stat stat;
+    if (err == ERR_CORRUPT && in.os->ops->fstat(in.os, in.fd, &stat) == 0)
+        metadata->folder->metadata_lost_bytes += stat.size_bytes - in.position;
     import_batches_close(&in);
     return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? ERR_OK : err; /* its end may be torn */
 }

@@ -4,7 +4,7 @@
 // The logs are copied first, partition by partition. The file incomplete-import in the new data
 // folder names those that are complete: after a crash the same command goes on behind them, and no
 // server starts on a part of the data. Then the catalogue is made from the logs and from what
-// Kafka's controllers knew, in one change.
+// Kafka's controllers knew, in one change; ACLs and users follow in a second one.
 #include "server/import.h"
 
 #include <stdarg.h>
@@ -15,6 +15,8 @@
 #include "broker/broker.h"
 #include "import/copy.h"
 #include "import/folder.h"
+#include "server/import_access.h"
+#include "store/format.h"
 #include "store/store.h"
 
 #define PATH_SIZE   4096
@@ -149,6 +151,7 @@ static enum err partition_import(struct importer *self, const struct import_topi
                                .from = partition->dir,
                                .to = to,
                                .start = partition->start,
+                               .epoch = partition->epoch,
                                .on_bytes = bytes_copied,
                                .arg = self};
     enum err err = error < 0 ? err_from_errno(-error) : import_copy_run(&copy);
@@ -206,7 +209,10 @@ static void fact_make(const struct store_lost *lost, struct text *out_key, struc
     const struct import_topic *topic =
         lost->topic ? import_folder_find(&self->folder, lost->topic) : NULL;
     if (!topic) {
-        broker_facts_lost(lost, out_key, out_value);
+        /* a producer may hold an id that no log has yet */
+        struct store_lost all = *lost;
+        all.producer_next = MAX(all.producer_next, self->folder.producer_next);
+        broker_facts_lost(&all, out_key, out_value);
         return;
     }
     size_t count = 0;
@@ -258,8 +264,11 @@ static bool catalogue_make(struct importer *self)
                                     .lost_arg = self};
     if (err == ERR_OK)
         err = store_open(&options, &store, &diag);
-    if (err == ERR_OK)
+    if (err == ERR_OK) {
+        err = server_import_access_store(self->options, &self->folder, store);
+        diag_set(&diag, "cannot import the ACLs and SCRAM users: %s", err_text(err));
         store_close(store);
+    }
     reactor_close(reactor);
     if (err == ERR_OK)
         return true;
@@ -292,7 +301,7 @@ static void data_found(void *arg, const char *name, bool is_directory)
     struct look *look = arg;
     if (strcmp(name, MARKER) == 0)
         look->has_marker = true;
-    else
+    else if (strcmp(name, "lost+found") != 0)
         look->has_else = true;
 }
 
@@ -302,6 +311,12 @@ static bool data_make(struct importer *self)
     char path[PATH_SIZE];
     struct look look = {0};
     struct os *os = self->os;
+    struct diag diag = {""};
+    uint64_t format;
+    if (store_format_read(os, self->data, &format, &diag) != ERR_OK) {
+        tell(self, "%s", diag.text);
+        return false;
+    }
     int error = os->ops->mkdir(os, self->data);
     if (error >= 0)
         error = os->ops->list(os, self->data, data_found, &look);
@@ -335,8 +350,8 @@ static bool run(struct importer *self)
         tell(self,
              "the broker was not shut down cleanly: records not yet written to disk are missing");
     if (!self->folder.has_metadata)
-        tell(self, "topic settings are not in these folders: add the folder of metadata.log.dir, "
-                   "or set them again (Kafka 3 with ZooKeeper)");
+        tell(self, "topic settings are not in these folders, nor are ACLs and SCRAM users: add "
+                   "the folder of metadata.log.dir, or set them again (Kafka 3 with ZooKeeper)");
     if (!data_make(self) || !logs_import(self) || !catalogue_make(self))
         return false;
     enum err err = marker_remove(self);
@@ -344,6 +359,7 @@ static bool run(struct importer *self)
         return fail(self, self->data, err);
     if (self->refused_count > SHOWN_MAX)
         tell(self, "and %zu settings more", self->refused_count - SHOWN_MAX);
+    server_import_access_omissions(self->options, &self->folder);
     list_for_each (node, &self->folder.topics) {
         const struct import_topic *topic = LIST_ENTRY(node, struct import_topic, node);
         topics++;

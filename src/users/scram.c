@@ -126,6 +126,30 @@ struct slice users_scram_secret(const struct core *core)
     return user ? slice_make(user->keys.salt, user->keys.salt_size) : SLICE_NULL;
 }
 
+/* --- importing -------------------------------------------------------------------------------- */
+
+bool users_scram_import(struct slice record, struct text *out_key)
+{
+    uint8_t bytes[KEY_SIZE_MAX];
+    struct security_scram_keys keys;
+    struct slice name;
+    if (users_scram_record_decode(record, &name, &keys) != ERR_OK || keys.hash == 0 ||
+        name.size > SECURITY_NAME_SIZE_MAX || !broker_account_has_id(NULL, name))
+        return false;
+    text_add_text(out_key, users_scram_table.prefix);
+    text_add(out_key, key_of(keys.hash, name, bytes));
+    return true;
+}
+
+void users_scram_import_secret(struct os *os, struct text *out_key, struct text *out_value)
+{
+    struct security_scram_keys keys = {.salt_size = SECRET_SIZE};
+    os->ops->random(os, keys.salt, SECRET_SIZE);
+    text_add_text(out_key, users_scram_table.prefix);
+    text_add(out_key, KEY_SECRET);
+    users_scram_record_encode(SLICE_LITERAL(""), &keys, out_value);
+}
+
 /* --- changing --------------------------------------------------------------------------------- */
 
 static enum err put_secret(struct broker_table_change *change)

@@ -29,6 +29,13 @@ size_t users_scram_count(const struct core *core);
 /* What made-up salts come from, the same after a restart; null: there never was a user. */
 struct slice users_scram_secret(const struct core *core);
 
+/* For an import: appends the key of the fact whose value is this UserScramCredentialRecord. False:
+ * Leat does not accept the credential. */
+struct text;
+NODISCARD bool users_scram_import(struct slice record, struct text *out_key);
+/* Appends key and value of a new secret, which must be stored with the first imported user. */
+void users_scram_import_secret(struct os *os, struct text *out_key, struct text *out_value);
+
 struct users_scram_change {
     struct slice name;
     struct slice account; /* null: $G */

@@ -5,3 +5,4 @@ endif()
 include(${CMAKE_SOURCE_DIR}/test/lib/talk.cmake)
 
 leat_talk(NAME talk_import SCRIPT import.py LABEL talk TIMEOUT 180)
+leat_talk(NAME talk_import_secured SCRIPT secured.py LABEL talk TIMEOUT 180)

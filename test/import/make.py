@@ -59,14 +59,15 @@ def is_up(port):
         return False
 
 
-def start(jars, folder):
+def start(jars, folder, more=""):
     data, port = folder / "data", free_port()
     file = folder / "server.properties"
-    file.write_text(SETTINGS.format(port=port, controller=free_port(), data=data),
+    file.write_text(SETTINGS.format(port=port, controller=free_port(), data=data) + more,
                     encoding="utf-8")
     java = ["java", "-cp", f"{jars}/*"]
     subprocess.run([*java, "kafka.tools.StorageTool", "format", "--cluster-id",
-                    "4L6g3nShT-eMCtK--X86sw", "--config", file], cwd=folder, check=True)
+                    "4L6g3nShT-eMCtK--X86sw", "--config", file, "--ignore-formatted"],
+                   cwd=folder, check=True)
     # The server's own process; whoever starts it ends it.
     process = subprocess.Popen([*java, "kafka.Kafka", file], cwd=folder,  # pylint: disable=R1732
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -110,6 +111,12 @@ def populate(port):
     return state.of(port)
 
 
+def pack(folder, target):
+    subprocess.run(["tar", "--sparse", "--sort=name", "--owner=0", "--group=0",
+                    "--numeric-owner", "--exclude=*index", "--exclude=*.snapshot",
+                    "-C", folder, "-cJf", target, "data"], check=True)
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder:
         process, port = start(pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(folder))
@@ -118,9 +125,7 @@ def main():
         finally:
             process.terminate()
             process.wait(60)
-        subprocess.run(["tar", "--sparse", "--sort=name", "--owner=0", "--group=0",
-                        "--numeric-owner", "--exclude=*index", "--exclude=*.snapshot",
-                        "-C", folder, "-cJf", HERE / "kafka.tar.xz", "data"], check=True)
+        pack(folder, HERE / "kafka.tar.xz")
     text = json.dumps({key: seen[key] for key in ("topics", "logs", "groups")}, indent=1,
                       sort_keys=True)
     (HERE / "kafka.json").write_text(text + "\n", encoding="utf-8")

@@ -1,0 +1,158 @@
+// Imports the ACLs and SCRAM users of a Kafka broker, and reports the metadata that is left out.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/import_access.h"
+
+#include "base/text.h"
+#include "broker/guard.h"
+#include "cluster/record.h"
+#include "store/rebuild.h"
+#include "users/scram.h"
+
+static void line_say(const struct server_import_options *options, struct text *line)
+{
+    if (line->size > 0)
+        options->say(options->arg, line->failed ? err_text(ERR_NO_MEMORY) : line->data);
+    text_clear(line);
+}
+
+/* --- ACLs and users --- */
+
+struct access {
+    const struct server_import_options *options;
+    struct list facts;
+    struct text key;
+    struct text line;
+};
+
+/* The count of those that were added goes to out_count. */
+static enum err acls_add(struct access *access, const struct map *records, size_t *out_count)
+{
+    const struct import_record *record;
+    size_t position = 0;
+    enum err err = records->count > BROKER_GUARD_ACLS_MAX ? ERR_LIMIT : ERR_OK;
+    while (err == ERR_OK && (record = map_next(records, &position))) {
+        struct diag why = {""};
+        text_clear(&access->key);
+        if (broker_guard_import(record->value, &access->key, &why) == ERR_OK) {
+            err = rebuild_fact_add(&access->facts, &access->key, record->value);
+            ++*out_count;
+            continue;
+        }
+        text_add_format(&access->line, "not imported: an ACL for the resource '%.*s': %s",
+                        (int)record->name.size, (const char *)record->name.data, why.text);
+        line_say(access->options, &access->line);
+    }
+    return err;
+}
+
+static enum err secret_add(struct access *access)
+{
+    struct text value;
+    text_init(&value);
+    text_clear(&access->key);
+    users_scram_import_secret(access->options->os, &access->key, &value);
+    enum err err = value.failed
+                       ? ERR_NO_MEMORY
+                       : rebuild_fact_add(&access->facts, &access->key, text_slice(&value));
+    text_deinit(&value);
+    return err;
+}
+
+static enum err users_add(struct access *access, const struct map *records, size_t *out_count)
+{
+    const struct import_record *record;
+    size_t position = 0;
+    enum err err = records->count > USERS_SCRAM_MAX ? ERR_LIMIT : ERR_OK;
+    while (err == ERR_OK && (record = map_next(records, &position))) {
+        text_clear(&access->key);
+        if (users_scram_import(record->value, &access->key)) {
+            err = rebuild_fact_add(&access->facts, &access->key, record->value);
+            ++*out_count;
+            continue;
+        }
+        text_add_format(&access->line,
+                        "not imported: a SCRAM credential of the user '%.*s': its name, salt or "
+                        "iteration count is beyond Leat's limits. Use leat user create",
+                        (int)record->name.size, (const char *)record->name.data);
+        line_say(access->options, &access->line);
+    }
+    return err == ERR_OK && *out_count > 0 ? secret_add(access) : err;
+}
+
+enum err server_import_access_store(const struct server_import_options *options,
+                                    const struct import_folder *folder, struct store *store)
+{
+    struct access access = {.options = options};
+    size_t acl_count = 0, user_count = 0;
+    list_init(&access.facts);
+    text_init(&access.key);
+    text_init(&access.line);
+    enum err err = acls_add(&access, &folder->acls, &acl_count);
+    if (err == ERR_OK)
+        err = users_add(&access, &folder->credentials, &user_count);
+    if (err == ERR_OK)
+        err = rebuild_facts_put(store, &access.facts);
+    rebuild_facts_free(&access.facts);
+    if (err == ERR_OK && acl_count + user_count > 0)
+        text_add_format(&access.line,
+                        "imported ACLs: %zu, SCRAM credentials: %zu. They take effect only if the "
+                        "server's configuration has authorizer.class.name and a SASL listener, as "
+                        "the broker's had",
+                        acl_count, user_count);
+    line_say(options, &access.line);
+    text_deinit(&access.key);
+    text_deinit(&access.line);
+    return err;
+}
+
+/* --- what is left out --- */
+
+/* Records that describe Kafka's nodes and replicas, which a single server does not have. */
+static bool is_about_nodes(uint32_t type)
+{
+    return cluster_record_name(type) && type != CLUSTER_RECORD_CONFIG &&
+           type != CLUSTER_RECORD_CLIENT_QUOTA && type != CLUSTER_RECORD_DELEGATION_TOKEN &&
+           type != CLUSTER_RECORD_REMOVE_DELEGATION_TOKEN;
+}
+
+static void types_add(const struct import_folder *folder, bool about_nodes, const char *title,
+                      struct text *line)
+{
+    for (uint32_t type = 0; type < COUNT_OF(folder->omitted); type++) {
+        const char *name = cluster_record_name(type);
+        if (folder->omitted[type] == 0 || is_about_nodes(type) != about_nodes)
+            continue;
+        text_add_format(line, "%s%zu ", line->size > 0 ? ", " : title, folder->omitted[type]);
+        if (type == CLUSTER_RECORD_CONFIG)
+            text_add_text(line, "CONFIG (settings of brokers, groups and client metrics)");
+        else if (name)
+            text_add_text(line, name);
+        else
+            text_add_format(line, "of the unknown type %u%s", type,
+                            type + 1 == COUNT_OF(folder->omitted) ? " or above" : "");
+    }
+}
+
+void server_import_access_omissions(const struct server_import_options *options,
+                                    const struct import_folder *folder)
+{
+    struct text line;
+    text_init(&line);
+    types_add(folder, true, "metadata records that a single server does not need: ", &line);
+    line_say(options, &line);
+    types_add(folder, false, "metadata records that are not imported, set them again: ", &line);
+    line_say(options, &line);
+    if (folder->absent_topic_count > 0)
+        text_add_format(&line,
+                        "topics that have no partition in these folders are not imported: %zu",
+                        folder->absent_topic_count);
+    line_say(options, &line);
+    if (folder->metadata_lost_bytes > 0)
+        text_add_format(
+            &line,
+            "%llu bytes of the metadata log are damaged or incomplete and were skipped: "
+            "check the topic settings, ACLs and users before clients connect",
+            (unsigned long long)folder->metadata_lost_bytes);
+    line_say(options, &line);
+    text_deinit(&line);
+}
