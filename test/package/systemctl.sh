@@ -52,11 +52,12 @@ restrict='
 
 start() {
     is_active && return
+    : >"$log"
     # The unit's words are a command line. life.py has built the filter of its system calls.
     # shellcheck disable=SC2046
     unshare --mount sh -c "$restrict" "/var/lib/$(value StateDirectory)" \
         setpriv --reuid="$(value User)" --regid="$(value Group)" --init-groups \
-        /mnt/confine /mnt/leat.bpf $(value ExecStart) </dev/null >"$log" 2>&1 &
+        /mnt/confine /mnt/leat.bpf $(value ExecStart) </dev/null >>"$log" 2>&1 &
     echo $! >"$process_file"
     await is_ready
 }
