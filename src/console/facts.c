@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "broker/tenant.h"
 #include "record/batch.h"
 #include "wire/kafka_consumer.h"
 
@@ -83,18 +82,6 @@ static void take_held(void *arg, struct slice name, int32_t partition)
         topic->parts[partition].member = facts->member;
 }
 
-/* The metadata of classic members has topic names without the account's prefix. */
-static void take_held_plain(void *arg, struct slice name, int32_t partition)
-{
-    struct console_facts *facts = arg;
-    struct arena arena;
-    arena_init(&arena, 0);
-    name = broker_tenant_topic(facts->caller.principal, name, &arena);
-    if (name.data)
-        take_held(facts, name, partition);
-    arena_deinit(&arena);
-}
-
 static void take_part(struct console_facts *facts, const struct group_part *part)
 {
     const struct broker_topic *topic = broker_look_topic_with_id(facts->core, &part->topic);
@@ -133,9 +120,9 @@ static void classic_is_described(struct broker_call *call)
                                                               .client = member->client_id,
                                                               .host = member->client_host};
             if (!is_foreign && member->assignment.size > 0)
-                (void)wire_kafka_consumer_assignment(member->assignment, take_held_plain, facts);
+                (void)wire_kafka_consumer_assignment(member->assignment, take_held, facts);
             if (!is_foreign && member->metadata.size > 0)
-                (void)wire_kafka_consumer_subscription(member->metadata, take_held_plain, facts);
+                (void)wire_kafka_consumer_subscription(member->metadata, take_held, facts);
         }
     }
     offsets_ask(facts);

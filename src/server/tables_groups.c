@@ -315,23 +315,12 @@ static void subscribe(struct walk *walk, const struct broker_topic *topic)
         query_rows_fail(walk->rows);
 }
 
-/* The metadata of classic members has topic names without the account's prefix. */
-static void subscribe_plain(void *arg, struct slice name, int32_t partition)
+/* Clients choose the names in the metadata of members, so the account is checked. */
+static void subscribe_named(void *arg, struct slice name, int32_t partition)
 {
     struct walk *walk = arg;
-    uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
-    struct broker_account account;
-    struct arena arena;
-    struct slice owner = broker_account_of(
-        slice_make(walk->name.data, MIN(walk->name.size, sizeof(memory))), memory);
-    arena_init(&arena, 0);
-    if (owner.data)
-        name = broker_account_init(&account, owner, &arena)
-                   ? broker_account_topic(&account, name, &arena)
-                   : SLICE_NULL;
     if (name.data && broker_account_is_shared(walk->name, name))
         subscribe(walk, broker_look_topic(walk->core, name));
-    arena_deinit(&arena);
 }
 
 /* With room for the partitions of subscribed topics. */
@@ -428,8 +417,8 @@ static void group_is_described(struct broker_call *call)
     walk->members = call->err ? 0 : (int64_t)from->member_count;
     for (int64_t i = 0; i < walk->members && slice_equal_text(from->protocol_type, "consumer");
          i++) {
-        (void)wire_kafka_consumer_subscription(from->members[i].metadata, subscribe_plain, walk);
-        (void)wire_kafka_consumer_assignment(from->members[i].assignment, subscribe_plain, walk);
+        (void)wire_kafka_consumer_subscription(from->members[i].metadata, subscribe_named, walk);
+        (void)wire_kafka_consumer_assignment(from->members[i].assignment, subscribe_named, walk);
     }
     arena_deinit(&walk->describe.group.arena);
     ask_offsets(walk);
@@ -508,7 +497,7 @@ static void far_begin(struct walk *walk, const struct cluster_group *group)
     walk->members = group->member_count;
     walk->has_unknown = !group->has_places;
     for (const struct cluster_group_topic *topic = group->topics; topic; topic = topic->next)
-        subscribe_plain(walk, topic->name, -1);
+        subscribe_named(walk, topic->name, -1);
     places_make(walk, group->place_count);
     for (size_t i = 0; i < group->place_count && walk->places; i++)
         place_add(walk, group->places[i].topic, group->places[i].partition,
