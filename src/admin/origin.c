@@ -37,7 +37,7 @@ static struct slice without_port(struct slice host)
     return host;
 }
 
-/* A name could be one that another server has pointed at this machine; an address cannot. */
+/* Host names other than localhost are refused to prevent DNS rebinding. */
 static bool is_own_host(const struct admin_http_request *request, bool takes_any_address)
 {
     struct slice host = without_port(admin_http_field(request, "host"));

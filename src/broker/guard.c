@@ -8,6 +8,7 @@
 #include "broker/account.h"
 #include "broker/guard_state.h"
 #include "broker/state.h"
+#include "broker/tenant.h"
 #include "cluster/image.h"
 
 /* Stored with its account in front of the principal: a version that knows no accounts finds nobody
@@ -328,7 +329,10 @@ bool broker_guard_allows(const struct core *core, const struct broker_caller *ca
     if (caller->by_subjects &&
         !broker_guard_subject_allows(core, caller, resource, operation, stored))
         return false;
-    return !set || security_acl_allows(set, &query);
+    if (set)
+        return security_acl_allows(set, &query);
+    return resource != SECURITY_ACL_TOPIC || operation != SECURITY_ACL_READ ||
+           !broker_tenant_is_exposed_by(core, caller->principal, stored);
 }
 
 bool broker_guard_allows_any(const struct core *core, const struct broker_caller *caller,

@@ -77,7 +77,7 @@ static bool is_allowed(struct nats_conn *conn, enum security_acl_resource resour
     return broker_guard_allows(conn->home->core, &caller, resource, operation, name);
 }
 
-/* What a request to JetStream is about. */
+/* The resource of a JetStream request. */
 enum api_scope {
     API_STREAM,   /* the topic of the stream whose name follows in the subject */
     API_FILTERED, /* all streams: the answer leaves out those that the client may not describe */
@@ -86,7 +86,7 @@ enum api_scope {
 
 /* The right that each request needs. A request without a row is refused. */
 static const struct api_right {
-    const char *name; /* after "$JS.API."; more tokens follow one that ends with a dot */
+    const char *name; /* after "$JS.API."; a final dot means that more tokens follow */
     enum api_scope scope;
     enum security_acl_operation operation;
 } api_rights[] = {

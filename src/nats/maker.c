@@ -275,7 +275,7 @@ static const struct security_principal *judge_token(struct nats_core *home,
     return verdict.principal;
 }
 
-/* What a maker's permissions must allow. */
+/* The action that is checked against a maker's permissions. */
 struct question {
     struct nats_core *home;
     struct slice account;
@@ -344,7 +344,7 @@ static int64_t judge(const struct question *question)
     const struct broker_mandate *mandate = &question->mandate;
     struct text key;
     if (!nats_config_needs_login(config))
-        return INT64_MAX; /* everybody may do everything */
+        return INT64_MAX; /* there are no permissions to check */
     text_init(&key);
     add_key(&key, question->account, mandate->name);
     struct slice value = key.failed ? SLICE_NULL : find_token(home, text_slice(&key));

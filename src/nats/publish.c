@@ -195,6 +195,24 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
     return is_taken;
 }
 
+/* named: the reply subject, or a stream or subject in the request's JSON, which has no line breaks.
+ */
+static void refuse_named(struct nats_conn *conn, const struct wire_nats_request *request,
+                         struct slice named)
+{
+    struct text why;
+    if (named.data == request->reply.data) {
+        nats_conn_fail_subject(conn, REPLY_VIOLATION, named, SLICE_NULL, "");
+        return;
+    }
+    text_init(&why);
+    text_add_format(&why, ": the ACLs deny access to %.*s", (int)MIN(named.size, (size_t)256),
+                    (const char *)named.data);
+    nats_conn_fail_subject(conn, PUBLISH_VIOLATION, request->subject, SLICE_NULL,
+                           why.failed ? "" : why.data);
+    text_deinit(&why);
+}
+
 /* What most clients never ask for. False: the message goes nowhere. */
 static bool may_go_on(struct nats_conn *conn, const struct wire_nats_request *request)
 {
@@ -204,7 +222,7 @@ static bool may_go_on(struct nats_conn *conn, const struct wire_nats_request *re
         return false;
     struct slice refused = conn->home->is_guarded ? nats_guard_answer(conn, request) : SLICE_NULL;
     if (refused.data) {
-        nats_conn_fail_subject(conn, REPLY_VIOLATION, refused, SLICE_NULL, "");
+        refuse_named(conn, request, refused);
         return false;
     }
     if (conn->connect.verbose)

@@ -66,7 +66,7 @@ static bool has_issuer(const struct tls_keys *trusted, X509 *certificate)
     return false;
 }
 
-/* Java and Go trust every certificate of a store; OpenSSL needs a flag for those that are no roots.
+/* Java and Go trust every certificate of a store; OpenSSL needs a flag to trust non-root ones.
  * It is set only where needed, because a chain that ends early hides its upper part from OCSP. */
 static enum err add_anchors(SSL_CTX *context, const struct tls_keys *trusted)
 {

@@ -203,7 +203,7 @@ static void check_token(struct attempt *attempt, struct slice token)
 }
 
 /* The user that the client's certificate would be at the NATS port or at a Kafka port; NULL: the
- * certificate alone admits nobody there. */
+ * certificate alone is not a login there. */
 static const struct security_principal *find_certified(const struct server_login *login,
                                                        struct nats_config *config,
                                                        const struct admin_call *call)

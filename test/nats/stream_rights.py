@@ -179,6 +179,29 @@ class PermissionsTest(RightsCase):
             self.assertEqual(self.select(user, topic), status, (user, topic))
 
 
+class AccountsTest(RightsCase):
+    users = """accounts { BANK { jetstream: enabled, users: [{ user: boss, password: p }] }
+               SYS { users: [{ user: root, password: p }] } }
+    system_account: SYS"""
+    authorizer = "leat.audit.log: true"
+
+    def test_internal_topics_show_accounts_to_the_system_account_only(self):
+        boss, admin = self.dial("boss"), self.kafka()
+        self.create(boss, "pay")
+        boss.must("CONSUMER.CREATE.pay.c", {"stream_name": "pay", "config": {"durable_name": "c"}})
+        self.kafka("boss").ask("OffsetCommit", 9, group_id="g", topics=[
+            {"name": "pay", "partitions": [{"partition_index": 0, "committed_offset": 0}]}])
+        for topic in ("__jetstream", "__consumer_offsets", "__audit_log"):
+            with self.subTest(topic=topic):
+                self.assertTrue(case.eventually(
+                    lambda topic=topic: self.select("root", topic) == 200, TIMEOUT_S))
+                self.assertEqual(self.select("admin", topic), 403)
+                answer = admin.ask("Fetch", 12, topics=[
+                    {"topic": topic, "partitions": [{"partition": 0, "partition_max_bytes": 999}]}])
+                self.assertEqual(answer["responses"][0]["partitions"][0]["error_code"],
+                                 rights.REFUSALS[rights.TOPIC])
+
+
 class AclsTest(RightsCase):
     users = """authorization { users: [{ user: admin, password: p }, { user: eve, password: p }] }
     accounts { BANK { jetstream: enabled,
@@ -244,6 +267,13 @@ class AclsTest(RightsCase):
                 "config": about["config"], "state": about["state"]})["deliver_subject"]
             answer = eve.request(subject, packed).data or eve.request(subject).data
             self.assertEqual(b"access denied" in answer, operation == rights.READ, answer)
+
+    def test_a_refused_mirror_names_its_origin(self):
+        origin, eve = self.stream("admin"), self.dial("eve")
+        self.grant("admin", "eve", copy=OWNER)
+        eve.publish("$JS.API.STREAM.CREATE.copy", json.dumps({"mirror": {"name": origin}}))
+        self.assertIn(f'Publish to "$JS.API.STREAM.CREATE.copy": the ACLs deny access to {origin}',
+                      eve.flush().decode())
 
     def test_a_request_without_a_rule_is_refused(self):
         for name in ("STREAM.UNKNOWN.s", "INFO.more", "STREAM.NAMESAKE"):
