@@ -209,18 +209,18 @@ static void on_offline(void *arg)
 /* Copies begin, change their leader or end. */
 static void replicas_follow(struct cluster *cluster, const struct cluster_image *image)
 {
-    uint64_t changes = cluster_image_here_changes(image);
-    if (cluster->image_followed == image && cluster->here_changes == changes)
-        return;
-    cluster->image_followed = image;
-    cluster->here_changes = changes;
+    struct cluster_dirty dirty = {0};
+    cluster_dirty_add_changes(&dirty, image, cluster->here_changes);
+    cluster->here_changes = cluster_image_here_changes(image);
+    cluster->topic_changes = cluster_image_topic_changes(image);
     cluster_replicas_update(cluster->options.replicas, image,
-                            cluster_membership_is_in(cluster->membership, image));
+                            cluster_membership_is_in(cluster->membership, image), &dirty);
     if (cluster->leads) {
-        cluster_leads_update(cluster->leads, image);
-        cluster_folders_update(cluster->folders);
+        cluster_leads_update(cluster->leads, image, &dirty);
+        cluster_folders_update(cluster->folders, image, &dirty);
     }
-    cluster_followers_update(cluster->followers);
+    cluster_followers_update(cluster->followers, &dirty);
+    cluster_dirty_deinit(&dirty);
 }
 
 static void acls_follow(struct cluster *cluster, const struct cluster_image *image)
@@ -253,7 +253,6 @@ static void on_copies(void *arg)
 {
     struct cluster *cluster = arg;
     const struct cluster_image *image = cluster_observer_image(cluster->observer);
-    cluster->image_followed = NULL;
     if (!image)
         return;
     acls_follow(cluster, image);
@@ -331,7 +330,9 @@ static void on_change(void *arg)
         acls_follow(cluster, image);
         quotas_follow(cluster, image);
         connections_follow(cluster);
-        replicas_follow(cluster, image);
+        if (cluster->here_changes != cluster_image_here_changes(image) ||
+            cluster->topic_changes != cluster_image_topic_changes(image))
+            replicas_follow(cluster, image);
     }
     cluster->is_assigned = count > 0;
     fence(cluster);

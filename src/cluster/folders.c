@@ -32,6 +32,7 @@ struct cluster_folders {
     uint64_t out_changes; /* of cluster_marks, at the last look */
     bool is_full;
     bool is_asking;
+    bool has_moved; /* replicas were assigned to folders at the last look: elections may be left */
     bool must_look; /* the metadata, or the disk, is another one */
 };
 
@@ -237,7 +238,8 @@ static void ask(struct cluster_folders *folders, const struct cluster_image *ima
     directories_fill(folders, image);
     size_t leaving = folders->directories[0].topics_count;
     size_t coming = folders->directories[1].topics_count;
-    if (leaving + coming == 0) {
+    folders->has_moved = leaving + coming > 0;
+    if (!folders->has_moved) {
         elect(folders, image);
         return;
     }
@@ -292,9 +294,27 @@ static void timer_run(struct core *core, struct core_timer *timer)
     wake_in(folders, LOOK_MS);
 }
 
-void cluster_folders_update(struct cluster_folders *folders)
+/* False for the usual partition: it has a leader, and its replica is where it should be. */
+static bool needs_look(struct cluster_folders *folders,
+                       const struct kafka_partition_record *partition)
 {
-    folders->must_look = true;
+    return could_lead(folders, partition) ||
+           cluster_folders_is_lost(partition, folders->options.node_id) ||
+           folder_wanted(folders, partition);
+}
+
+void cluster_folders_update(struct cluster_folders *folders, const struct cluster_image *image,
+                            const struct cluster_dirty *dirty)
+{
+    struct cluster_dirty_walk walk;
+    const struct kafka_partition_record *partition;
+    folders->must_look |= dirty->is_all || folders->has_moved;
+    if (folders->must_look)
+        return;
+    cluster_dirty_walk_begin(dirty, image, &walk);
+    while ((partition = cluster_dirty_walk_next(&walk)))
+        folders->must_look |= needs_look(folders, partition);
+    folders->must_look |= walk.all.has_failed;
 }
 
 bool cluster_folders_are_full(const struct cluster_folders *folders)

@@ -21,7 +21,8 @@ struct cluster_folders_options {
 struct cluster_folders *cluster_folders_new(const struct cluster_folders_options *options);
 void cluster_folders_free(struct cluster_folders *folders); /* NULL is allowed */
 /* The metadata has changed. */
-void cluster_folders_update(struct cluster_folders *folders);
+void cluster_folders_update(struct cluster_folders *folders, const struct cluster_image *image,
+                            const struct cluster_dirty *dirty);
 /* Whether the controllers know the broker's replica as lost. */
 bool cluster_folders_is_lost(const struct kafka_partition_record *partition, int32_t broker);
 /* The disk has no room, or had none a moment ago. */

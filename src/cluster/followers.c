@@ -425,11 +425,12 @@ void cluster_followers_touch(struct cluster_followers *followers,
             cluster_followers_go_on(each, 0);
 }
 
-void cluster_followers_update(struct cluster_followers *followers)
+void cluster_followers_update(struct cluster_followers *followers,
+                              const struct cluster_dirty *dirty)
 {
     struct cluster_replica *replica;
     size_t position = 0;
-    while ((replica = cluster_replicas_next(followers->options.replicas, &position)))
+    while ((replica = cluster_replicas_next_of(followers->options.replicas, dirty, &position)))
         cluster_followers_touch(followers, replica);
 }
 

@@ -20,7 +20,8 @@ struct cluster_followers_options {
 struct cluster_followers *cluster_followers_new(const struct cluster_followers_options *options);
 void cluster_followers_free(struct cluster_followers *followers); /* NULL is allowed */
 /* The metadata has changed for copies here. */
-void cluster_followers_update(struct cluster_followers *followers);
+void cluster_followers_update(struct cluster_followers *followers,
+                              const struct cluster_dirty *dirty);
 /* The same for one replica: its leader, its assignment or its repair has changed. */
 void cluster_followers_touch(struct cluster_followers *followers,
                              const struct cluster_replica *replica);

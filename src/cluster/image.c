@@ -84,6 +84,29 @@ uint64_t cluster_image_here_changes(const struct cluster_image *image)
     return image->here_changes;
 }
 
+void cluster_image_here_note(struct cluster_image *image, const struct uuid *topic,
+                             int32_t partition)
+{
+    image->here_changed[image->here_changes++ % IMAGE_CHANGES_KEPT] =
+        (struct cluster_image_change){topic ? *topic : (struct uuid){{0}}, partition};
+}
+
+/* Whether a ring whose counter stands at `next` still has the change. */
+static bool is_kept(uint64_t change, uint64_t next)
+{
+    uint64_t first = next & ~(uint64_t)UINT32_MAX; /* of this image */
+    return change >= first && change <= next && next - change <= IMAGE_CHANGES_KEPT;
+}
+
+bool cluster_image_here_changed(const struct cluster_image *image, uint64_t change,
+                                struct cluster_image_change *out)
+{
+    if (!is_kept(change, image->here_changes))
+        return false;
+    *out = image->here_changed[change % IMAGE_CHANGES_KEPT];
+    return true;
+}
+
 /* --- keys ------------------------------------------------------------------------------------- */
 
 void cluster_image_key(struct cluster_image *image, uint8_t kind)
@@ -126,9 +149,12 @@ void cluster_image_remove(struct cluster_image *image, struct cluster_entry *ent
         return;
     tree_remove(&image->entries, &entry->node);
     image->counts[entry->key.data[0]]--;
-    bool is_here = !list_empty(&entry->here);
-    image->here -= is_here;
-    image->here_changes += is_here;
+    if (!list_empty(&entry->here)) {
+        struct uuid topic;
+        memcpy(topic.bytes, entry->key.data + 1, sizeof(topic.bytes));
+        cluster_image_here_note(image, &topic, cluster_image_partition_index(entry));
+        image->here--;
+    }
     list_remove(&entry->here);
     budget_release(image->budget, entry_size(entry));
     free(entry);
@@ -309,9 +335,7 @@ uint64_t cluster_image_topic_changes(const struct cluster_image *image)
 bool cluster_image_topic_changed(const struct cluster_image *image, uint64_t change,
                                  struct uuid *out_id)
 {
-    uint64_t first = image->topic_changes & ~(uint64_t)UINT32_MAX; /* of this image */
-    if (change < first || change > image->topic_changes ||
-        image->topic_changes - change > IMAGE_CHANGES_KEPT)
+    if (!is_kept(change, image->topic_changes))
         return false;
     *out_id = image->topics_changed[change % IMAGE_CHANGES_KEPT];
     return true;
@@ -331,14 +355,25 @@ const struct cluster_entry *cluster_image_partition_next(const struct cluster_en
     return has_prefix(next, slice_make(entry->key.data, 1 + sizeof(struct uuid))) ? next : NULL;
 }
 
+int32_t cluster_image_partition_index(const struct cluster_entry *entry)
+{
+    return (int32_t)be32_get(entry->key.data + 1 + sizeof(struct uuid));
+}
+
+const struct cluster_entry *cluster_image_partition_entry(const struct cluster_image *image,
+                                                          const struct uuid *topic, int32_t index)
+{
+    uint8_t key[1 + sizeof(struct uuid) + sizeof(index)] = {CLUSTER_RECORD_PARTITION};
+    memcpy(key + 1, topic->bytes, sizeof(struct uuid));
+    be32_put(key + 1 + sizeof(struct uuid), (uint32_t)index);
+    return cluster_image_find(image, slice_make(key, sizeof(key)));
+}
+
 bool cluster_image_partition(const struct cluster_image *image, const struct uuid *topic,
                              int32_t index, struct arena *arena, struct kafka_partition_record *out)
 {
-    uint8_t key[1 + sizeof(struct uuid) + sizeof(index)] = {CLUSTER_RECORD_PARTITION};
     struct cluster_record record;
-    memcpy(key + 1, topic->bytes, sizeof(struct uuid));
-    be32_put(key + 1 + sizeof(struct uuid), (uint32_t)index);
-    const struct cluster_entry *entry = cluster_image_find(image, slice_make(key, sizeof(key)));
+    const struct cluster_entry *entry = cluster_image_partition_entry(image, topic, index);
     if (!entry || cluster_record_decode(entry->value, arena, &record, NULL) != ERR_OK)
         return false;
     *out = record.partition;
@@ -380,24 +415,6 @@ const struct cluster_entry *cluster_image_default_first(const struct cluster_ima
 uint64_t cluster_image_default_changes(const struct cluster_image *image)
 {
     return image->default_changes;
-}
-
-bool cluster_image_topic_has(const struct cluster_image *image, struct slice topic,
-                             const char *setting, const char *word, struct arena *arena)
-{
-    struct cluster_record record;
-    size_t size = 1 + 1 + 4 + topic.size + strlen(setting);
-    uint8_t *key = arena_alloc(arena, size);
-    if (!key)
-        return false;
-    key[0] = CLUSTER_RECORD_CONFIG;
-    key[1] = CLUSTER_RESOURCE_TOPIC;
-    be32_put(key + 2, (uint32_t)topic.size);
-    memcpy(key + 6, topic.data, topic.size);
-    memcpy(key + 6 + topic.size, setting, strlen(setting));
-    const struct cluster_entry *entry = cluster_image_find(image, slice_make(key, size));
-    return entry && cluster_record_decode(entry->value, arena, &record, NULL) == ERR_OK &&
-           memmem(record.config.value.data, record.config.value.size, word, strlen(word));
 }
 
 int16_t cluster_image_feature(const struct cluster_image *image, const char *name)

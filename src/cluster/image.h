@@ -91,13 +91,14 @@ NODISCARD bool cluster_image_topic_changed(const struct cluster_image *image, ui
 const struct cluster_entry *cluster_image_partition_first(const struct cluster_image *image,
                                                           const struct uuid *topic);
 const struct cluster_entry *cluster_image_partition_next(const struct cluster_entry *entry);
+int32_t cluster_image_partition_index(const struct cluster_entry *entry);
+/* NULL: there is none. */
+const struct cluster_entry *cluster_image_partition_entry(const struct cluster_image *image,
+                                                          const struct uuid *topic, int32_t index);
 /* As cluster_image_broker(). */
 NODISCARD bool cluster_image_partition(const struct cluster_image *image, const struct uuid *topic,
                                        int32_t index, struct arena *arena,
                                        struct kafka_partition_record *out);
-/* Whether the topic has this setting of its own, with a value that contains the word. */
-bool cluster_image_topic_has(const struct cluster_image *image, struct slice topic,
-                             const char *setting, const char *word, struct arena *arena);
 /* The settings of a resource; NULL: no more. */
 const struct cluster_entry *cluster_image_setting_first(const struct cluster_image *image,
                                                         enum cluster_resource type,
@@ -108,9 +109,16 @@ const struct cluster_entry *cluster_image_default_first(const struct cluster_ima
                                                         bool is_own);
 /* Another number after each change of these settings. */
 uint64_t cluster_image_default_changes(const struct cluster_image *image);
-/* Another number after each change of a partition that has a replica here, of a setting, and of a
- * broker, and when topics or partitions come or go. */
+/* Counts what concerns the replicas here: changes of their partitions, of their topics' settings,
+ * of the defaults, and of brokers. */
 uint64_t cluster_image_here_changes(const struct cluster_image *image);
+struct cluster_image_change {
+    struct uuid topic; /* zero: the change concerns all topics */
+    int32_t partition; /* -1: all of the topic */
+};
+/* One of these changes. False: it is forgotten, or of another image. */
+NODISCARD bool cluster_image_here_changed(const struct cluster_image *image, uint64_t change,
+                                          struct cluster_image_change *out);
 /* Another number after each change of an ACL. */
 uint64_t cluster_image_acl_changes(const struct cluster_image *image);
 /* Another number after each change of a client quota. */

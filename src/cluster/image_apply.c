@@ -275,7 +275,7 @@ static enum err partition_put(struct cluster_image *image, struct cluster_record
         lists_replica(partition->replicas, partition->replicas_count, image->node_id, &at)) {
         list_push_back(&image->partitions_here, &found(image)->here);
         image->here++;
-        image->here_changes++;
+        cluster_image_here_note(image, &partition->topic_id, partition->partition_id);
     }
     return err;
 }
@@ -381,8 +381,10 @@ static enum err config(struct cluster_image *image, struct cluster_record *recor
     const struct kafka_config_record *setting = &record->config;
     int64_t id;
     if (setting->resource_type == CLUSTER_RESOURCE_BROKER &&
-        (!text_parse_i64(setting->resource_name, &id) || id == image->node_id))
+        (!text_parse_i64(setting->resource_name, &id) || id == image->node_id)) {
         image->default_changes++;
+        cluster_image_here_note(image, NULL, -1);
+    }
     cluster_image_key(image, CLUSTER_RECORD_CONFIG);
     wire_writer_int8(&image->key, setting->resource_type);
     cluster_image_key_text(image, setting->resource_name);
@@ -521,8 +523,8 @@ static enum err abort_transaction(struct cluster_image *image, struct cluster_re
     return misplaced(diag);
 }
 
-/* Leaders look at settings, at who lives, and at which topics there are. */
-static bool is_for_leaders(enum cluster_record_type type)
+/* Every leader looks at which of its followers live. */
+static bool is_of_broker(enum cluster_record_type type)
 {
     switch (type) {
     case CLUSTER_RECORD_REGISTER_BROKER:
@@ -530,10 +532,6 @@ static bool is_for_leaders(enum cluster_record_type type)
     case CLUSTER_RECORD_FENCE_BROKER:
     case CLUSTER_RECORD_UNFENCE_BROKER:
     case CLUSTER_RECORD_BROKER_REGISTRATION_CHANGE:
-    case CLUSTER_RECORD_CONFIG:
-    case CLUSTER_RECORD_TOPIC:
-    case CLUSTER_RECORD_PARTITION:
-    case CLUSTER_RECORD_REMOVE_TOPIC:
         return true;
     default:
         return false;
@@ -558,8 +556,10 @@ static void topics_note(struct cluster_image *image, const struct cluster_record
         topic_changed(image, &record->remove_topic.topic_id);
     else if (record->type == CLUSTER_RECORD_CONFIG &&
              setting->resource_type == CLUSTER_RESOURCE_TOPIC &&
-             cluster_image_topic(image, setting->resource_name, &id))
+             cluster_image_topic(image, setting->resource_name, &id)) {
         topic_changed(image, &id);
+        cluster_image_here_note(image, &id, -1);
+    }
 }
 
 enum err cluster_image_apply(struct cluster_image *image, struct slice value, struct diag *diag)
@@ -574,8 +574,8 @@ enum err cluster_image_apply(struct cluster_image *image, struct slice value, st
     enum err err = cluster_record_decode(value, &image->arena, &record, diag);
     if (!err)
         err = apply[record.type](image, &record, diag);
-    if (!err && is_for_leaders(record.type))
-        image->here_changes++;
+    if (!err && is_of_broker(record.type))
+        cluster_image_here_note(image, NULL, -1);
     if (!err)
         topics_note(image, &record);
     if (!err && (record.type == CLUSTER_RECORD_ACCESS_CONTROL_ENTRY ||

@@ -20,6 +20,7 @@ struct cluster_image {
     uint64_t topic_changes;
     struct uuid topics_changed[IMAGE_CHANGES_KEPT]; /* a ring, by the change's number */
     uint64_t here_changes;
+    struct cluster_image_change here_changed[IMAGE_CHANGES_KEPT]; /* likewise */
     uint64_t acl_changes;
     uint64_t quota_changes;
     uint64_t default_changes;
@@ -28,6 +29,9 @@ struct cluster_image {
     struct arena arena; /* of one change */
 };
 
+/* Counts one of cluster_image_here_changes(). topic NULL: all topics. */
+void cluster_image_here_note(struct cluster_image *image, const struct uuid *topic,
+                             int32_t partition);
 /* Begins a key; the caller appends its parts to image->key. */
 void cluster_image_key(struct cluster_image *image, uint8_t kind);
 /* A text of a key that is not its last part. */

@@ -400,12 +400,13 @@ static void lead_end(struct cluster_leads *leads, struct cluster_replica *replic
     leads->options.ops->end(leads->options.arg, holder);
 }
 
-void cluster_leads_update(struct cluster_leads *leads, const struct cluster_image *image)
+void cluster_leads_update(struct cluster_leads *leads, const struct cluster_image *image,
+                          const struct cluster_dirty *dirty)
 {
     struct cluster_replica *replica;
     size_t position = 0;
     bool is_fine = true;
-    while ((replica = cluster_replicas_next(leads->options.replicas, &position))) {
+    while ((replica = cluster_replicas_next_of(leads->options.replicas, dirty, &position))) {
         bool is_here = replica->log && replica->is_assigned && !replica->must_go &&
                        replica->leader == leads->options.node_id &&
                        !cluster_arrivals_hold(cluster_replicas_arrivals(leads->options.replicas),

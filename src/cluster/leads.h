@@ -45,8 +45,9 @@ struct cluster_leads *cluster_leads_new(const struct cluster_leads_options *opti
 void cluster_leads_end(struct cluster_leads *leads);
 /* NULL is allowed. */
 void cluster_leads_free(struct cluster_leads *leads);
-/* The metadata has changed. */
-void cluster_leads_update(struct cluster_leads *leads, const struct cluster_image *image);
+/* The metadata has changed, for these partitions or for topics that have no replica here. */
+void cluster_leads_update(struct cluster_leads *leads, const struct cluster_image *image,
+                          const struct cluster_dirty *dirty);
 /* min.insync.replicas of the topic, else of this broker, of all brokers, of the file, or 1. */
 int32_t cluster_leads_in_sync_min(const struct cluster_image *image, struct slice topic,
                                   int32_t of_file);

@@ -25,11 +25,13 @@ struct cluster_replicas {
     struct map map;
     void (*on_change)(void *arg);
     void *arg;
-    struct core_task task;   /* tells of a change, outside the call that makes it */
-    struct core_timer timer; /* tells it later */
-    int64_t epoch;           /* of cluster_replicas_epoch() */
-    int64_t epoch_next;      /* on its way to the disk, */
-    unsigned epoch_puts;     /* with so many before it */
+    struct core_task task;      /* tells of a change, outside the call that makes it */
+    struct core_timer timer;    /* tells it later */
+    int64_t epoch;              /* of cluster_replicas_epoch() */
+    int64_t epoch_next;         /* on its way to the disk, */
+    unsigned epoch_puts;        /* with so many before it */
+    struct cluster_dirty dirty; /* replicas that have changed since the last update */
+    bool has_left_over;
     struct cluster_arrivals arrivals;
     struct cluster_marks marks;
     cluster_log_config_fn log_config;
@@ -53,7 +55,9 @@ static void left_over_forget(struct cluster_replicas *replicas);
 static void task_run(struct core *core, struct core_task *task)
 {
     struct cluster_replicas *replicas = CONTAINER_OF(task, struct cluster_replicas, task);
-    left_over_forget(replicas);
+    if (replicas->has_left_over)
+        left_over_forget(replicas);
+    replicas->has_left_over = false;
     if (replicas->on_change)
         replicas->on_change(replicas->arg);
 }
@@ -61,7 +65,14 @@ static void task_run(struct core *core, struct core_task *task)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct cluster_replicas *replicas = CONTAINER_OF(timer, struct cluster_replicas, timer);
+    replicas->dirty.is_all = true;
     task_run(core, &replicas->task);
+}
+
+static void change_tell(const struct cluster_replica *replica)
+{
+    cluster_dirty_add(&replica->set->dirty, &replica->key);
+    core_task_post(replica->set->core, &replica->set->task);
 }
 
 static void replica_free(struct cluster_replica *replica)
@@ -131,7 +142,7 @@ static void fact_found(void *arg, struct slice key, struct slice value)
     log.partition = be32_get(key.data + PREFIX_SIZE + sizeof(log.topic.bytes));
     struct cluster_replica *replica = replica_new(replicas, &log);
     if (replica && store_log_is_leaving(replicas->store, &log))
-        replica->must_go = replica->is_left_over = true;
+        replica->must_go = replica->is_left_over = replicas->has_left_over = true;
     else
         replicas->err = replica ? log_open(replica, &replica->log) : ERR_NO_MEMORY;
 }
@@ -182,9 +193,8 @@ bool cluster_replicas_lack_space(const struct cluster_replicas *replicas)
 static void fact_gone(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
-    struct cluster_replicas *replicas = replica->set;
+    change_tell(replica); /* it may have been assigned again */
     replica_free(replica);
-    core_task_post(replicas->core, &replicas->task); /* it may have been assigned again */
 }
 
 static void log_gone(void *arg, enum err err)
@@ -212,7 +222,7 @@ void cluster_replicas_rest(struct cluster_replica *replica)
     if (replica->under_way > 0 || replica->lead)
         return;
     if (replica->is_awaited)
-        core_task_post(replica->set->core, &replica->set->task);
+        change_tell(replica);
     replica->is_awaited = false;
     if (!replica->must_go || !log)
         return;
@@ -271,13 +281,14 @@ static void fact_kept(void *arg, enum err err)
         log_warn(core_logger(replicas->core), "cluster", "no log for a copy: %s", err_text(err));
         if (replica->coming)
             store_log_delete(replica->coming, coming_gone, NULL);
+        cluster_dirty_add(&replicas->dirty, &replica->key);
         replica_free(replica);
         return; /* the next change of the metadata tries again */
     }
     replica->log = replica->coming;
     replica->coming = NULL;
+    change_tell(replica);
     cluster_replicas_rest(replica);
-    core_task_post(replicas->core, &replicas->task);
 }
 
 static void fact_keep(struct cluster_replica *replica)
@@ -305,8 +316,10 @@ static void replica_begin(struct cluster_replica *replica, int32_t partition_epo
         fact_keep(replica);
     else if (log_open(replica, &replica->coming) == ERR_OK)
         store_log_begin(replica->coming, (uint32_t)partition_epoch, log_begun, replica);
-    else
+    else {
+        cluster_replicas_again(replica->set);
         replica_free(replica);
+    }
 }
 
 /* A follower applies the topic's settings except retention: it deletes what its leader has deleted.
@@ -333,8 +346,10 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
     struct cluster_replica *replica = cluster_replicas_find(replicas, &key);
     if (!replica) {
         replica = replica_new(replicas, &key);
-        if (!replica)
+        if (!replica) {
+            cluster_replicas_again(replicas);
             return;
+        }
         replica->is_assigned = replica->was_assigned = true;
         replica_begin(replica, partition->partition_epoch);
         return; /* the rest comes when its log is there */
@@ -353,22 +368,25 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
 }
 
 void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
-                             bool may_end)
+                             bool may_end, struct cluster_dirty *dirty)
 {
     struct slice name;
-    struct cluster_image_walk walk;
+    struct cluster_dirty_walk walk;
     const struct kafka_partition_record *partition;
     struct cluster_replica *replica;
     size_t position = 0;
-    while ((replica = map_next(&replicas->map, &position)))
+    cluster_dirty_move(dirty, &replicas->dirty);
+    while ((replica = cluster_replicas_next_of(replicas, dirty, &position)))
         replica->is_assigned = false;
-    cluster_image_walk_begin(image, &walk);
-    while ((partition = cluster_image_walk_next(&walk)))
+    cluster_dirty_walk_begin(dirty, image, &walk);
+    while ((partition = cluster_dirty_walk_next(&walk)))
         partition_take(replicas, image, partition);
+    /* A partition that could not be read, for want of memory, is no reason to delete a copy. */
+    if (walk.all.has_failed)
+        cluster_replicas_again(replicas);
     position = 0;
-    while ((replica = map_next(&replicas->map, &position))) {
-        /* A partition that could not be read, for want of memory, is no reason to delete a copy. */
-        if (replica->is_assigned || replica->must_go || walk.has_failed || !may_end)
+    while ((replica = cluster_replicas_next_of(replicas, dirty, &position))) {
+        if (replica->is_assigned || replica->must_go || walk.all.has_failed || !may_end)
             continue;
         replica->is_deleted =
             replica->was_assigned && !cluster_image_topic_name(image, &replica->key.topic, &name);
@@ -393,6 +411,18 @@ struct cluster_replica *cluster_replicas_next(const struct cluster_replicas *rep
                                               size_t *position)
 {
     return map_next(&replicas->map, position);
+}
+
+struct cluster_replica *cluster_replicas_next_of(const struct cluster_replicas *replicas,
+                                                 const struct cluster_dirty *dirty,
+                                                 size_t *position)
+{
+    struct cluster_replica *replica = NULL;
+    if (dirty->is_all)
+        return cluster_replicas_next(replicas, position);
+    while (!replica && *position < dirty->count)
+        replica = cluster_replicas_find(replicas, &dirty->keys[(*position)++]);
+    return replica;
 }
 
 void cluster_replicas_watch(struct cluster_replicas *replicas, void (*on_change)(void *arg),
@@ -449,6 +479,7 @@ void cluster_replicas_close(struct cluster_replicas *replicas)
     core_task_cancel(&replicas->task);
     core_timer_cancel(replicas->core, &replicas->timer);
     map_deinit(&replicas->map);
+    cluster_dirty_deinit(&replicas->dirty);
     cluster_arrivals_deinit(&replicas->arrivals);
     cluster_marks_close(&replicas->marks);
     free(replicas);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/map.h"
+#include "cluster/dirty.h"
 #include "cluster/image.h"
 #include "cluster/marks.h"
 #include "cluster/repairs.h"
@@ -62,9 +63,10 @@ typedef bool (*cluster_log_config_fn)(void *arg, const struct cluster_image *ima
 void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
                                 void *arg);
 /* Begins and ends copies as the image says. The image is complete. may_end: it is also known to be
- * newer than any image of an earlier run; otherwise copies that it does not name stay. */
+ * newer than any image of an earlier run; otherwise copies that it does not name stay. dirty: the
+ * partitions whose metadata has changed; the call adds those whose replicas have changed. */
 void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
-                             bool may_end);
+                             bool may_end, struct cluster_dirty *dirty);
 /* The epoch under which all that this node told others to have is on its disk; -1: none. */
 int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas);
 /* cluster_replicas_epoch() is this one as soon as a start would know it, too; to be called until it
@@ -78,9 +80,13 @@ struct cluster_replica *cluster_replicas_find(const struct cluster_replicas *rep
 /* Start with 0. NULL: no more. */
 struct cluster_replica *cluster_replicas_next(const struct cluster_replicas *replicas,
                                               size_t *position);
+/* The same for the replicas of a set. */
+struct cluster_replica *cluster_replicas_next_of(const struct cluster_replicas *replicas,
+                                                 const struct cluster_dirty *dirty,
+                                                 size_t *position);
 /* Nothing of the replica is under way any more: it goes if it must. */
 void cluster_replicas_rest(struct cluster_replica *replica);
-/* on_change is called again, soon. */
+/* on_change is called again, soon, and the update after it looks at all replicas. */
 void cluster_replicas_again(struct cluster_replicas *replicas);
 /* Who served the partition that this node led does not touch its log any more. */
 void cluster_replicas_return(struct cluster_replica *replica);

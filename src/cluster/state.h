@@ -46,10 +46,10 @@ struct cluster {
     struct cluster_mails *read_ends;                   /* the same */
     struct cluster_mails *sizes;                       /* cluster/sizes.c; likewise */
     struct cluster_inquiries *inquiries;               /* likewise */
-    const struct cluster_image *image_followed;        /* whose replicas here are known, */
-    uint64_t here_changes;                             /* up to this change */
-    const struct cluster_image *image_adopted;         /* whose ACLs are in force, */
-    uint64_t acl_changes;                              /* likewise */
+    uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */
+    uint64_t topic_changes; /* likewise */
+    const struct cluster_image *image_adopted; /* whose ACLs are in force, */
+    uint64_t acl_changes;                      /* likewise */
     uint64_t quota_changes;    /* cluster_image_quota_changes() of the quotas in force */
     struct list creations;     /* cluster/create.c: of topics, under way */
     struct diag creation_told; /* why the last one failed; empty: it did not */
