@@ -24,7 +24,7 @@ struct access {
     struct text line;
 };
 
-/* The count of those that were added goes to out_count. */
+/* out_count: the number of ACLs that were added. */
 static enum err acls_add(struct access *access, const struct map *records, size_t *out_count)
 {
     const struct import_record *record;

@@ -7,11 +7,11 @@
 
 struct store;
 
-/* Stores the folder's ACLs and SCRAM credentials, all or none. Tells how many there are, and names
- * each that Leat cannot use. Before the store's reactor runs. */
+/* Stores the folder's ACLs and SCRAM credentials, all or none. Reports how many there are, and
+ * names each that Leat cannot use. Before the store's reactor runs. */
 NODISCARD enum err server_import_access_store(const struct server_import_options *options,
                                               const struct import_folder *folder,
                                               struct store *store);
-/* Tells which records of the metadata log were not imported, by type and count. */
+/* Reports which records of the metadata log were not imported, by type and count. */
 void server_import_access_omissions(const struct server_import_options *options,
                                     const struct import_folder *folder);

@@ -31,6 +31,7 @@ static void load(struct os *os)
     CHECK(err == ERR_OK || err == ERR_CORRUPT);
     if (err == ERR_OK) {
         catalogue_each(catalogue, count_bytes, &sum);
+        catalogue_repair(catalogue);
         catalogue_close(catalogue);
     }
     reactor_close(reactor);
@@ -53,6 +54,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct os *os = os_fake_os(fake);
     CHECK(os->ops->mkdir(os, "/c") == 0);
     const char *first = mode & 2 ? "/c/changes-0000000000000001" : "/c/snapshot-0000000000000002";
+    if (mode & 4)
+        first = "/c/copy-of-changes-0000000000000002";
     fuzz_file_write(os, first, slice_make(bytes, split));
     fuzz_file_write(os, "/c/changes-0000000000000002", slice_make(bytes + split, size - 2 - split));
     load(os);

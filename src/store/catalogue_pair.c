@@ -6,8 +6,8 @@
 // damaged.
 //
 // An earlier release reads and writes only originals. If it has run on a damaged original, its
-// changes have replaced those that only the copy has, and the logs follow its changes. Such a copy
-// has another run than its original, or groups whose sequences a later file uses again.
+// changes have replaced the changes found only in the copy, and the logs follow its changes. Such a
+// copy has another run than its original, or groups whose sequences a later file uses again.
 #include "store/catalogue_pair.h"
 
 #include <errno.h>

@@ -55,7 +55,8 @@ enum err store_format_read(struct os *os, const char *dir, uint64_t *out_version
     return err;
 }
 
-/* A crash leaves the previous file or the new one. */
+/* A crash leaves the previous file or the new one. The rename is not synced, because nothing in
+ * format 3 depends on it; a format that earlier releases cannot read must sync the folder. */
 static enum err version_write(struct os *os, const char *dir)
 {
     char path[LOG_PATH_SIZE], temporary[LOG_PATH_SIZE], line[16];
@@ -70,8 +71,6 @@ static enum err version_write(struct os *os, const char *dir)
     os->ops->close(os, fd);
     if (err == ERR_OK && error >= 0)
         error = os->ops->rename(os, temporary, path);
-    if (err == ERR_OK && error >= 0)
-        error = folder_sync(os, dir);
     return error < 0 ? err_from_errno(-error) : err;
 }
 

@@ -301,10 +301,10 @@ static enum err checkpoint_add(struct rebuild *rebuild, struct store_log *log)
         log->start =
             MIN(MAX(log->start, options->lost_start(options->lost_arg, &log->key)), log->committed);
     epochs_truncate_start(&log->epochs, log->start);
-    producers_coordinators_forget(&log->producers); /* this server's epochs begin anew */
+    producers_coordinators_forget(&log->producers); /* this server's epochs may be lower */
     if (log->transactions) {
         transactions_commit(log->transactions, log->committed);
-        /* an import has their coordinator; with more entries the replay goes on with them */
+        /* An import includes their coordinator. Later journal entries may still end them. */
         if (options->recover & STORE_RECOVER_IMPORT)
             rebuild->open_count += log->transactions->open_count > 0;
         else if (log->commit.lsn_next == log->commit.lsn + 1)

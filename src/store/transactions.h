@@ -68,8 +68,8 @@ void transactions_end(struct transactions *transactions, const struct batch_head
                       const struct transactions_marker *marker);
 /* All below offset is committed: those that ended below it are over. */
 void transactions_commit(struct transactions *transactions, int64_t offset);
-/* Those that go on are aborted, each as by a marker at its last record: nobody is left who would
- * end them. All markers are committed. */
+/* Aborts the open transactions, whose coordinator is lost, each as if its last record were a
+ * marker. All markers are committed. */
 struct producers;
 void transactions_abort_open(struct transactions *transactions, const struct producers *producers);
 /* What was appended at and after offset is not there; all below is committed. ERR_NO_MEMORY. */
