@@ -384,7 +384,7 @@ static enum err record_adopt(struct core *core, struct slice value, struct table
 {
     struct uuid id;
     struct security_acl acl;
-    enum err err = broker_guard_record_decode(value, &id, &acl);
+    enum err err = broker_guard_record_adopt(value, &id, &acl);
     return err ? err : entry_new(core, &id, SLICE_NULL, &acl, out);
 }
 

@@ -11,6 +11,7 @@ from lib import batch
 from lib import case
 from lib import controller
 from lib import leatd
+from lib import raw
 
 DAY_MS = 86_400_000
 AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
@@ -47,10 +48,13 @@ class MetadataCase(unittest.TestCase):
 
     def offsets(self):
         """The log start and the high watermark; None while the node does not lead."""
-        part = self.ask("Fetch", 18, max_wait_ms=0, session_epoch=-1, topics=[
-            {"topic_id": controller.ASSIGNED, "partitions": [
-                {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1}]}]
-            )["responses"][0]["partitions"][0]
+        try:
+            part = self.ask("Fetch", 18, max_wait_ms=0, session_epoch=-1, topics=[
+                {"topic_id": controller.ASSIGNED, "partitions": [
+                    {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1}]}]
+                )["responses"][0]["partitions"][0]
+        except raw.Closed:  # the node does not know the ACLs yet
+            return None
         is_led = part["error_code"] in (0, 1)  # OFFSET_OUT_OF_RANGE
         return (part["log_start_offset"], part["high_watermark"]) if is_led else None
 
@@ -203,6 +207,23 @@ class RightsTest(MetadataCase):
             "id": bytes([number]) * 16, "resource_type": 2, "resource_name": "assigned",
             "pattern_type": 3, "principal": "User:*", "host": "*", "operation": 4,
             "permission_type": 2, **fields}))
+
+    def test_acls_that_match_nobody(self):
+        self.start(AUTHORIZER + "allow.everyone.if.no.acl.found=true")
+        self.lead(b"a")
+        self.acl(1, host="app1.example.org")
+        self.wait(lambda: self.produce() == 29)  # the topic has an ACL now, and none allows
+        self.acl(2, host="127.0.0.0/8")
+        self.acl(3, principal=":x")
+        self.acl(4, resource_name="assigned" * 200, pattern_type=4)
+        self.acl(5, resource_name="", resource_type=3)
+        self.acl(6, permission_type=3, operation=2)
+        self.wait(lambda: self.produce() == 0)
+        self.member.restart()
+        self.wait(self.offsets)
+        self.assertEqual(self.produce(), 0)
+        self.acl(7, resource_name="", pattern_type=4)
+        self.wait(lambda: self.produce() == 29)
 
     def test_a_node_that_cannot_apply_the_acls_is_fenced(self):
         self.start(AUTHORIZER)
