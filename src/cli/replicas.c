@@ -27,6 +27,7 @@ struct place {
     const struct kafka_metadata_response_topic *topic;
     const struct kafka_metadata_response_partition *partition;
     int64_t in_sync_min;
+    bool is_tiered;   /* in the place of a topic's first partition */
     struct lag *lags; /* of its replicas, in their order */
 };
 
@@ -85,10 +86,23 @@ static void places_fill(struct status *status)
     }
 }
 
-/* min.insync.replicas; 1 where a server does not say it. */
+/* at: the place of the topic's first partition. */
+static void setting_take(struct status *status, size_t at, struct slice name, struct slice text)
+{
+    int64_t value;
+    if (slice_equal_text(name, "remote.storage.enable"))
+        (void)!text_parse_bool(text, &status->places[at].is_tiered);
+    if (!slice_equal_text(name, "min.insync.replicas") || !text_parse_i64(text, &value))
+        return;
+    for (size_t i = 0; i < status->places[at].topic->partitions_count; i++)
+        status->places[at + i].in_sync_min = value;
+}
+
+/* min.insync.replicas is 1 where a server does not say it. */
 static void settings_ask(struct status *status)
 {
-    struct slice key = SLICE_LITERAL("min.insync.replicas");
+    struct slice keys[] = {SLICE_LITERAL("min.insync.replicas"),
+                           SLICE_LITERAL("remote.storage.enable")};
     struct kafka_describe_configs_request request;
     struct kafka_describe_configs_response response;
     size_t count = status->topics.topics_count;
@@ -99,8 +113,8 @@ static void settings_ask(struct status *status)
         request.resources[t] = (struct kafka_describe_configs_request_resource){
             .resource_type = RESOURCE_TOPIC,
             .resource_name = status->topics.topics[t].name,
-            .configuration_keys = &key,
-            .configuration_keys_count = 1};
+            .configuration_keys = keys,
+            .configuration_keys_count = COUNT_OF(keys)};
     struct cli_cluster_call call = {.node = CLI_CLUSTER_ANY,
                                     .key = KAFKA_API_DESCRIBE_CONFIGS,
                                     .request = &request,
@@ -110,14 +124,11 @@ static void settings_ask(struct status *status)
         return;
     for (size_t r = 0; r < response.results_count; r++) {
         const struct kafka_describe_configs_response_result *found = &response.results[r];
-        int64_t value;
         size_t at;
-        if (found->configs_count != 1 || !text_parse_i64(found->configs[0].value, &value) ||
-            !cli_lookup_find(&status->lookup, found->resource_name, 0, &at))
+        if (!cli_lookup_find(&status->lookup, found->resource_name, 0, &at))
             continue;
-        const struct kafka_metadata_response_topic *topic = status->places[at].topic;
-        for (size_t i = 0; i < topic->partitions_count; i++)
-            status->places[at + i].in_sync_min = value;
+        for (size_t i = 0; i < found->configs_count; i++)
+            setting_take(status, at, found->configs[i].name, found->configs[i].value);
     }
 }
 
@@ -270,6 +281,24 @@ static void add_places(const struct status *status, struct cli_doc *record)
     }
 }
 
+/* The list is left out when it is empty. */
+static void add_warnings(const struct status *status, struct cli_doc *record)
+{
+    struct cli *cli = status->cli;
+    struct cli_doc *list = NULL;
+    for (size_t i = 0; i < status->count; i++) {
+        if (!status->places[i].is_tiered)
+            continue;
+        if (!list)
+            list = cli_doc_add_list(cli, record, "warnings");
+        struct cli_doc *row = cli_doc_row(cli, list);
+        cli_doc_add_text(cli, row, "topic", status->places[i].topic->name);
+        cli_doc_add_text(
+            cli, row, "warning",
+            SLICE_LITERAL("Leat brokers ignore remote.storage.enable and local.retention.*"));
+    }
+}
+
 static enum cli_exit answer(const struct status *status, int64_t only)
 {
     struct cli *cli = status->cli;
@@ -299,6 +328,7 @@ static enum cli_exit answer(const struct status *status, int64_t only)
         return cli_fail(cli, CLI_NOT_FOUND, "leat cluster status lists those that are there",
                         "there is no broker %" PRId64, only);
     add_places(status, record);
+    add_warnings(status, record);
     enum cli_exit result = cli_doc_print(cli, record);
     return result || !why_not ? result : CLI_FAILED;
 }

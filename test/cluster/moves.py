@@ -47,6 +47,15 @@ class MovesTest(unittest.TestCase):
         self.assertEqual(done.code, code, done)
         return {each["partition"]: (each["to"], each["state"]) for each in json.loads(done.out)}
 
+    def test_status_names_topics_with_tiered_storage(self):
+        self.controller.on_describeconfigs = lambda request: {"results": [
+            {"resource_type": 2, "resource_name": each["resource_name"], "configs": [
+                {"name": "remote.storage.enable",
+                 "value": "true" if each["resource_name"] == "orders" else "false"}]}
+            for each in request["resources"]]}
+        done = command.run(self.member.address, "cluster", "status", "--format", "json")
+        self.assertEqual([each["topic"] for each in json.loads(done.out)["warnings"]], ["orders"])
+
     def asked(self):
         return {part["partition_index"]: part["replicas"]
                 for topic in self.controller.reassignments for part in topic["partitions"]}
