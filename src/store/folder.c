@@ -117,7 +117,8 @@ static enum err lock_take(struct store *store, struct diag *diag)
     if (os->ops->lock(os, store->lock_fd) == 0)
         return ERR_OK;
     diag_set(diag,
-             "another process uses the data folder %s: stop it, or name another folder with --data",
+             "another process uses the data folder %s: stop it, or name another folder with "
+             "--data DIR (as nats-server: -sd DIR)",
              store->dir);
     return ERR_BUSY;
 }
