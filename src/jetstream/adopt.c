@@ -35,7 +35,8 @@ struct scan {
     int64_t end; /* of the log when the scan began; -1: not known yet */
     int64_t count;
     int64_t size;
-    const char *limit; /* the first one that would remove a record; NULL: none */
+    const char *limit;    /* the first one that would remove a record; NULL: none */
+    bool has_transaction; /* an open one, which would keep the stream from loading */
 };
 
 static bool may_adopt(const struct jetstream_adopt_options *options)
@@ -67,6 +68,11 @@ static bool has_limits(const struct jetstream_stream_config *config)
            config->retention == JETSTREAM_RETENTION_INTEREST;
 }
 
+static bool must_check_records(const struct jetstream_stream_config *config)
+{
+    return has_limits(config) && !accepts_removal(config);
+}
+
 static void refuse(const struct jetstream_adopt_options *options, const char *why,
                    const char *detail, const char *remedy)
 {
@@ -88,9 +94,11 @@ static void scan_end(struct scan *scan, enum err err)
         free(subject);
     map_deinit(&scan->subjects);
     budget_release(scan->js->budget, scan->charged);
-    if (scan->limit)
+    if (scan->has_transaction)
+        refuse(&scan->options, "it has an open transaction", "", "try again when that has ended");
+    else if (scan->limit)
         refuse(&scan->options, "records of it would be removed by ", scan->limit, remedy);
-    else if (err)
+    else if (err && must_check_records(scan->options.config))
         refuse(&scan->options, "its records cannot be checked: ", err_text(err), remedy);
     else
         scan->options.done(scan->options.arg, NULL);
@@ -198,9 +206,9 @@ static void scan_read_done(struct broker_call *call)
     }
     if (!err && scan->end < 0)
         scan->end = read->high_watermark;
-    bool is_end = !err && read->store.size == 0 && read->store.offset_next <= read->offset;
-    if (is_end && read->offset < scan->end)
-        err = ERR_BUSY; /* an open transaction hides the rest */
+    scan->has_transaction = !err && read->last_stable < read->high_watermark;
+    bool is_end = scan->has_transaction || !must_check_records(scan->options.config) ||
+                  (read->store.size == 0 && read->store.offset_next <= read->offset);
     if (!err && !is_end)
         err = jetstream_walk_start(&scan->walk, read);
     if (!err && !is_end) {
@@ -232,10 +240,6 @@ void jetstream_adopt_check(const struct jetstream_adopt_options *options)
     if (!may_adopt(options)) {
         refuse(options, "the caller may not adopt it as a stream", "",
                "that requires the rights to read, alter and delete the topic");
-        return;
-    }
-    if (!has_limits(config) || accepts_removal(config)) {
-        options->done(options->arg, NULL);
         return;
     }
     struct scan *scan = calloc(1, sizeof(*scan));
