@@ -9,6 +9,7 @@
 #include "base/slice.h"
 
 #define DATA_FORMAT_FILE     "format"
+#define DATA_MEMBER_FILE     "cluster.member" /* exists if the last start was a cluster member's */
 #define DATA_FORMAT_VERSION  3
 #define DATA_FORMAT_READ_MAX 64 /* bytes of the file that the check needs */
 

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 
+#include "base/data_format.h"
 #include "broker/cluster.h"
 #include "broker/guard.h"
 #include "broker/lead.h"
@@ -121,12 +122,12 @@ enum err server_cluster_mark(const struct server_options *options, bool is_open,
                      os->ops->list(os, options->data_dir, entry_found, &is_empty) < 0 || !is_empty))
         return ERR_OK; /* server_open() reports what is wrong with the folder */
     text_init(&path);
-    text_add_format(&path, "%s/" SERVER_MEMBER_FILE, options->data_dir);
+    text_add_format(&path, "%s/" DATA_MEMBER_FILE, options->data_dir);
     int error = path.failed ? -ENOMEM : mark_set(os, options->data_dir, path.data, is_member);
     text_deinit(&path);
     if (error == 0)
         return ERR_OK;
-    diag_set(diag, "cannot %s %s/" SERVER_MEMBER_FILE ": %s", is_member ? "create" : "remove",
+    diag_set(diag, "cannot %s %s/" DATA_MEMBER_FILE ": %s", is_member ? "create" : "remove",
              options->data_dir, err_text(err_from_errno(-error)));
     return err_from_errno(-error);
 }

@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <strings.h>
 
+#include "base/data_format.h"
 #include "server/settings_absent.h"
 #include "server/settings_listeners.h"
 #include "server/settings_login.h"
@@ -29,7 +30,7 @@ static void entry_found(void *arg, const char *name, bool is_directory)
 {
     struct folder_look *look = arg;
     look->has_data |= strcmp(name, "catalogue") == 0 || strcmp(name, "journal") == 0;
-    look->is_of_member |= strcmp(name, SERVER_MEMBER_FILE) == 0;
+    look->is_of_member |= strcmp(name, DATA_MEMBER_FILE) == 0;
 }
 
 bool server_settings_cluster_has_own_data(const struct server_conf_source *source,

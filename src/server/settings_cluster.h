@@ -9,8 +9,6 @@
 NODISCARD enum err server_settings_cluster_look(struct server_settings *settings,
                                                 const struct server_conf_value *map,
                                                 struct diag *diag);
-/* A file in the data folder that exists while the last start was a member's. */
-#define SERVER_MEMBER_FILE "cluster.member"
 /* Whether the folder has the data of a server that ran standalone. */
 bool server_settings_cluster_has_own_data(const struct server_conf_source *source,
                                           const char *folder);

@@ -337,10 +337,13 @@ static void list_run(struct core_work *work)
         error = os->ops->stat(os, path, &stat);
         file->size = error == 0 ? stat.size_bytes : 0;
     }
-    struct os_stat format;
-    (void)snprintf(path, sizeof(path), "%s/" DATA_FORMAT_FILE, backup->store->dir);
-    if (os->ops->stat(os, path, &format) == 0)
-        file_add(&backup->files, format.size_bytes, DATA_FORMAT_FILE);
+    static const char *const optional[] = {DATA_FORMAT_FILE, DATA_MEMBER_FILE};
+    for (size_t i = 0; i < COUNT_OF(optional); i++) {
+        struct os_stat stat;
+        (void)snprintf(path, sizeof(path), "%s/%s", backup->store->dir, optional[i]);
+        if (os->ops->stat(os, path, &stat) == 0)
+            file_add(&backup->files, stat.size_bytes, "%s", optional[i]);
+    }
     backup->err = error < 0 ? err_from_errno(-error) : ERR_OK;
     if (backup->files.failed || backup->names.failed)
         backup->err = ERR_NO_MEMORY;
