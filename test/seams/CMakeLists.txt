@@ -5,4 +5,13 @@ endif()
 include(${CMAKE_SOURCE_DIR}/test/lib/talk.cmake)
 
 leat_talk(NAME talk_seams SCRIPT contexts.py LABEL talk TIMEOUT 300 ENV LEAT=$<TARGET_FILE:leat>)
-leat_talk(NAME crash_seams_shortage SCRIPT shortage.py LABEL crash TIMEOUT 300)
+leat_talk(NAME crash_seams_shortage SCRIPT shortage.py LABEL crash TIMEOUT 300
+          ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_seams_member SCRIPT member.py LABEL talk TIMEOUT 300
+          ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_seams_copies SCRIPT copies.py LABEL talk TIMEOUT 300
+          ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_seams_rights SCRIPT rights.py LABEL talk TIMEOUT 300)
+leat_talk(NAME talk_seams_protocols SCRIPT protocols.py LABEL talk TIMEOUT 300)
+leat_talk(NAME talk_seams_growth SCRIPT growth.py LABEL talk TIMEOUT 300)
+leat_talk(NAME crash_seams_damage SCRIPT damage.py LABEL crash TIMEOUT 300)

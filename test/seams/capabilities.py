@@ -19,6 +19,7 @@ from lib import transactional
 TIMEOUT_S = 30 * case.SLOWER
 HOUR_NS = 3600 * 10**9
 CONTROL = 0x20
+GROUP, TRANSACTION = 0, 1
 expect = unittest.TestCase()
 expect.maxDiff = None
 
@@ -26,12 +27,13 @@ expect.maxDiff = None
 class Site:
     """The ports of a server, and clients that are connected to them as one user."""
 
-    def __init__(self, kafka_port, nats_port, http_port, user=None, **limits):
+    def __init__(self, kafka_port, nats_port, http_port, user=None, **options):
         """The password of a user is the user's name. timeout_s limits each request, and patience_s
-        the wait for background work."""
+        the wait for background work. With is_member, Kafka clients do not see streams."""
         self.http_port, self.user = http_port, user
-        self.timeout_s = timeout_s = limits.get("timeout_s", TIMEOUT_S)
-        self.patience_s = limits.get("patience_s", timeout_s)
+        self.timeout_s = timeout_s = options.get("timeout_s", TIMEOUT_S)
+        self.patience_s = options.get("patience_s", timeout_s)
+        self.is_member = options.get("is_member", False)
         self.kafka = api.Client(kafka_port, timeout_s=timeout_s)
         if user:
             expect.assertEqual(self.kafka.login(user, user)["error_code"], 0)
@@ -72,6 +74,18 @@ class Site:
     def create(self, topic, **settings):
         settings = {name.replace("_", "."): value for name, value in settings.items()}
         expect.assertEqual(self.kafka.create_topic(topic, 1, settings)[0], 0, topic)
+        self.wait_for(topic, True)
+
+    def wait_for(self, topic, exists):
+        """A cluster member learns of a change after the controller has answered."""
+        if self.is_member:
+            self.until(lambda: self.kafka.list_offset(topic, 0, -2)[0] == 0, exists)
+
+    def find_coordinator(self, kind, key):
+        """A cluster member asks for the coordinator's topic when a client first needs it."""
+        if self.is_member:
+            self.until(lambda: self.kafka.ask("FindCoordinator", key_type=kind, coordinator_keys=[
+                key])["coordinators"][0]["error_code"], 0)
 
     def produce(self, topic, *pairs):
         data = batch.build([(key, value, ()) for key, value in pairs], int(time.time() * 1000))
@@ -102,6 +116,13 @@ class Site:
 
     def publish(self, subject, body, *headers):
         expect.assertNotIn("error", self.nats.request(subject, body, headers).json())
+
+    def append(self, stream, key, body, prefix=""):
+        """Writes to a stream as a Kafka client, where that is possible."""
+        if self.is_member:
+            self.publish(prefix + key, body)
+        else:
+            self.produce(stream, (key.encode(), body))
 
     def messages(self, stream):
         """{sequence: body}"""
@@ -138,6 +159,7 @@ class Transactions:
 
     def transact(self, site, name, topic, commit):
         producers = []
+        site.find_coordinator(TRANSACTION, name)
         site.until(lambda: producers.append(transactional.Producer(site.kafka, name, 2))
                    or producers[-1].code, 0)
         expect.assertEqual(producers[-1].produce(topic), 0)
@@ -147,7 +169,7 @@ class Transactions:
     def write(self, site):
         site.create("transactions")
         site.create("transactions-more")
-        for name, commit in (("committed", True), ("aborted", False), ("open", None)):
+        for name, commit in (("bestätigt", True), ("aborted", False), ("open", None)):
             self.transact(site, name, "transactions", commit)
 
     def check(self, site):
@@ -163,17 +185,17 @@ class Compaction:
         site.create("compacted", cleanup_policy="compact", min_cleanable_dirty_ratio="0",
                     segment_ms="1")
         for number in range(3):
-            site.produce("compacted", (b"kept", b"%d" % number), (b"deleted", b"x"))
+            site.produce("compacted", (b"\0\xff", b"%d" % number), (b"deleted", b"x"))
         site.produce("compacted", (b"deleted", None))
 
         def is_compacted():
             self.use(site)
-            return (b"kept", b"0") not in site.consume("compacted")
+            return (b"\0\xff", b"0") not in site.consume("compacted")
         site.until(is_compacted, True)
 
     def check(self, site):
         last = dict(site.consume("compacted"))
-        expect.assertEqual((last.get(b"kept"), last.get(b"deleted")), (b"2", None))
+        expect.assertEqual((last.get(b"\0\xff"), last.get(b"deleted")), (b"2", None))
 
     def use(self, site):
         site.produce("compacted", (b"more", b"x"))
@@ -181,6 +203,7 @@ class Compaction:
 
 class Groups:
     def commit(self, site, group, offset):
+        site.find_coordinator(GROUP, group)
         site.until(lambda: site.kafka.ask(
             "OffsetCommit", 9, group_id=group, generation_id_or_member_epoch=-1, topics=[
                 {"name": "grouped", "partitions": [
@@ -243,7 +266,7 @@ class Streams:
             site.add_stream(name, duplicate_window=HOUR_NS)
         for subject in ("a", "purged", "a", "größe"):
             site.publish(f"stream.{subject}", subject, ("Nats-Msg-Id", unique()))
-        site.produce("stream", (b"stream.kafka", b"\0\xff"))
+        site.append("stream", "stream.kafka", b"\0\xff")
         site.publish("stream.a", "once", ("Nats-Msg-Id", "once"))
         site.nats.must("STREAM.PURGE.stream", {"filter": "stream.purged"})
         site.nats.must("STREAM.MSG.DELETE.stream", {"seq": 3})
@@ -252,7 +275,8 @@ class Streams:
     def check(self, site):
         bodies = {1: b"a", 4: "größe".encode(), 5: b"\0\xff", 6: b"once"}
         expect.assertEqual(site.messages("stream"), bodies)
-        expect.assertEqual([value for _, value in site.consume("stream")], list(bodies.values()))
+        if not site.is_member:
+            expect.assertEqual([body for _, body in site.consume("stream")], list(bodies.values()))
         expect.assertIn("error", site.nats.api("STREAM.INFO.stream-deleted"))
 
     def use(self, site):
@@ -271,7 +295,7 @@ class Consumers:
         self.add(site, "deleted", durable_name="deleted")
         site.publish("jobs.a", "1")
         site.publish("jobs.a", "2")
-        site.produce("jobs", (b"jobs.a", b"\0\xff"))
+        site.append("jobs", "jobs.a", b"\0\xff")
         messages, _ = site.nats.pull("jobs", "named", 3, site.timeout_s)
         expect.assertEqual([each.data for each in messages], [b"1", b"2", b"\0\xff"])
         site.nats.request(messages[1].reply, "+ACK")
@@ -296,7 +320,7 @@ class Buckets:
                             max_msgs_per_subject=1 if kind == "KV" else -1)
         site.publish("$KV.prices.apple", "1")
         site.publish("$KV.prices.apple", "2", ("Nats-Expected-Last-Subject-Sequence", 1))
-        site.produce("KV_prices", (b"pear", b"\0\xff"))
+        site.append("KV_prices", "pear", b"\0\xff", prefix="$KV.prices.")
         site.publish("$KV.prices.plum", "3")
         site.publish("$KV.prices.plum", "", ("KV-Operation", "PURGE"), ("Nats-Rollup", "sub"))
         for version in ("old", "new"):
@@ -317,7 +341,7 @@ class Buckets:
 class Mirrors:
     def write(self, site):
         site.add_stream("origin")
-        site.produce("origin", (b"origin.a", b"1"))
+        site.append("origin", "origin.a", b"1")
         site.publish("origin.b", b"\0\xff")
         site.add_stream("mirror", mirror={"name": "origin"})
         site.add_stream("sourced", sources=[{"name": "origin", "filter_subject": "origin.b"}])
@@ -367,6 +391,7 @@ class Console:
     def write(self, site):
         for topic in ("console", "console-deleted", "console-more"):
             site.http("POST", f"/api/v1/topics/create?topic={topic}")
+            site.wait_for(topic, True)
         site.http("POST", "/api/v1/publish?topic=console", 1)
         site.http("POST", "/api/v1/topics/delete?topic=console-deleted")
 

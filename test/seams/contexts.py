@@ -9,14 +9,14 @@ from lib import leatd
 from seams import capabilities
 
 ACCOUNTS = """
-authorization { users: [{ user: admin, password: admin }] }
+authorization { users: [{ user: admin, password: admin }, { user: bob, password: bob }] }
 accounts { SHOP { jetstream: enabled, users: [{ user: ann, password: ann }] } }
 """
-KAFKA_USERS = "sasl.enabled.mechanisms: PLAIN, users { admin: admin }"
+KAFKA_USERS = "sasl.enabled.mechanisms: PLAIN, users { admin: admin, bob: bob }"
 
 
 class Server(leatd.Server):
-    def __init__(self, has_accounts=False, **options):
+    def __init__(self, has_accounts=False, settings="", **options):
         super().__init__(listens=False, nats=True, **options)
         self.http_port = leatd.free_port()
         protocol = "SASL_PLAINTEXT" if has_accounts else "PLAINTEXT"
@@ -29,6 +29,7 @@ class Server(leatd.Server):
                 listeners: "{protocol}://{self.address}"
                 {KAFKA_USERS if has_accounts else ""}
                 {capabilities.SETTINGS}
+                {settings}
             }}"""
 
     def site(self, user=None, **options):
@@ -36,8 +37,10 @@ class Server(leatd.Server):
 
 
 class ContextCase(unittest.TestCase):
+    server_kind = Server
+
     def server(self, **options):
-        server = Server(**options)
+        server = self.server_kind(**options)
         self.addCleanup(server.close)
         self.addCleanup(lambda: case.has_failed(self) and print(server.tail()))
         return server
@@ -47,6 +50,15 @@ class ContextCase(unittest.TestCase):
             for step in steps:
                 with self.subTest(type(capability).__name__, step=step), server.site(user) as site:
                     getattr(capability, step)(site)
+
+    def restore(self, server):
+        """Kills the running server, and replaces its data folder by a backup taken just before."""
+        copy = server.folder / "backup"
+        done = command.run(server.address, "backup", copy, "--data", server.data)
+        self.assertEqual(done.code, 0, done)
+        server.kill()
+        shutil.rmtree(server.data)
+        copy.rename(server.data)
 
 
 class ContextsTest(ContextCase):
@@ -59,22 +71,20 @@ class ContextsTest(ContextCase):
                 self.each(server, "check", "use", "check")
 
     def test_backup(self):
-        server, restored = self.server().start(), self.server()
+        server = self.server().start()
         self.each(server, "write")
-        done = command.run(server.address, "backup", restored.data, "--data", server.data)
-        self.assertEqual(done.code, 0, done)
-        server.kill()
-        shutil.rmtree(server.data)
-        self.each(restored.start(), "check", "use", "check")
+        self.restore(server)
+        self.each(server.start(), "check", "use", "check")
 
     def test_accounts(self):
-        """The same names in $G and in an account are different objects."""
+        """The same names in $G and in an account are different objects, also in a backup."""
         server = self.server(has_accounts=True).start()
         global_only = (capabilities.Subjects, capabilities.Schemas, capabilities.Acls)
         own = [each for each in capabilities.ALL if not isinstance(each, global_only)]
         self.each(server, "write", user="admin")
         self.each(server, "write", user="ann", of=own)
-        server.restart(kill=True)
+        self.restore(server)
+        server.start()
         self.each(server, "check", "use", "check", user="admin")
         self.each(server, "check", "use", "check", user="ann", of=own)
 

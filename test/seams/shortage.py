@@ -7,9 +7,12 @@ import tempfile
 import unittest
 
 from lib import case
+from lib import command
 from lib import disk
+from lib import leatd
 from seams import capabilities
 from seams import contexts
+from seams import copies
 
 DISK_BYTES = 256 << 20
 
@@ -23,18 +26,53 @@ def succeeds(server, capability, **options):
     return True
 
 
+def fill(folder):
+    with open(folder / disk.BALLAST, "wb", 0) as file, contextlib.suppress(OSError):
+        while True:
+            file.write(bytes(1 << 20))
+
+
 class ShortageTest(contexts.ContextCase):
-    def test_a_full_disk(self):
-        """Reads go on, nothing that was answered is lost, and writes resume without a restart."""
+    def small_disk(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="leat-full-")))
         disk.mount(folder, DISK_BYTES)
         self.addCleanup(disk.unmount, folder)
+        return folder
+
+    def test_a_backup_to_a_full_disk(self):
+        folder, server, restored = self.small_disk(), self.server().start(), self.server()
+        restored.data = folder / "data"
+        self.each(server, "write", of=capabilities.ALL[:1])
+        fill(folder)
+        backup = (server.address, "backup", restored.data, "--data", server.data)
+        done = command.run(*backup)
+        self.assertNotEqual(done.code, 0)
+        self.assertRegex(done.err, "has room for 0 B")
+        disk.free(folder)
+        self.assertEqual(command.run(*backup).code, 0)
+        self.each(restored.start(), "check", of=capabilities.ALL[:1])
+
+    def test_an_import_to_a_full_disk(self):
+        folder, server = self.small_disk(), self.server()
+        server.data = folder / "data"
+        source = copies.unpack_kafka(server)
+        fill(folder)
+        code, printed = leatd.run(["import", source, "--data", server.data])
+        self.assertEqual(code, 1, printed)
+        self.assertRegex(printed, "free|space")
+        disk.free(folder)
+        code, printed = leatd.run(["import", source, "--data", server.data])
+        self.assertEqual(code, 0, printed)
+        with server.start().site() as site:
+            self.assertEqual(len(site.consume("plain")), 50)
+
+    def test_a_full_disk(self):
+        """Reads go on, nothing that was answered is lost, and writes resume without a restart."""
+        folder = self.small_disk()
         server = self.server()
         server.data = folder / "data"
         self.each(server.start(), "write")
-        with open(folder / disk.BALLAST, "wb", 0) as file, contextlib.suppress(OSError):
-            while True:
-                file.write(bytes(1 << 20))
+        fill(folder)
         records = capabilities.ALL[0]
         self.assertTrue(case.eventually(lambda: not succeeds(server, records, timeout_s=1),
                                         capabilities.TIMEOUT_S))

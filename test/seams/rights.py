@@ -1,0 +1,73 @@
+"""Runs the workload of every capability with only its documented rights, and without each one."""
+# SPDX-License-Identifier: Apache-2.0
+import unittest
+
+from seams import capabilities
+from seams import contexts
+
+TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID = 2, 3, 4, 5
+ALL, READ, WRITE, ALTER, DESCRIBE = 2, 3, 4, 7, 8
+ANY, LITERAL = 1, 3
+DENY, ALLOW = 2, 3
+EVERYTHING = [(TOPIC, "*", ALL), (GROUP, "*", ALL), (CLUSTER, "kafka-cluster", ALL),
+              (TRANSACTIONAL_ID, "*", ALL)]
+# The authorization errors of Kafka, HTTP and NATS.
+REFUSED = r"^(29|30|31|53|403) != |Permissions Violation"
+# What check() and use() of each workload need, according to the manual.
+NEEDS = {
+    "Records": [(TOPIC, "records", READ), (TOPIC, "records-more", WRITE)],
+    "Transactions": [(TOPIC, "transactions", READ), (TOPIC, "transactions-more", WRITE),
+                     (TRANSACTIONAL_ID, "*", WRITE)],
+    "Compaction": [(TOPIC, "compacted", READ), (TOPIC, "compacted", WRITE)],
+    "Groups": [(TOPIC, "grouped", READ), (GROUP, "*", READ)],
+    "CoreNats": [],
+    "Subjects": [(TOPIC, "bound", READ), (TOPIC, "viewed", WRITE)],
+    "Streams": [(TOPIC, "stream", READ), (TOPIC, "stream-deleted", DESCRIBE),
+                (TOPIC, "stream-more", WRITE)],
+    "Consumers": [(TOPIC, "jobs", READ)],
+    "Buckets": [(TOPIC, "KV_prices", READ), (TOPIC, "KV_prices", WRITE),
+                (TOPIC, "OBJ_files", READ)],
+    "Mirrors": [(TOPIC, "origin", READ), (TOPIC, "origin", WRITE), (TOPIC, "mirror", READ),
+                (TOPIC, "sourced", READ)],
+    "Schemas": [(TOPIC, "_schemas", READ), (TOPIC, "_schemas", WRITE)],
+    "Sql": [(TOPIC, "queried", READ)],
+    "Console": [(TOPIC, "console", READ), (TOPIC, "console-more", WRITE)],
+    "Acls": [(CLUSTER, "kafka-cluster", ALTER)],
+}
+
+
+class RightsTest(contexts.ContextCase):
+    def grant(self, server, allowed, denied=()):
+        """Replaces the ACLs of the user bob."""
+        creations = [
+            {"resource_type": kind, "resource_name": name, "resource_pattern_type": LITERAL,
+             "principal": "User:bob", "host": "*", "operation": operation,
+             "permission_type": permission}
+            for permission, rights in ((ALLOW, allowed), (DENY, denied))
+            for kind, name, operation in rights]
+        with server.site("admin") as site:
+            site.kafka.ask("DeleteAcls", filters=[
+                {"resource_type_filter": ANY, "resource_name_filter": None,
+                 "pattern_type_filter": ANY, "principal_filter": "User:bob", "host_filter": None,
+                 "operation": ANY, "permission_type": ANY}])
+            results = site.kafka.ask("CreateAcls", creations=creations)["results"]
+            self.assertEqual([each["error_code"] for each in results], [0] * len(creations))
+
+    def test_rights(self):
+        server = self.server(has_accounts=True).start()
+        self.each(server, "write", user="admin")
+        for capability in capabilities.ALL:
+            needs = NEEDS[type(capability).__name__]
+            for allowed in (needs, EVERYTHING):
+                self.grant(server, allowed)
+                self.each(server, "check", "use", user="bob", of=[capability])
+            for need in needs:
+                self.grant(server, EVERYTHING, [need])
+                with (self.subTest(without=need), server.site("bob", patience_s=0) as site,
+                      self.assertRaisesRegex(AssertionError, REFUSED)):
+                    capability.check(site)
+                    capability.use(site)
+
+
+if __name__ == "__main__":
+    unittest.main()
