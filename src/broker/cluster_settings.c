@@ -105,7 +105,7 @@ bool broker_cluster_settings_update(struct broker *broker, const struct cluster_
         broker_settings_version_unref(version);
         return false;
     }
-    plain->log.async = false; /* others count on what this node says to have */
+    plain->log.async = false; /* replicas must be durable before they are reported */
     broker_cluster_settings_close(broker);
     *defaults =
         (struct cluster_defaults){version, plain, changes, generation, defaults->serial + 1};

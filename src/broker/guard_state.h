@@ -18,7 +18,6 @@ void broker_guard_record_encode(const struct uuid *id, const struct security_acl
 /* Texts point into value. ERR_CORRUPT. */
 NODISCARD enum err broker_guard_record_decode(struct slice value, struct uuid *out_id,
                                               struct security_acl *out);
-/* The same for an ACL of a cluster: what its controllers accept, Leat's rules for new ACLs do not
- * refuse. */
+/* The same for an ACL of a cluster: it need not pass Leat's rules for new ACLs. */
 NODISCARD enum err broker_guard_record_adopt(struct slice value, struct uuid *out_id,
                                              struct security_acl *out);

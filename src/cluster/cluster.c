@@ -233,7 +233,7 @@ static void acls_follow(struct cluster *cluster, const struct cluster_image *ima
         cluster->options.adopt_acls(cluster->options.adopt_arg, image) ? image : NULL;
     if (!cluster->image_adopted)
         cluster_replicas_again(cluster->options.replicas);
-    /* Such a node serves nobody, or serves by old rights: others must lead. */
+    /* A node without the current ACLs must not lead: it refuses clients or applies old rights. */
     cluster->lacks_acls = !cluster->image_adopted;
     fence(cluster);
 }
