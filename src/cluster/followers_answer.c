@@ -16,7 +16,8 @@ static void replica_wait(struct cluster_replica *replica, struct cluster_followe
         core_now_ns(follower->all->options.core) + FOLLOWERS_RETRY_MS * FOLLOWERS_NS_PER_MS;
 }
 
-/* A new leader hears of its office at the same moment as this node, or a little later. */
+/* A new leader may learn of its election slightly later than this node, so the first waits are
+ * short. */
 static void replica_refused(struct cluster_replica *replica, struct cluster_follower *follower)
 {
     uint64_t wait_ms = MIN(FOLLOWERS_RETRY_MS, REFUSED_MS << MIN(replica->refusals, 6u));
@@ -114,7 +115,7 @@ static void restart(struct cluster_follower *follower, struct cluster_replica *r
     store_log_restart(replica->log, offset, cut_done, replica);
 }
 
-/* Where both logs parted: behind the last batch of the epoch that both have (KIP-101, KIP-595). */
+/* The logs diverge after the last batch of the newest common epoch (KIP-101, KIP-595). */
 static void diverge(struct cluster_follower *follower, struct cluster_replica *replica,
                     const struct kafka_fetch_response_epoch_end_offset *leader)
 {
@@ -164,7 +165,7 @@ static enum err batch_append(struct cluster_follower *follower, struct cluster_r
     return ERR_OK;
 }
 
-/* Whole batches; what is cut off at the end comes again. */
+/* Appends whole batches; a partial batch at the end is fetched again. */
 static enum err records_append(struct cluster_follower *follower, struct cluster_replica *replica,
                                struct slice records)
 {
@@ -200,7 +201,7 @@ static void start_moved(void *arg, enum err err)
     step_end(arg, err);
 }
 
-/* What the leader has deleted goes here, too. */
+/* Moves the replica's log start to the leader's. */
 static void start_take(struct cluster_follower *follower, struct cluster_replica *replica,
                        int64_t start)
 {
@@ -210,7 +211,7 @@ static void start_take(struct cluster_follower *follower, struct cluster_replica
     store_log_start_set(replica->log, start, start_moved, replica);
 }
 
-/* Whether what follows can be fetched before this is durable. A cut waits for what is under way. */
+/* Decides whether the next records can be fetched before these are durable. */
 static void ahead_judge(struct cluster_follower *follower, struct cluster_replica *replica,
                         int64_t offset_before)
 {

@@ -20,6 +20,7 @@ void compact_judge_init(struct compact_judge *judge)
     codec_output_init(&judge->plain, JUDGE_PLAIN_SIZE_MAX);
     codec_output_init(&judge->rebuilt, INT32_MAX);
     holes_init(&judge->holes);
+    map_init(&judge->latest, 0);
     compact_transactions_init(&judge->transactions);
 }
 
@@ -28,6 +29,7 @@ void compact_judge_deinit(struct compact_judge *judge)
     codec_output_deinit(&judge->plain);
     codec_output_deinit(&judge->rebuilt);
     holes_deinit(&judge->holes);
+    map_deinit(&judge->latest);
     compact_transactions_deinit(&judge->transactions);
     free(judge->bits);
     judge->bits = NULL;
@@ -179,8 +181,8 @@ static enum err judge_data(struct compact_judge *judge, const struct batch_heade
     return ERR_OK;
 }
 
-enum err compact_judge_batch(struct compact_judge *judge, const struct batch_header *header,
-                             struct slice batch, enum compact_verdict *out)
+static enum err judge_batch(struct compact_judge *judge, const struct batch_header *header,
+                            struct slice batch, enum compact_verdict *out)
 {
     *out = COMPACT_AS_IS;
     if (header->record_count == 0) {
@@ -200,6 +202,26 @@ enum err compact_judge_batch(struct compact_judge *judge, const struct batch_hea
         return ERR_OK;
     }
     return judge_data(judge, header, batch, out);
+}
+
+/* A replica that copies the compacted log learns each producer's sequence from the batch headers.
+ * Without the latest ones it would refuse the producer's next batch after it became the leader. The
+ * header stays as in Kafka, and keeps its transaction's marker. */
+enum err compact_judge_batch(struct compact_judge *judge, const struct batch_header *header,
+                             struct slice batch, enum compact_verdict *out)
+{
+    enum err err = judge_batch(judge, header, batch, out);
+    if (err != ERR_OK || *out != COMPACT_GONE ||
+        !map_get_u64(&judge->latest, (uint64_t)header->base_offset) || header->producer_id < 0)
+        return err;
+    struct batch_header emptied = *header;
+    emptied.record_count = 0;
+    judge->rebuilt.size = 0;
+    *out = header->record_count == 0 ? COMPACT_AS_IS : COMPACT_REBUILT;
+    err = compact_transactions_batch(&judge->transactions, header);
+    return err ? err
+               : build_recompressed(&emptied, SLICE_NULL, BATCH_CODEC_NONE, CODEC_LEVEL_DEFAULT,
+                                    &judge->rebuilt);
 }
 
 enum err compact_judge_keys(struct compact_judge *judge, struct compact_keys *keys,

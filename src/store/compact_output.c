@@ -119,9 +119,13 @@ enum err compact_output_add(struct compact_output *output, const struct batch_he
 enum err compact_output_drop(struct compact_output *output, const struct batch_header *header)
 {
     struct batch_header *gap = &output->gap;
+    /* A gap ends with its leader epoch: a replica whose log ended with a longer one would be told
+     * that it has diverged, and would copy the same batch again and again. */
+    bool joins = output->has_gap && header->leader_epoch == gap->leader_epoch &&
+                 batch_last_offset(header) - gap->base_offset <= INT32_MAX;
     /* an empty batch alone is what the input has already */
-    output->is_changed = output->is_changed || output->has_gap || header->record_count > 0;
-    if (output->has_gap && batch_last_offset(header) - gap->base_offset <= INT32_MAX) {
+    output->is_changed = output->is_changed || joins || header->record_count > 0;
+    if (joins) {
         gap->last_offset_delta = (int32_t)(batch_last_offset(header) - gap->base_offset);
         return ERR_OK;
     }

@@ -156,6 +156,19 @@ static enum err inputs_make(struct compact_run *run)
     return run->input_count > 0 ? ERR_OK : ERR_NOT_FOUND;
 }
 
+static enum err latest_take(struct compact_judge *judge, const struct store_log *log)
+{
+    if (log->retention.high == INT64_MAX || !log->producers.known)
+        return ERR_OK;
+    list_for_each (node, &log->producers.known->by_use) {
+        const struct producers_entry *entry = LIST_ENTRY(node, struct producers_entry, node);
+        for (unsigned i = 0; i < entry->batch_count; i++)
+            if (!map_put_u64(&judge->latest, (uint64_t)entry->batches[i].base_offset, judge, NULL))
+                return ERR_NO_MEMORY;
+    }
+    return ERR_OK;
+}
+
 static enum err scope_make(struct compact_run *run)
 {
     const struct store_log *log = run->log;
@@ -167,6 +180,8 @@ static enum err scope_make(struct compact_run *run)
                          log->epochs.entries[i].start_offset);
     if (err == ERR_OK)
         err = holes_copy(&log->holes, &run->judge.holes);
+    if (err == ERR_OK)
+        err = latest_take(&run->judge, log);
     if (err == ERR_OK)
         err = compact_transactions_take(&run->judge.transactions, log->transactions,
                                         core_random(run->home->core));

@@ -48,6 +48,7 @@ struct compact_judge {
     int64_t horizon_ms; /* for tombstones that have none yet */
     struct holes holes; /* a copy */
     struct compact_transactions transactions;
+    struct map latest; /* of a replica: base offsets of the batches that its producers' state has */
     /* out */
     int64_t horizon_min_ms; /* of what stays; -1: none */
     bool is_hole_left;      /* a hole lies in a batch that could not be decoded */

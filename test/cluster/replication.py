@@ -127,9 +127,9 @@ class Case(unittest.TestCase):
         self.controller.assign(7, 1, isr=isr, epoch=epoch)
         self.until(lambda: self.read()["error_code"] == 0)
 
-    def produce(self, key, value, topic=ASSIGNED, index=0):
+    def produce(self, key, value, topic=ASSIGNED, index=0, **fields):
         """With acks=1; returns the offset behind the record."""
-        data = batch.build([(key, value, ())], int(time.time() * 1000))
+        data = batch.build([(key, value, ())], int(time.time() * 1000), **fields)
         part = self.client.ask("Produce", 13, acks=1, timeout_ms=30000, topic_data=[
             {"topic_id": topic, "partition_data": [{"index": index, "records": data}]}]
             )["responses"][0]["partition_responses"][0]
@@ -185,6 +185,31 @@ class HighWatermarkTest(Case):
         self.assertIn(b"old value", self.read()["records"])
         self.fetch(self.copy()["end"])
         self.until(lambda: b"old value" not in self.read()["records"])
+
+    def test_compaction_keeps_a_producers_sequence_for_new_replicas(self):
+        self.set({"segment.bytes": 1 << 20, "cleanup.policy": "compact",
+                  "min.cleanable.dirty.ratio": 0.01})
+        self.lead(isr=[7])
+        self.produce(b"k", b"first", producer_id=5, producer_epoch=0, sequence=8)
+        for _ in range(3):
+            self.produce(b"k", LARGE)
+        self.until(lambda: b"first" not in self.read()["records"])
+        first = next(iter(batch.split(self.read()["records"])))
+        self.assertEqual((first.producer_id, first.sequence, first.count, first.is_sound()),
+                         (5, 8, 0, True))
+
+    def test_compaction_keeps_the_ends_of_leader_epochs(self):
+        self.set({"segment.bytes": 1 << 20, "cleanup.policy": "compact",
+                  "min.cleanable.dirty.ratio": 0.01})
+        self.lead(isr=[7])
+        self.produce(b"k", b"first")
+        self.controller.assign(7, isr=[7], epoch=1)
+        self.until(lambda: self.copy()["followers"] == [])
+        for _ in range(4):
+            self.produce(b"k", LARGE)
+        self.until(lambda: b"first" not in self.read()["records"])
+        first = next(iter(batch.split(self.read()["records"])))
+        self.assertEqual((first.epoch, first.last_delta), (0, 0))
 
     def test_retention_stays_below_it(self):
         high = self.write_past_the_high_watermark()
