@@ -60,7 +60,8 @@ struct clients {
     struct model_log logs[PARTITIONS];
     int64_t (*start_of)(void *arg, int32_t partition); /* the greatest of all replicas */
     void *arg;
-    bool is_over; /* nobody begins anything */
+    bool is_compacted; /* the topic: readers find gaps */
+    bool is_over;      /* nobody begins anything */
     uint64_t acked_count;
     uint64_t read_count;
 };
@@ -90,6 +91,12 @@ static inline void record_known(struct clients *all, int32_t partition, int64_t 
 static inline uint64_t record_of(const struct client *writer, uint32_t index)
 {
     return (uint64_t)(writer->number + 1) << 32 | (writer->made + index + 1);
+}
+
+/* Writers share keys, and each uses a key twice: a lost record is not hidden by many later ones. */
+static inline uint64_t key_of(uint64_t record)
+{
+    return (uint32_t)record / 2;
 }
 
 typedef void (*record_fn)(void *arg, int64_t offset, uint64_t record);
@@ -161,14 +168,16 @@ static inline void batch_make(struct client *writer)
 {
     struct world *world = writer->all->host.world;
     struct build build;
-    uint8_t value[VALUE_MAX + 8];
+    uint8_t key[8], value[VALUE_MAX + 8];
     build_init(&build, BATCH_MAX);
     memset(value, (int)writer->number, sizeof(value));
     writer->count = 1 + (uint32_t)dice(world, RECORDS_MAX);
     for (uint32_t i = 0; i < writer->count; i++) {
         struct build_record record = {
             .timestamp_ms = core_wall_ms(writer->all->host.core),
+            .key = slice_make(key, sizeof(key)),
             .value = slice_make(value, 8 + dice(world, dice(world, 4) ? 100 : VALUE_MAX))};
+        be64_put(key, key_of(record_of(writer, i)));
         be64_put(value, record_of(writer, i));
         ENSURE(world, build_add(&build, &record) == ERR_OK);
     }
@@ -279,6 +288,8 @@ static inline void writer_run(struct core *core, struct core_timer *timer)
 static inline void record_read(void *arg, int64_t offset, uint64_t record)
 {
     struct client *reader = arg;
+    ENSURE(reader->all->host.world, reader->all->is_compacted || offset == reader->offset);
+    reader->offset = offset + 1;
     reader->all->read_count++;
     record_known(reader->all, reader->partition, offset, record);
 }

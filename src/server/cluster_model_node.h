@@ -12,7 +12,8 @@
 
 #define NODE_PORT     9092
 #define LAG_MS        6000
-#define SEGMENT_BYTES 65536 /* while the node leads; copies have large ones */
+#define SEGMENT_BYTES 65536
+#define CLEAN_MS      1000
 #define PIECE_BYTES   65536
 
 struct node {
@@ -60,6 +61,7 @@ static inline bool node_store_open(struct node *node)
         .free_space_min_bytes = PIECE_BYTES,
         .open_files_max = 64,
         .turn_interval_ms = 1000,
+        .compaction = {.backoff_ms = CLEAN_MS, .keys_bytes_max = 1 << 20},
     };
     if (node_fails(node, store_open(&options, &node->store, &diag), &diag))
         return false;
@@ -181,6 +183,7 @@ static inline void node_init(struct node *node, struct world *world, int32_t id,
     broker_settings_init(&node->settings);
     node->settings.node_id = id;
     node->settings.log_segment_bytes = SEGMENT_BYTES;
+    node->settings.log_cleaner_backoff_ms = CLEAN_MS;
     node->direct_bytes = dice(world, 2) ? 0 : 8192;
     node->cache_bytes = dice(world, 2) ? 1 << 20 : 30000;
     (void)snprintf(node->address, sizeof(node->address), "10.0.0.%u", node->host.address);

@@ -2,14 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Each seed is one history: producers and consumers work while machines lose their power, stand
-// still, fill their disks, and links between them break. The controller makes snapshots and changes
-// the defaults of all brokers. LEAT_SEED=<n> runs that one seed, LEAT_SEEDS=<n> so many from it;
-// LEAT_TEST_LOG=1 shows what the nodes say.
+// still, fill their disks, flip bits, and links between them break. Some histories compact the
+// topic. The controller makes snapshots and changes the defaults of all brokers. LEAT_SEED=<n> runs
+// that one seed, LEAT_SEEDS=<n> so many from it; LEAT_TEST_LOG=1 shows what the nodes say.
 #include <errno.h>
 
 #include "server/cluster_model_clients.h"
 #include "server/cluster_model_links.h"
-#include "server/cluster_model_node.h"
+#include "server/cluster_model_logs.h"
 
 #define SEED_COUNT  12
 #define BEGIN_MS    5000
@@ -43,6 +43,8 @@ struct trial {
     struct node nodes[BROKERS + 1]; /* by id */
     struct clients clients;
     bool keeps_all; /* by a default of all brokers, whatever the nodes' files say */
+    bool is_flipped[PARTITIONS];
+    uint64_t compacted; /* records that are gone from a replica in the end */
     uint64_t until_ns[BROKERS + 1][FAULT_COUNT];
     uint64_t cut_until_ns[HOSTS_MAX + 1][HOSTS_MAX + 1]; /* 0: the link is whole */
 };
@@ -206,6 +208,22 @@ static void replicas_move(struct trial *t)
                       (double)t->world.now_ns / 1e9, "controller", partition, target);
 }
 
+/* Once for each partition, in records that all nodes have: then a good copy always remains. */
+static void damage(struct trial *t)
+{
+    struct node *node = &t->nodes[1 + dice(&t->world, BROKERS)];
+    int32_t partition = (int32_t)dice(&t->world, PARTITIONS);
+    int64_t high = t->is_flipped[partition] ? 0 : INT64_MAX;
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        const struct cluster_replica *replica = replica_of(&t->nodes[id], partition);
+        high = MIN(high, replica ? MIN(replica->mark.high, store_log_durable(replica->log)) : 0);
+    }
+    if (high == 0)
+        return;
+    node_kill(t, node, false);
+    t->is_flipped[partition] = bit_flip(node, partition, high);
+}
+
 static void metadata_change(struct trial *t)
 {
     static const char *const limits[] = {NULL, "-1", "150000", "400000"};
@@ -223,6 +241,8 @@ static void fault(struct trial *t)
 {
     if (dice(&t->world, 6) == 0)
         metadata_change(t);
+    if (dice(&t->world, 3) == 0)
+        damage(t);
     if (dice(&t->world, 10) == 0) {
         replicas_move(t);
         return;
@@ -300,9 +320,7 @@ static bool is_written(const struct trial *t)
 
 static const struct store_log *log_of(const struct node *node, int32_t partition)
 {
-    const struct store_log_key key = {topic_id, (uint32_t)partition};
-    const struct cluster_replica *replica =
-        is_up(node) ? cluster_replicas_find(node->replicas, &key) : NULL;
+    const struct cluster_replica *replica = replica_of(node, partition);
     return replica ? replica->log : NULL;
 }
 
@@ -322,7 +340,8 @@ static bool is_whole(const struct trial *t)
     for (int32_t i = 0; i < PARTITIONS; i++)
         for (int32_t id = 1; id <= BROKERS; id++) {
             const struct store_log *log = log_of(&t->nodes[id], i);
-            if (!log || store_log_durable(log) != store_log_end(log_of(&t->nodes[1], i)))
+            if (!log || store_log_durable(log) != store_log_end(log_of(&t->nodes[1], i)) ||
+                !list_empty(&replica_of(&t->nodes[id], i)->mark.damaged_node))
                 return false;
         }
     return is_healed(t);
@@ -408,7 +427,8 @@ struct span {
     int64_t to;
 };
 
-/* What the replica on this node has there. False: some of it has been deleted meanwhile. */
+/* What the replica on this node has there. False: some of it has been deleted meanwhile, or is
+ * being repaired. */
 static bool log_read(struct trial *t, const struct node *node, int32_t partition, struct span span,
                      struct codec_output *out)
 {
@@ -427,8 +447,10 @@ static bool log_read(struct trial *t, const struct node *node, int32_t partition
             run(t, t->world.now_ns + MS);
             err = read.result;
         }
-        if (err == ERR_OUT_OF_RANGE && offset < store_log_start(log))
+        if ((err == ERR_OUT_OF_RANGE && offset < store_log_start(log)) || !is_whole(t)) {
+            store_read_release(&read);
             return false;
+        }
         if (err)
             printf("%s reads %d:%lld of %lld to %lld: %s\n", node->host.name, partition,
                    (long long)offset, (long long)store_log_start(log),
@@ -478,6 +500,7 @@ static void difference_print(struct slice one, struct slice other)
 static struct span logs_read(struct trial *t, int32_t partition, struct codec_output *logs)
 {
     for (;;) {
+        run_until(t, is_whole, t->world.now_ns + HEAL_MS * MS);
         /* late records may follow */
         struct span span = {start_of(t, partition), store_log_end(log_of(&t->nodes[1], partition))};
         bool is_there = true;
@@ -495,6 +518,12 @@ static void log_check_all(struct trial *t, int32_t partition, struct codec_outpu
     struct tally tally = {.t = t, .partition = partition};
     struct span span = logs_read(t, partition, logs);
     ENSURE(&t->world, !t->keeps_all || span.from == 0);
+    for (int32_t id = 1; id <= BROKERS && t->clients.is_compacted; id++)
+        t->compacted +=
+            (uint64_t)span.to -
+            survivors_check(&t->clients, partition, slice_make(logs[id].data, logs[id].size));
+    if (t->clients.is_compacted)
+        return;
     struct slice first = slice_make(logs[1].data, logs[1].size);
     for (int32_t id = 2; id <= BROKERS; id++) {
         struct slice other = slice_make(logs[id].data, logs[id].size);
@@ -527,6 +556,8 @@ struct totals {
     uint64_t read;
     uint64_t elections;
     uint64_t deleted; /* by retention */
+    uint64_t compacted;
+    uint64_t flips;
     uint64_t heal_ns_max;
 };
 
@@ -538,6 +569,11 @@ static struct trial *trial_new(uint64_t seed)
     t->keeps_all = dice(&t->world, 2);
     if (t->keeps_all)
         default_add(&t->controller, "log.retention.bytes", "-1");
+    t->clients.is_compacted = t->keeps_all && dice(&t->world, 2);
+    if (t->clients.is_compacted) {
+        default_add(&t->controller, "log.cleanup.policy", "compact");
+        default_add(&t->controller, "log.cleaner.min.cleanable.ratio", "0.01");
+    }
     records_write(&t->controller);
     for (int32_t id = 1; id <= BROKERS; id++) {
         node_init(&t->nodes[id], &t->world, id, &t->controller.host);
@@ -577,8 +613,11 @@ static void run_seed(uint64_t seed, struct totals *totals)
     totals->acked += t->clients.acked_count;
     totals->read += t->clients.read_count;
     totals->elections += t->controller.election_count;
-    for (int32_t i = 0; i < PARTITIONS; i++)
+    totals->compacted += t->compacted;
+    for (int32_t i = 0; i < PARTITIONS; i++) {
         totals->deleted += (uint64_t)start_of(t, i);
+        totals->flips += t->is_flipped[i];
+    }
     trial_free(t);
 }
 
@@ -635,6 +674,9 @@ static void random_histories(void **state)
                   (unsigned long long)count, (unsigned long long)totals.acked,
                   (unsigned long long)totals.read, (unsigned long long)totals.deleted,
                   (unsigned long long)totals.elections, (double)totals.heal_ns_max / 1e9);
+    print_message("%llu bits flipped, %llu records compacted\n", (unsigned long long)totals.flips,
+                  (unsigned long long)totals.compacted);
+    assert_true(count < SEED_COUNT || (totals.flips > 0 && totals.compacted > 0));
     assert_true(totals.acked > 200 * count && totals.read > 200 * count);
     assert_true(totals.elections >= count);
 }

@@ -109,6 +109,7 @@ class Cluster(Kafka):
             self.brokers[node] = make(node, door)
         self.servers = ",".join(f"127.0.0.1:{port}" for port in self.doors.values())
         self.load = self.reader = None
+        self.topic_ids = {}
         self.singles = {}  # topic: the broker of its only replica
 
     def format(self, name, text):
@@ -169,12 +170,12 @@ class Cluster(Kafka):
         self.load = load.Load(self.servers, TOPIC, self.partitions, self.rate)
         self.reader = load.Reader(self.servers, TOPIC, self.partitions)
 
-    def create_topic(self, name, assignment, in_sync_min):
+    def create_topic(self, name, assignment, in_sync_min, settings=None):
         """assignment: the replicas of each partition."""
         client = admin.AdminClient({**load.CLIENT, "bootstrap.servers": self.servers,
                                     "socket.timeout.ms": START_S * 1000})
         topic = admin.NewTopic(name, len(assignment), replica_assignment=assignment,
-                               config={"min.insync.replicas": str(in_sync_min)})
+                               config={"min.insync.replicas": str(in_sync_min), **(settings or {})})
         client.create_topics([topic], request_timeout=START_S)[name].result()
 
     def insist(self, node, code_of, name, version, **fields):
@@ -258,15 +259,17 @@ class Cluster(Kafka):
         self.reader.stop()
         return load.judge(self.load, self.reader, scans) + self.singles_lost() + self.differences()
 
-    def log_folder(self, node, partition):
+    def learn_topic_ids(self):
+        self.topic_ids = {each["name"]: each["id"] for each in self.report()["topics"]}
+
+    def log_folder(self, node, partition, topic=TOPIC):
         if not isinstance(self.brokers[node], Member):
-            return self.folder / str(node) / f"{TOPIC}-{partition}"
-        return self.brokers[node].data / "logs" / f"{self.topic_id}-{partition}"
+            return self.folder / str(node) / f"{topic}-{partition}"
+        return self.brokers[node].data / "logs" / f"{self.topic_ids[topic]}-{partition}"
 
     def differences(self):
         """Stops all brokers; their replicas must be the same batches."""
-        self.topic_id = next(each["id"] for each in self.report()["topics"]
-                             if each["name"] == TOPIC)
+        self.learn_topic_ids()
         found = []
         for node, broker in self.brokers.items():
             code = broker.stop()

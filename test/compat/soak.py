@@ -9,8 +9,12 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
+import compacted
+import load
 import nodes
 
+from lib import batch
+from lib import case
 from lib import disk
 from lib.seed import SEED
 
@@ -20,6 +24,7 @@ DISK_BYTES = 320 << 20
 DAY_MS = 86_400_000
 # Only the defaults of all brokers keep the records: leatd's own file would delete them.
 FORGETFUL = "log.retention.ms=2000\nlog.retention.check.interval.ms=1000\n"
+CLEANER = "log.cleaner.backoff.ms=1000\n"
 DEFAULTS = {"log.retention.ms": (-1, DAY_MS, 30 * DAY_MS), "log.roll.ms": (5000, 20000, DAY_MS),
             "log.segment.bytes": (1 << 20, 1 << 30), "message.max.bytes": (1 << 20, 5 << 20)}
 KEPT = pathlib.Path(__file__).resolve().parents[2] / "build/soak"
@@ -60,6 +65,26 @@ class Stop(Kill):
         code = self.broker.stop()
         if code:
             raise AssertionError(f"broker {self.node} ended with {code}: {self.broker.tail()}")
+
+
+class Flip(Stop):
+    """One bit of an acknowledged batch, in a partition whose preferred leader is this broker. Each
+    partition gets at most one, so that a good copy always remains."""
+
+    def begin(self):
+        super().begin()
+        partition = self.soak.random.choice(self.soak.unflipped(self.node))
+        acknowledged = self.soak.acknowledged(partition)
+        path = min(self.cluster.log_folder(self.node, partition).glob("*.log"), default=None)
+        data = bytearray(path.read_bytes() if path else b"")
+        size = sum(len(each.data) for each in batch.split(bytes(data))
+                   if each.offset <= acknowledged)
+        if not size:
+            return
+        position = self.soak.random.randrange(size)
+        data[position] ^= 1 << self.soak.random.randrange(8)
+        path.write_bytes(data)
+        self.soak.flips[partition] = (path, bytes(data[:position + 1]))
 
 
 class Pause(Fault):
@@ -107,9 +132,11 @@ class Fill(Fault):
 class Soak:
     def __init__(self, folder, seed, leat_count=3):
         self.random = random.Random(seed)
-        self.cluster = nodes.Cluster(folder, leat_count, leat_settings=FORGETFUL)
+        self.cluster = nodes.Cluster(folder, leat_count, leat_settings=FORGETFUL + CLEANER)
         self.leat_count = leat_count
         self.disks = {}
+        self.flips = {}  # by partition: the file, and its bytes up to the wrong one
+        self.keyed = None
         self.under_way = []  # (when it ends, fault)
         self.begun_s = time.monotonic()
         for node in range(1, leat_count + 1 if disk.is_inside() else 0):
@@ -119,16 +146,77 @@ class Soak:
             self.disks[node] = folder
             self.cluster.brokers[node].data = folder / "data"
 
+    def start(self):
+        self.cluster.start_all(self.defaults())
+        self.cluster.create_topic(compacted.TOPIC, [list(self.cluster.brokers)], 2,
+                                  compacted.SETTINGS)
+        self.cluster.learn_topic_ids()
+        self.keyed = compacted.Load(self.cluster.servers)
+
     def say(self, words):
-        load = self.cluster.load
-        print(f"{time.monotonic() - self.begun_s:6.1f} s {load.acknowledged if load else 0:7d}  "
-              f"{words}", flush=True)
+        count = self.cluster.load.acknowledged if self.cluster.load else 0
+        print(f"{time.monotonic() - self.begun_s:6.1f} s {count:7d}  {words}", flush=True)
+
+    def unflipped(self, node):
+        """The partitions that the broker leads by preference, and that have had no flipped bit."""
+        return [each for each in range(node - 1, self.cluster.partitions, len(self.cluster.brokers))
+                if node <= self.leat_count and each not in self.flips]
+
+    def acknowledged(self, partition):
+        """The greatest offset that the producer was told; -1: none."""
+        return max((send.offset for send in self.cluster.load.sends
+                    if send.partition == partition and send.offset is not None), default=-1)
+
+    def damaged(self):
+        """The partitions whose flipped bit is still on disk."""
+        def has(path, wrong):
+            try:
+                return path.read_bytes().startswith(wrong)
+            except FileNotFoundError:
+                return False
+        return [partition for partition, flip in self.flips.items() if has(*flip)]
+
+    def read_damage(self):
+        """Lets the damaged replicas lead, and reads the topic: no record may be skipped."""
+        partitions = self.damaged()
+        if not partitions:
+            return
+        self.say(f"the damaged replicas of the partitions {partitions} are elected and read")
+        self.cluster.insist(1, lambda answer: answer["error_code"], "ElectLeaders", 2,
+                            topic_partitions=[{"topic": nodes.TOPIC, "partitions": partitions}])
+        ends = {each: self.acknowledged(each) for each in partitions}
+        reader = load.Reader(self.cluster.servers, nodes.TOPIC, self.cluster.partitions)
+
+        def offsets(partition):
+            return [poll.records[0][0] for poll in reader.polls if poll.partition == partition]
+        case.eventually(lambda: all(max(offsets(each), default=-1) >= end
+                                    for each, end in ends.items()), nodes.START_S, 0.5)
+        reader.stop()
+        for partition, end in ends.items():
+            if offsets(partition)[:end + 1] != list(range(end + 1)):
+                raise AssertionError(f"a consumer has not got all records of partition {partition} "
+                                     f"up to offset {end}: {self.cluster.state()}")
+
+    def is_whole(self):
+        """Whether all flipped bits are gone, and all replicas are in sync."""
+        self.read_damage()
+        return not self.damaged() and all(
+            len(each["isr"]) == len(each["replicas"]) for each in self.cluster.report()["partitions"])
+
+    def judge(self):
+        self.keyed.stop(nodes.START_S)
+        if not case.eventually(self.is_whole, nodes.START_S, 2):
+            return [f"not repaired or not in sync: {self.damaged()} {self.cluster.state()}"]
+        found = self.cluster.judge() + self.keyed.errors[:5]
+        for node in self.cluster.brokers:
+            found += self.keyed.judge(node, self.cluster.log_folder(node, 0, compacted.TOPIC))
+        return found
 
     def pick(self):
         """A fault for a node that has none."""
         ill = {fault.node for _, fault in self.under_way}
         brokers = [each for each in self.cluster.brokers if each not in ill]
-        kinds = [Kill] * 3 + [Stop] * 2 + [Pause] * 2 + [Cut] * 4
+        kinds = [Kill] * 3 + [Stop] * 2 + [Pause] * 2 + [Cut] * 4 + [Flip] * 2
         if self.disks:
             kinds.append(Fill)
         if nodes.CONTROLLER_ID not in ill and self.random.random() < 0.12:
@@ -136,6 +224,8 @@ class Soak:
         kind = self.random.choice(kinds)
         if kind is Fill:
             brokers = [each for each in brokers if each in self.disks]
+        if kind is Flip:
+            brokers = [each for each in brokers if self.unflipped(each)]
         return kind(self, self.random.choice(brokers)) if brokers else None
 
     def defaults(self):
@@ -166,6 +256,7 @@ class Soak:
                 if not self.cluster.load.goes_on(nodes.START_S):
                     return [*self.cluster.load.errors[:5],
                             f"nothing is acknowledged any more: {self.cluster.state()}"]
+                self.read_damage()
             while len(self.under_way) > 1:
                 self.end_some(time.monotonic())
                 time.sleep(0.05)
@@ -180,12 +271,14 @@ class Soak:
                 self.end_some(time.monotonic())
                 time.sleep(0.05)
         self.end_some(float("inf"))
-        return self.cluster.judge()
+        return self.judge()
 
     def close(self):
         for _, fault in self.under_way:
             if isinstance(fault, Pause):
                 fault.end()
+        if self.keyed:
+            self.keyed.is_over.set()
         self.cluster.close()
         for folder in self.disks.values():
             disk.unmount(folder)
@@ -197,12 +290,11 @@ def run_once(count, seed, leat_count):
         soak = Soak(folder, seed, leat_count)
         found = ["it did not come to an end"]
         try:
-            soak.cluster.start_all(soak.defaults())
+            soak.start()
             soak.say(f"{leat_count} of 3 brokers are leatd, seed {seed}")
             found = soak.run(count)
-            load = soak.cluster.load
             soak.say(f"the longest time without an acknowledgement was "
-                     f"{load.slowest_s:.1f} s")
+                     f"{soak.cluster.load.slowest_s:.1f} s")
         except (AssertionError, OSError) as error:
             found = [str(error)]
         finally:
