@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
+import re
 import threading
 import time
 import unittest
@@ -108,6 +109,9 @@ class Case(unittest.TestCase):
     def until(self, condition):
         self.assertTrue(case.eventually(condition, 30 * leatd.SLOWER),
                         self.member.report("?topics=1")["copies"])
+
+    def wait_logged(self, pattern):
+        self.until(lambda: re.search(pattern, "".join(self.member.lines)))
 
     def set(self, settings):
         for name, value in settings.items():
@@ -297,6 +301,7 @@ class DamageTest(Case):
         self.change(leader=1, isr=[1])
 
     def test_a_replica_does_not_pass_damage_that_another_can_repair(self):
+        self.controller.on_assignreplicastodirs = lambda _: {}  # the leader stays
         self.lead_with_damage([7, 1])
         self.controller.assign(7, 1, 3, isr=[7, 1])
         third = {"replica_id": 3, "replica_epoch": 1}
@@ -314,7 +319,7 @@ class DamageTest(Case):
         self.assertRegex(self.page("/metrics"), r'leat_partition_damaged{.*"assigned".*} 1')
         self.leader.take_over(good)
         self.hand_over()
-        self.assertIn("damaged or missing on disk topic=assigned", self.member.tail())
+        self.wait_logged("ERROR.*damaged or missing on disk topic=assigned")
         self.controller.wait(lambda c: c.folder != LOST)
         self.assertEqual(self.copy()["end"], 10)
         self.assertNotIn("warning", json.loads(self.page("/healthz")))
@@ -328,7 +333,7 @@ class DamageTest(Case):
         self.hand_over()
         self.controller.wait(lambda c: c.folder != LOST)
         self.assertEqual((self.copy()["end"], self.copy()["damage"]), (10, [4, 4]))
-        self.assertIn("cannot supply offset 7", self.member.tail())
+        self.wait_logged("cannot supply offset 7")
 
     def test_a_truncated_replica_cannot_be_elected_before_it_has_caught_up(self):
         self.leader.take_over(self.lead_with_damage([7, 1]))
@@ -402,7 +407,7 @@ class FollowerTest(Case):
         self.leader.fetch_errors = [109] * 1000
         self.controller.assign(1, 7)
         self.until(lambda: self.copy().get("fetch_error") == 109)
-        self.assertRegex(self.member.tail(), "ERROR.*assigned-0 cannot be copied.*tiered storage")
+        self.wait_logged("ERROR.*assigned-0 cannot be copied.*tiered storage")
         self.until(lambda: "are in tiered storage" in command.run(
             self.member.address, "cluster", "status", "--format", "json").out)
 
@@ -429,11 +434,14 @@ class LeaderSessionTest(Case):
     def setUp(self):
         super().setUp()
         self.follower = self.connect()
-        self.session = {"session_id": 0, "session_epoch": 0}
+        self.session = {"session_id": 0}
         self.add_wide(7, 1)
-        self.until(lambda: ["high" in each for each in self.member.report("?topics=1")["copies"]]
-                   == [True] * WIDE)
-        self.assertEqual(len(self.turn(*(self.wanted(0, i) for i in range(WIDE)))), WIDE)
+
+        def opens():
+            self.session["session_epoch"] = 0
+            parts = self.turn(*(self.wanted(0, index) for index in range(WIDE)))
+            return [part["error_code"] for part in parts.values()] == [0] * WIDE
+        self.until(opens)
 
     def turn(self, *parts, wait_ms=0):
         """The partitions of the answer, by index."""

@@ -1,9 +1,8 @@
-"""Measures the CPU time of one acks=all record, alone and beside idle partitions.
-
-usage: idle.py [IDLE_PARTITIONS [JAVA_BROKERS]], with the environment of `./dev soak`.
-Fails when the brokers that are leatd need more than 1.5 times as much beside the idle partitions.
-"""
+"""Measures the CPU time of one acks=all record, alone and beside idle partitions."""
 # SPDX-License-Identifier: Apache-2.0
+#
+# usage: idle.py [IDLE_PARTITIONS [JAVA_BROKERS]], with the environment of `./dev soak`.
+# Fails when the brokers that are leatd need more than 1.5 times as much beside the idle partitions.
 import pathlib
 import statistics
 import sys

@@ -200,8 +200,8 @@ class Soak:
     def is_whole(self):
         """Whether all flipped bits are gone, and all replicas are in sync."""
         self.read_damage()
-        return not self.damaged() and all(
-            len(each["isr"]) == len(each["replicas"]) for each in self.cluster.report()["partitions"])
+        return not self.damaged() and all(len(each["isr"]) == len(each["replicas"])
+                                          for each in self.cluster.report()["partitions"])
 
     def judge(self):
         self.keyed.stop(nodes.START_S)
