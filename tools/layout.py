@@ -98,7 +98,10 @@ PARAMETERS_ALLOWED = {
     "src/os/": "the table follows the kernel's own calls, plus the os",
     "src/query/": "SQLite says what its callbacks are given",
 }
-GLOBALS_ALLOWED: dict[str, str] = {}
+GLOBALS_ALLOWED: dict[str, str] = {
+    "query_allocator": "SQLite's allocator is global and has no context argument.",
+    "query_current": "That allocator needs the query of the calling thread.",
+}
 
 TOKEN = re.compile(r"[A-Za-z_]\w*|->|\.\.\.|\d[\w.]*|\n|[^\s\w]")
 CONTROL = {"if", "for", "while", "switch"}

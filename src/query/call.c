@@ -196,7 +196,11 @@ static void finish(struct query_call *call)
 /* One row. True: there may be more. */
 static bool step(struct query_call *call)
 {
+    query_meter_set_current(&call->meter);
     int result = sqlite3_step(call->statement);
+    query_meter_set_current(NULL);
+    if (call->meter.err) /* SQLite tolerates some failed allocations */
+        return false;
     if (result == SQLITE_ROW && call->rows == call->rows_max) {
         diag_set(&call->meter.diag,
                  "The query has more rows than its limit of %" PRIu64

@@ -28,6 +28,9 @@ bool query_errand_close(struct query_desk *desk)
 static void errand_arrives(struct core *core, struct core_message *message)
 {
     struct query_errand *errand = CONTAINER_OF(message, struct query_errand, message);
+    if (errand->desk->is_abandoned)
+        return;
+    errand->desk->running_count++;
     errand->run(core, errand);
 }
 
@@ -57,5 +60,6 @@ bool query_errand_wait(struct query_errand *errand)
 
 void query_errand_end(struct query_errand *errand)
 {
+    errand->desk->running_count--;
     os_queue_push(errand->desk->answers, &errand->answer);
 }

@@ -11,6 +11,8 @@ struct query_desk {
     struct os_work over;      /* arrives behind the last answer */
     unsigned out_count;       /* errands under way */
     bool is_over;
+    unsigned running_count; /* core 0: errands that have arrived and not ended */
+    bool is_abandoned;      /* core 0: errands are not run any more */
 };
 
 struct query_errand {

@@ -5,6 +5,11 @@
 #include <sqlite3.h>
 
 #define CHARGE_SIZE_MIN ((size_t)256 << 10) /* less is charged later */
+#define WATCH_SIZE_MIN  (16 << 10)          /* smaller allocations always succeed */
+
+/* SQLite's allocator is global and has no context argument, so these two must be global too. */
+static sqlite3_mem_methods query_allocator;
+static _Thread_local struct query_meter *query_current;
 
 static bool stop(struct query_meter *meter, enum err err, const char *words)
 {
@@ -42,19 +47,62 @@ void query_meter_settle(struct query_memory *memory)
     (void)follow_sqlite(memory, true);
 }
 
-bool query_meter_check(struct query_meter *meter)
+/* Does not call SQLite, whose allocator may hold its lock. */
+static bool is_wanted(struct query_meter *meter, uint64_t now_ns)
 {
-    if (meter->err)
-        return false;
     if (atomic_load_explicit(&meter->is_cancelled, memory_order_relaxed))
         return stop(meter, ERR_CANCELLED, "The query was cancelled.");
-    uint64_t now_ns = meter->os->ops->mono_ns(meter->os);
-    if (meter->pulse)
-        meter->pulse(meter, now_ns);
     if (meter->deadline_ns && now_ns > meter->deadline_ns)
         return stop(meter, ERR_TIMEOUT,
                     "The query took longer than its time limit. Conditions on _offset, _timestamp "
                     "or _partition make it shorter.");
+    return true;
+}
+
+bool query_meter_check(struct query_meter *meter)
+{
+    uint64_t now_ns = meter->os->ops->mono_ns(meter->os);
+    if (meter->err || !is_wanted(meter, now_ns))
+        return false;
+    if (meter->pulse)
+        meter->pulse(meter, now_ns);
     return follow_sqlite(meter->memory, false) ||
            stop(meter, ERR_NO_MEMORY, "The server's memory is in use. Try again later.");
+}
+
+void query_meter_set_current(struct query_meter *meter)
+{
+    query_current = meter;
+}
+
+bool query_meter_check_current(void)
+{
+    return !query_current ||
+           (!query_current->err &&
+            is_wanted(query_current, query_current->os->ops->mono_ns(query_current->os)));
+}
+
+static void *allocate(int size)
+{
+    return size < WATCH_SIZE_MIN || query_meter_check_current() ? query_allocator.xMalloc(size)
+                                                                : NULL;
+}
+
+static void *reallocate(void *old, int size)
+{
+    return size < WATCH_SIZE_MIN || query_meter_check_current()
+               ? query_allocator.xRealloc(old, size)
+               : NULL;
+}
+
+void query_meter_watch_allocations(void)
+{
+    sqlite3_mem_methods methods;
+    if (sqlite3_config(SQLITE_CONFIG_GETMALLOC, &methods) != SQLITE_OK ||
+        methods.xMalloc == allocate)
+        return;
+    query_allocator = methods;
+    methods.xMalloc = allocate;
+    methods.xRealloc = reallocate;
+    (void)sqlite3_config(SQLITE_CONFIG_MALLOC, &methods);
 }

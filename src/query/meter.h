@@ -30,5 +30,13 @@ struct query_meter {
 
 /* False: the query must stop, and err and diag say why. */
 NODISCARD bool query_meter_check(struct query_meter *meter);
+/* SQLite checks for an interrupt only in loops, but a long row of calls on large values allocates
+ * memory or reads temporary files. These operations fail for a query that is cancelled or late. */
+/* Call before sqlite3_initialize. */
+void query_meter_watch_allocations(void);
+/* Names the query that the calling thread works on; NULL: none. */
+void query_meter_set_current(struct query_meter *meter);
+/* False: that query must stop, and its err and diag say why. */
+NODISCARD bool query_meter_check_current(void);
 /* Charges what SQLite uses now, whatever the budget says. */
 void query_meter_settle(struct query_memory *memory);

@@ -9,6 +9,8 @@
 #include "query/sort.h"
 #include "query/tail.h"
 
+#define ABANDON_NS UINT64_C(2000000000) /* that a stop waits for cancelled queries */
+
 /* A thread with its queries: each stays where it began. */
 struct lane {
     struct query *query;
@@ -28,7 +30,11 @@ struct query {
     struct list calls;
     size_t count;
     bool is_refusing;
+    bool is_abandoned;
+    struct core_timer abandon_timer;
 };
+
+static void abandon(struct core *core, struct core_timer *timer);
 
 enum err query_open(const struct query_options *options, struct query **out)
 {
@@ -41,6 +47,7 @@ enum err query_open(const struct query_options *options, struct query **out)
     for (size_t i = 0; i < COUNT_OF(query->lanes); i++)
         query->lanes[i].query = query;
     list_init(&query->calls);
+    core_timer_init(&query->abandon_timer, abandon);
     *out = query;
     return ERR_OK;
 }
@@ -76,7 +83,10 @@ static enum err lane_start(struct lane *lane)
 
 static bool sqlite_start(struct query *query)
 {
-    if (!query->has_sqlite && sqlite3_initialize() == SQLITE_OK)
+    if (query->has_sqlite)
+        return true;
+    query_meter_watch_allocations();
+    if (sqlite3_initialize() == SQLITE_OK)
         query->has_sqlite =
             !query_sort_open(&query->sort, core_os(query->core), query->options.data_dir);
     return query->has_sqlite;
@@ -115,8 +125,11 @@ static void call_free(struct query_call *call)
 static void call_has_ended(struct core *core, struct core_message *message)
 {
     struct query_call *call = CONTAINER_OF(message, struct query_call, end_message);
+    if (call->query->is_abandoned)
+        return;
     list_remove(&call->node);
-    call->query->count--;
+    if (--call->query->count == 0 && call->query->is_refusing)
+        core_timer_cancel(core, &call->query->abandon_timer);
     (*call->lane_count)--;
     call->request.done(call->request.arg, &call->end);
     call_free(call);
@@ -187,11 +200,44 @@ void query_cancel(struct query_call *call)
 
 /* --- the end ---------------------------------------------------------------------------------- */
 
-void query_refuse(struct query *query)
+/* Queries only read, so the stop can go on while their threads calculate. */
+static void abandon(struct core *core, struct core_timer *timer)
+{
+    struct query *query = CONTAINER_OF(timer, struct query, abandon_timer);
+    const struct query_end end = {
+        .err = ERR_CANCELLED, .message = "The query was cancelled.", .offset = SIZE_MAX};
+    for (size_t i = 0; i < COUNT_OF(query->lanes); i++)
+        if (query->lanes[i].desk.running_count > 0) { /* the broker is still in use */
+            core_timer_set(core, timer, core_now_ns(core) + ABANDON_NS);
+            return;
+        }
+    query->is_abandoned = true;
+    for (size_t i = 0; i < COUNT_OF(query->lanes); i++)
+        query->lanes[i].desk.is_abandoned = true;
+    for (struct list *node = query->calls.next; node != &query->calls; node = node->next) {
+        const struct query_call *call = CONTAINER_OF(node, struct query_call, node);
+        call->request.done(call->request.arg, &end);
+        broker_release(core);
+    }
+}
+
+bool query_is_abandoned(const struct query *query)
+{
+    return query && query->is_abandoned;
+}
+
+static void cancel_all(struct query *query)
 {
     query->is_refusing = true;
     for (struct list *node = query->calls.next; node != &query->calls; node = node->next)
         query_cancel(CONTAINER_OF(node, struct query_call, node));
+}
+
+void query_refuse(struct query *query)
+{
+    if (query->count > 0 && !query->is_refusing)
+        core_timer_set(query->core, &query->abandon_timer, core_now_ns(query->core) + ABANDON_NS);
+    cancel_all(query);
 }
 
 /* False: the lane's memory is still in use. */
@@ -212,7 +258,9 @@ void query_close(struct query *query)
     bool may_free = true;
     if (!query)
         return;
-    query_refuse(query);
+    cancel_all(query);
+    if (core_timer_is_set(&query->abandon_timer))
+        core_timer_cancel(query->core, &query->abandon_timer);
     for (size_t i = 0; i < COUNT_OF(query->lanes); i++)
         may_free &= lane_stop(&query->lanes[i]);
     budget_release(query->memory.budget, atomic_load(&query->memory.sqlite));

@@ -72,8 +72,12 @@ struct query_options {
     size_t table_count;
 };
 NODISCARD enum err query_open(const struct query_options *options, struct query **out);
-/* Cancels what runs and refuses more. broker_drain waits for the ends. */
+/* Cancels what runs and refuses more. broker_drain waits for the ends, but a query that does not
+ * end within two seconds is abandoned: its reader is told, and it gets no more data. */
 void query_refuse(struct query *query);
+/* True: a query thread may still be running. The process must then exit without freeing the room
+ * or the reactor. NULL is allowed. */
+bool query_is_abandoned(const struct query *query);
 /* After the reactor has stopped, before the broker closes. NULL is allowed. */
 void query_close(struct query *query);
 

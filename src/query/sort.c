@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "query/meter.h"
 
 #define NAME_SIZE_MAX 32
 #define ASK_SIZE      ((uint64_t)16 << 20)
@@ -38,6 +39,8 @@ static int file_close(sqlite3_file *face)
 static int file_read(sqlite3_file *face, void *data, int size, sqlite3_int64 offset)
 {
     sqlite3_file *inner = &file_of(face)->inner;
+    if (!query_meter_check_current())
+        return SQLITE_IOERR_READ;
     return inner->pMethods->xRead(inner, data, size, offset);
 }
 

@@ -250,8 +250,10 @@ void server_http_refuse(struct server_http *http)
         query_refuse(http->query);
 }
 
-void server_http_close(struct server_http *http)
+bool server_http_close(struct server_http *http)
 {
+    if (query_is_abandoned(http->query))
+        return false;
     server_registry_close(&http->registry);
     if (http->admin)
         admin_close(http->admin);
@@ -259,4 +261,5 @@ void server_http_close(struct server_http *http)
     server_history_close(http->tables.history);
     console_close(http->console);
     join_close(http->join);
+    return true;
 }

@@ -44,4 +44,5 @@ void server_http_reload(struct server_http *http);
 /* Nobody new, and no more queries: the server stops. */
 void server_http_refuse(struct server_http *http);
 /* After the reactor has stopped. */
-void server_http_close(struct server_http *http);
+/* False: nothing was closed, because an abandoned query may still be running. */
+bool server_http_close(struct server_http *http);

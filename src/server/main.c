@@ -316,8 +316,11 @@ static int serve_from(struct program *program, struct os *os,
         say_fatal(&options, server_failure(server));
     if (!is_drained)
         return 1; /* at once: what was not drained is recovered at the next start */
-    server_close(server);
-    return has_failed;
+    if (server_close(server))
+        return has_failed;
+    if (!settings->data)
+        server_private_folder_remove(program->os, data_dir);
+    _exit(has_failed);
 }
 
 static int serve(struct program *program, const struct server_settings *settings)

@@ -682,14 +682,15 @@ const char *server_failure(const struct server *server)
     return server->failure.text[0] ? server->failure.text : NULL;
 }
 
-void server_close(struct server *server)
+bool server_close(struct server *server)
 {
     struct os *os = server->options.os;
     close_listeners(server);
     if (server->has_files)
         server_nats_remove_files(&server->options);
     server_staple_close(&server->staples);
-    server_http_close(&server->http);
+    if (!server_http_close(&server->http))
+        return false;
     cluster_close(server->cluster);
     server_system_close(server->system);
     if (server->jetstream)
@@ -715,4 +716,5 @@ void server_close(struct server *server)
     server_secure_deinit(&server->secure);
     server_sasl_close(&server->sasl);
     free(server);
+    return true;
 }
