@@ -136,6 +136,7 @@ enum err nats_account_import(struct nats_config *config, struct nats_account *im
         .from_filter = import->is_service ? import->local : import->subject,
         .to_filter = import->is_service ? import->subject : import->local,
         .is_service = import->is_service,
+        .is_shared = import->is_service && import->is_shared,
         .is_streamed = export->is_streamed,
         .threshold_ms = export->threshold_ms,
     };

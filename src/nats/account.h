@@ -26,6 +26,7 @@ struct nats_import {
     struct slice local;   /* in the importing account; null: the same subject */
     struct slice prefix;  /* of the local subject; null: none */
     bool is_service;
+    bool is_shared; /* the service sees the details of the client that asks */
 };
 
 /* Adds an export that lives as long as the configuration. */

@@ -84,6 +84,7 @@ struct nats_crossing {
     struct slice from_filter;
     struct slice to_filter; /* has the wildcards of from_filter in the same order */
     bool is_service;
+    bool is_shared;        /* a service that sees the details of the client that asks */
     bool is_streamed;      /* a service with several answers, the last of which is empty */
     unsigned threshold_ms; /* of a service: time to answer */
 };

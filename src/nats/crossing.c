@@ -364,7 +364,7 @@ bool nats_crossing_answer(struct nats_core *home, struct nats_message *message)
 /* --- crossing --------------------------------------------------------------------------------- */
 
 static bool cross_all(struct nats_core *home, struct nats_message *message,
-                      const struct nats_crossing *crossings, unsigned depth);
+                      const struct nats_crossing *crossings, unsigned depth, bool is_shared);
 
 static bool is_requested_elsewhere(const struct nats_crossing *crossings, struct slice subject)
 {
@@ -374,8 +374,23 @@ static bool is_requested_elsewhere(const struct nats_crossing *crossings, struct
     return crossings != NULL;
 }
 
+/* The value of Nats-Request-Info. */
+static void write_asker(const struct nats_conn *publisher, const struct nats_crossing *crossing,
+                        unsigned depth, bool is_shared, struct text *out)
+{
+    if (is_shared && publisher && publisher->conn) {
+        nats_events_write_client(publisher, depth > 0 ? crossing->from->name : SLICE_NULL, out);
+        return;
+    }
+    text_add_text(out, "{\"acc\":");
+    text_add_json(out, crossing->from->name);
+    if (publisher && publisher->rtt_ns > 0)
+        text_add_format(out, ",\"rtt\":%" PRIu64, publisher->rtt_ns);
+    text_add_text(out, "}");
+}
+
 static bool cross(struct nats_core *home, struct nats_message *message,
-                  const struct nats_crossing *crossing, unsigned depth)
+                  const struct nats_crossing *crossing, unsigned depth, bool is_shared)
 {
     struct text subject, asker, reply;
     text_init(&subject);
@@ -389,11 +404,7 @@ static bool cross(struct nats_core *home, struct nats_message *message,
     };
     bool is_traced_only = message->trace && nats_trace_is_only(message->trace);
     if (crossing->is_service) {
-        text_add_text(&asker, "{\"acc\":");
-        text_add_json(&asker, crossing->from->name);
-        if (message->publisher && message->publisher->rtt_ns > 0)
-            text_add_format(&asker, ",\"rtt\":%" PRIu64, message->publisher->rtt_ns);
-        text_add_text(&asker, "}");
+        write_asker(message->publisher, crossing, depth, is_shared, &asker);
         changes.info = text_slice(&asker);
     }
     if (crossing->is_service && message->reply.data && !is_ack(message->reply) && !is_traced_only) {
@@ -413,7 +424,7 @@ static bool cross(struct nats_core *home, struct nats_message *message,
             goes_on && is_requested_elsewhere(crossing->to->crossings, changes.subject);
         is_taken = nats_publish_spread(home, &copied);
         if (goes_on)
-            is_taken |= cross_all(home, &copied, crossing->to->crossings, depth + 1);
+            is_taken |= cross_all(home, &copied, crossing->to->crossings, depth + 1, is_shared);
         message->met_full |= copied.met_full;
         buf_unref(copied.payload.buf);
     }
@@ -427,13 +438,14 @@ static bool cross(struct nats_core *home, struct nats_message *message,
     return is_taken;
 }
 
+/* In a chain of imports, only the import of the client's own account decides on is_shared. */
 static bool cross_all(struct nats_core *home, struct nats_message *message,
-                      const struct nats_crossing *crossings, unsigned depth)
+                      const struct nats_crossing *crossings, unsigned depth, bool is_shared)
 {
     bool is_taken = false;
     for (const struct nats_crossing *at = crossings; at; at = at->next)
         if (subject_matches(nats_conn_address(message), at->from_filter))
-            is_taken |= cross(home, message, at, depth);
+            is_taken |= cross(home, message, at, depth, depth == 0 ? at->is_shared : is_shared);
     return is_taken;
 }
 
@@ -449,7 +461,8 @@ bool nats_crossing_publish(struct nats_core *home, struct nats_message *message)
     if (is_answer(home, nats_conn_address(message)))
         return send_answer(home, message);
     bool is_taken = nats_publish_spread(home, message);
-    return cross_all(home, message, nats_space_crossings(home, message->account), 0) || is_taken;
+    return cross_all(home, message, nats_space_crossings(home, message->account), 0, false) ||
+           is_taken;
 }
 
 static struct nats_message message_of(struct nats_conn *conn,
@@ -513,7 +526,7 @@ bool nats_crossing_introduce(struct nats_conn *conn, const struct wire_nats_requ
         return false;
     text_init(&client);
     text_init(&mandate);
-    nats_events_write_client(conn, &client);
+    nats_events_write_client(conn, SLICE_NULL, &client);
     if (is_filtered)
         nats_guard_write_mandate(conn, &mandate);
     else if (has_mandate)
@@ -610,7 +623,7 @@ bool nats_crossing_handle(struct nats_conn *conn, const struct wire_nats_request
         is_taken = nats_publish_spread(home, &vouched);
         buf_unref(vouched.payload.buf);
     }
-    is_taken |= cross_all(home, &message, conn->crossings, 0);
+    is_taken |= cross_all(home, &message, conn->crossings, 0, false);
     if (!is_taken && request->reply.data && conn->connect.no_responders)
         nats_publish_unanswered(conn, request->subject, request->reply);
     return true;

@@ -109,7 +109,7 @@ static void add_kind(const struct nats_conn_facts *facts, struct text *out)
                     facts->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats");
 }
 
-void nats_events_write_client(const struct nats_conn *conn, struct text *out)
+void nats_events_write_client(const struct nats_conn *conn, struct slice service, struct text *out)
 {
     const struct nats_core *home = conn->home;
     struct slice name = home->config->server_name;
@@ -118,6 +118,7 @@ void nats_events_write_client(const struct nats_conn *conn, struct text *out)
     add_facts(&facts, true, out);
     text_add_text(out, "\"server\":");
     text_add_json(out, name.data ? name : slice_text(home->nats->id));
+    add_word(out, "svc", service);
     add_kind(&facts, out);
 }
 

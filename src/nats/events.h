@@ -18,8 +18,9 @@ void nats_events_refuse(const struct nats_conn *conn);
 /* The account has got or lost a connection. NULL: $G, of which nothing is told. */
 void nats_events_count(struct nats_core *home, struct nats_tenant *tenant);
 
-/* Adds JSON about the client for events of services. */
-void nats_events_write_client(const struct nats_conn *conn, struct text *out);
+/* Adds JSON about the client, without any credentials, for Nats-Request-Info. service: the account
+ * that passes the request on in a chain of imports; null: none. */
+void nats_events_write_client(const struct nats_conn *conn, struct slice service, struct text *out);
 /* Adds the event about the account's connections. */
 void nats_events_write_count(struct nats_core *home, const struct nats_tenant *tenant,
                              const struct nats_tally_account *account, struct text *out);

@@ -209,6 +209,7 @@ static enum err add_imports(struct nats_config *config, struct nats_account *acc
             .subject = security_jwt_text(at, "subject"),
             .local = local.size > 0 ? local : SLICE_NULL,
             .is_service = slice_equal_text(security_jwt_text(at, "type"), "service"),
+            .is_shared = security_jwt_flag(at, "share"),
         };
         /* The older claim `to` is a stream's prefix, or a service's subject in its own account. */
         struct slice to = local.size > 0 ? SLICE_NULL : security_jwt_text(at, "to");
@@ -257,7 +258,6 @@ void nats_operator_list_ignored(const struct nats_config *config, struct text *o
             {any_has(exports, "allow_trace") ||
                  any_has(security_jwt_get(claims, "imports"), "allow_trace"),
              "allow_trace is not supported"},
-            {any_has(security_jwt_get(claims, "imports"), "share"), "share is not supported"},
             {security_jwt_get(claims, "trace") != NULL, "a trace destination is not supported"},
         };
         for (size_t i = 0; i < COUNT_OF(ignored); i++)

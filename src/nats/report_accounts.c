@@ -228,7 +228,7 @@ static void add_imports(const struct nats_config *config, const struct nats_acco
             text_add_text(out, before);
             if (one->is_service)
                 add_import(out, one->to_filter,
-                           &(struct import){one->to->name, one->from_filter, true, false});
+                           &(struct import){one->to->name, one->from_filter, true, one->is_shared});
             else
                 add_import(out, one->from_filter,
                            &(struct import){one->from->name, one->to_filter, false, false});

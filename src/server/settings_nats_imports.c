@@ -184,6 +184,11 @@ static enum err read_import(struct reading *reading, const struct server_conf_va
             err = read_subject(reading, &pair->value, &out->prefix);
         } else if (is_key(pair, "to", NULL)) {
             err = read_subject(reading, &pair->value, &out->local);
+        } else if (is_key(pair, "share", NULL)) {
+            if (pair->value.type != SERVER_CONF_BOOL)
+                return server_conf_complain(reading->diag, &pair->place,
+                                            "share must be true or false");
+            out->is_shared = pair->value.boolean;
         } else {
             err = refuse(reading, pair, "an import");
         }

@@ -322,5 +322,49 @@ class SystemAlone(AccountCase):
             self.assertIn("clients without credentials have all rights", log.read())
 
 
+class Sharing(AccountCase):
+    config = """
+        accounts {
+            A { users: [ { user: ann, password: ann } ], exports: [ { service: "ask.*" } ] }
+            B { users: [ { user: bob, password: secret } ], exports: [ { service: "open" } ]
+                imports: [ { service: { account: A, subject: ask.open }, to: open, share: true },
+                           { service: { account: A, subject: ask.shut }, to: shut } ] }
+            C { users: [ { user: cat, password: secret } ]
+                imports: [ { service: { account: B, subject: open }, to: shut } ] }
+            D { users: [ { user: dan, password: secret } ]
+                imports: [ { service: { account: B, subject: open }, share: true } ] }
+            SYS { users: [ { user: sys, password: sys } ] }
+        }
+        system_account: SYS
+        kafka { anonymous: true }
+    """
+
+    def info(self, user, subject):
+        """What the service learns about a client that asks."""
+        ann = self.client("ann")
+        ann.send(b"SUB ask.* 1\r\n")
+        ann.flush()
+        self.client(user, name="app", **{"pass": "secret"}).send(b"PUB %s r 0\r\n\r\n" % subject)
+        head = ann.message()[1]
+        self.assertNotIn(b"secret", head)
+        return json.loads(head.split(b"Nats-Request-Info: ")[1])
+
+    def test_a_shared_import_names_the_client(self):
+        info = self.info("bob", b"open")
+        self.assertEqual([info[key] for key in ("acc", "user", "name", "host", "kind")],
+                         ["B", "bob", "app", "127.0.0.1", "Client"])
+        self.assertLessEqual(set(self.info("bob", b"shut")), {"acc", "rtt"})
+
+    def test_the_first_import_of_a_chain_decides(self):
+        self.assertLessEqual(set(self.info("cat", b"shut")), {"acc", "rtt"})
+        info = self.info("dan", b"open")
+        self.assertEqual([info[key] for key in ("acc", "svc", "user")], ["D", "B", "dan"])
+
+    def test_the_account_report_shows_it(self):
+        answer = json.loads(self.request(self.client("sys"), b"$SYS.REQ.ACCOUNT.B.INFO")[1])
+        shared = {one["subject"]: one["share"] for one in answer["data"]["imports"]}
+        self.assertEqual((shared["ask.open"], shared["ask.shut"]), (True, False))
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -194,6 +194,20 @@ class Claims(unittest.TestCase):
         self.assertEqual((tier["streams"], tier["limits"]["max_storage"]), (1, 10**9))
         self.assertIn(f"{OTHER.public}: JetStream is off because tiered_limits", self.program.said)
 
+    def test_a_shared_import_names_the_client_without_its_token(self):
+        self.start(
+            ACCOUNT=account(ACCOUNT, exports=[{"type": "service", "subject": "ask"}]),
+            OTHER=account(OTHER, imports=[
+                {"type": "service", "subject": "ask", "account": ACCOUNT.public, "share": True}]))
+        self.assertNotIn("share is not supported", self.program.said)
+        exporter, importer = self.client(ACCOUNT), self.client(OTHER)
+        requests = exporter.subscribe("ask")
+        exporter.settle()
+        importer.ask("ask")
+        info = json.loads(exporter.next(requests).header("Nats-Request-Info"))
+        self.assertEqual((info["acc"], info["user"]), (OTHER.public, USER.public))
+        self.assertNotIn("jwt", info)
+
     def test_older_imports_and_chunked_answers(self):
         source = {"account": ACCOUNT.public}
         self.start(
