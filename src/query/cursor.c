@@ -541,6 +541,14 @@ static void give_raw_headers(struct query_cursor *cursor, sqlite3_context *conte
     give_scratch(context, out);
 }
 
+static void give_time_types(struct query_cursor *cursor, sqlite3_context *context)
+{
+    struct slice value = value_of(cursor);
+    struct slice types = query_decode_time_types(&cursor->topic->decode, &cursor->at->reader.record,
+                                                 &cursor->scratch);
+    give_bytes(context, types.data && !slice_equal(types, value) ? types : SLICE_NULL);
+}
+
 /* Streams keep the subject in the key, key-value buckets without its beginning. */
 static struct slice stream_subject(struct query_cursor *cursor, const struct record *record)
 {
@@ -659,6 +667,9 @@ void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, 
         break;
     case QUERY_COLUMN_RAW_HEADERS:
         give_raw_headers(cursor, context);
+        break;
+    case QUERY_COLUMN_TIME_TYPES:
+        give_time_types(cursor, context);
         break;
     case QUERY_COLUMN_VALUE:
         give_bytes(context, value_of(cursor));

@@ -103,11 +103,11 @@ static struct slice header_find(const struct record *record, struct slice name)
 
 /* False: no schema reads the key or value. */
 static bool part_decode(struct query_decode *decode, const struct record *record, bool is_key,
-                        struct text *out)
+                        bool names_times, struct text *out)
 {
     struct slice bytes = is_key ? record->key : record->value;
     struct schemas_decode_id id;
-    struct schemas_decode_input input = {.payload = bytes};
+    struct schemas_decode_input input = {.payload = bytes, .names_times = names_times};
     if (!bytes.data || !decode->options->schemas_find)
         return false;
     input.indexes =
@@ -127,14 +127,20 @@ static bool part_decode(struct query_decode *decode, const struct record *record
 struct slice query_decode_value(struct query_decode *decode, const struct record *record,
                                 struct text *scratch)
 {
-    return part_decode(decode, record, false, scratch) ? slice_or_empty(text_slice(scratch))
-                                                       : record->value;
+    return part_decode(decode, record, false, false, scratch) ? slice_or_empty(text_slice(scratch))
+                                                              : record->value;
+}
+
+struct slice query_decode_time_types(struct query_decode *decode, const struct record *record,
+                                     struct text *scratch)
+{
+    return part_decode(decode, record, false, true, scratch) ? text_slice(scratch) : SLICE_NULL;
 }
 
 struct slice query_decode_key(struct query_decode *decode, const struct record *record,
                               struct text *scratch)
 {
-    if (!part_decode(decode, record, true, scratch))
+    if (!part_decode(decode, record, true, false, scratch))
         return record->key;
     struct slice json = text_slice(scratch);
     if (json.size < 2 || json.data[0] != '"' || json.data[json.size - 1] != '"')

@@ -41,7 +41,12 @@ void query_decode_deinit(struct query_decode *decode);
  * of query_skim_record(). */
 struct slice query_decode_value(struct query_decode *decode, const struct record *record,
                                 struct text *scratch);
-/* The same for the key. A key that is a string has no quotes, like a key without a schema. */
+/* The value's JSON with the name of the type in place of each date or timestamp. Null: no schema
+ * reads the value. */
+struct slice query_decode_time_types(struct query_decode *decode, const struct record *record,
+                                     struct text *scratch);
+/* As query_decode_value, for the key. A key that is a string has no quotes, like a key without a
+ * schema. */
 struct slice query_decode_key(struct query_decode *decode, const struct record *record,
                               struct text *scratch);
 /* Adds the schema id or GUID that a header holds, as a JSON string. False: it is another header. */

@@ -20,6 +20,7 @@ enum query_column {
     QUERY_COLUMN_RAW_KEY, /* the stored bytes; hidden from SELECT * */
     QUERY_COLUMN_RAW_VALUE,
     QUERY_COLUMN_RAW_HEADERS,
+    QUERY_COLUMN_TIME_TYPES,
     QUERY_COLUMN_FIELDS,
 };
 

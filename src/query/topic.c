@@ -27,6 +27,7 @@ static const char *const columns[][2] = {
     [QUERY_COLUMN_RAW_KEY] = {"_raw_key", "BLOB HIDDEN"},
     [QUERY_COLUMN_RAW_VALUE] = {"_raw_value", "BLOB HIDDEN"},
     [QUERY_COLUMN_RAW_HEADERS] = {"_raw_headers", "TEXT HIDDEN"},
+    [QUERY_COLUMN_TIME_TYPES] = {"_time_types", "TEXT HIDDEN"},
 };
 _Static_assert(COUNT_OF(columns) == QUERY_COLUMN_FIELDS, "fields follow the columns of all topics");
 

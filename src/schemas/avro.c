@@ -406,6 +406,17 @@ static bool scale_read(struct schemas_avro_type *type)
     return true;
 }
 
+static bool is_timestamp(struct slice name)
+{
+    static const char *const names[] = {"timestamp-millis",       "timestamp-micros",
+                                        "timestamp-nanos",        "local-timestamp-millis",
+                                        "local-timestamp-micros", "local-timestamp-nanos"};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (slice_equal_text(name, names[i]))
+            return true;
+    return false;
+}
+
 /* Avro's specification ignores a logical type that is unknown or does not suit the type. */
 static enum schemas_avro_logical logical_find(struct schemas_avro_type *type)
 {
@@ -420,6 +431,9 @@ static enum schemas_avro_logical logical_find(struct schemas_avro_type *type)
         return SCHEMAS_AVRO_UUID;
     if (is_fixed && type->size == 12 && slice_equal_text(name, "duration"))
         return SCHEMAS_AVRO_DURATION;
+    if ((type->kind == SCHEMAS_AVRO_INT && slice_equal_text(name, "date")) ||
+        (type->kind == SCHEMAS_AVRO_LONG && is_timestamp(name)))
+        return SCHEMAS_AVRO_TIME;
     if (type->kind == SCHEMAS_AVRO_RECORD && type->count == 2 &&
         slice_equal_text(type->name.full, "io.debezium.data.VariableScaleDecimal") &&
         type->fields[0].type->kind == SCHEMAS_AVRO_INT &&

@@ -24,7 +24,7 @@ enum schemas_avro_kind {
     SCHEMAS_AVRO_FIXED,
 };
 
-/* The logical types that change how a value is shown. Dates and times stay integers. */
+/* The logical types that change how a value is shown. Dates and timestamps stay integers. */
 enum schemas_avro_logical {
     SCHEMAS_AVRO_PLAIN,
     SCHEMAS_AVRO_DECIMAL,
@@ -32,6 +32,7 @@ enum schemas_avro_logical {
     SCHEMAS_AVRO_VARIABLE_DECIMAL, /* Debezium's record of a scale and an unscaled value */
     SCHEMAS_AVRO_UUID,             /* on a fixed of 16 bytes */
     SCHEMAS_AVRO_DURATION,         /* on a fixed of 12 bytes */
+    SCHEMAS_AVRO_TIME,             /* a date or a timestamp */
 };
 
 struct schemas_avro_name {

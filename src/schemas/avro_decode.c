@@ -13,6 +13,7 @@ struct reader {
     struct text *out;
     size_t items_left; /* elements may be empty: their number is not bounded by the size */
     unsigned depth;
+    bool names_times;
 };
 
 static bool type_read(struct reader *reader, const struct schemas_avro_type *type);
@@ -183,7 +184,10 @@ static bool scalar_read(struct reader *reader, const struct schemas_avro_type *t
     case SCHEMAS_AVRO_LONG:
         if (!long_read(reader, &number))
             return false;
-        text_add_format(reader->out, "%lld", (long long)number);
+        if (reader->names_times && type->logical == SCHEMAS_AVRO_TIME)
+            text_add_json(reader->out, schemas_json_get_text(type->json, "logicalType"));
+        else
+            text_add_format(reader->out, "%lld", (long long)number);
         return true;
     case SCHEMAS_AVRO_FLOAT:
     case SCHEMAS_AVRO_DOUBLE:
@@ -226,9 +230,14 @@ static bool type_read(struct reader *reader, const struct schemas_avro_type *typ
     return is_read;
 }
 
-bool schemas_avro_decode(const struct schemas_avro *avro, struct slice payload, struct text *out)
+bool schemas_avro_decode(const struct schemas_avro *avro, const struct schemas_decode_input *input,
+                         struct text *out)
 {
-    struct reader reader = {.rest = payload, .out = out, .items_left = payload.size + 1000};
+    struct slice payload = input->payload;
+    struct reader reader = {.rest = payload,
+                            .out = out,
+                            .items_left = payload.size + 1000,
+                            .names_times = input->names_times};
     if (avro->root->kind == SCHEMAS_AVRO_BYTES) /* Confluent's serializers leave its size out */
         return bytes_write(out, avro->root, payload);
     return type_read(&reader, avro->root) && reader.rest.size == 0;

@@ -40,6 +40,7 @@ void schemas_decode_decimal_write(struct text *out, struct slice unscaled, int32
 
 struct schemas_avro;
 struct schemas_protobuf;
-bool schemas_avro_decode(const struct schemas_avro *avro, struct slice payload, struct text *out);
+bool schemas_avro_decode(const struct schemas_avro *avro, const struct schemas_decode_input *input,
+                         struct text *out);
 bool schemas_protobuf_decode(const struct schemas_protobuf *file,
                              const struct schemas_decode_input *input, struct text *out);

@@ -114,6 +114,6 @@ bool schemas_parsed_decode(const struct schemas_parsed *parsed,
     case SCHEMAS_PROTOBUF:
         return schemas_protobuf_decode(&parsed->protobuf, input, out);
     default:
-        return schemas_avro_decode(&parsed->avro, input->payload, out);
+        return schemas_avro_decode(&parsed->avro, input, out);
     }
 }

@@ -57,6 +57,8 @@ struct schemas_decode_input {
     /* Protobuf's message indexes, if a header has them after the id. Null: the id and the indexes
      * are in front of the payload. */
     struct slice indexes;
+    /* Each date or timestamp is written as the name of its Avro logical type, not as a number. */
+    bool names_times;
 };
 /* The payload as JSON. False: it was not written with this schema; out has a part of it. */
 NODISCARD bool schemas_parsed_decode(const struct schemas_parsed *parsed,

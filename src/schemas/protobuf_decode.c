@@ -23,6 +23,7 @@ struct reader {
     struct arena arena;
     struct text *out;
     unsigned depth;
+    bool names_times;
 };
 
 struct entries {
@@ -377,6 +378,10 @@ static bool choice_write(struct reader *reader, const struct schemas_protobuf_bl
 static bool time_write(struct reader *reader, const struct schemas_protobuf_block *block,
                        const struct entries *entries)
 {
+    if (reader->names_times) {
+        text_add_text(reader->out, "\"timestamp-millis\"");
+        return true;
+    }
     /* Unsigned arithmetic is also right for negative seconds. */
     uint64_t milliseconds = last_of(entries, 1).value * 1000 + last_of(entries, 2).value / 1000000;
     text_add_format(reader->out, "%" PRId64, (int64_t)milliseconds);
@@ -635,7 +640,7 @@ block_choose(struct reader *reader, const struct path *path, struct slice payloa
 bool schemas_protobuf_decode(const struct schemas_protobuf *file,
                              const struct schemas_decode_input *input, struct text *out)
 {
-    struct reader reader = {.file = file, .out = out};
+    struct reader reader = {.file = file, .out = out, .names_times = input->names_times};
     struct slice payload = input->payload;
     struct slice indexes = input->indexes;
     struct path path;

@@ -121,13 +121,37 @@ AVRO = {"type": "record", "name": "r", "fields": [{"name": "name", "type": "stri
 ODD = b'{"id":9007199254740993,"u":18446744073709551615,"file":"\xe2\x80\xaeevil\\u001b"}\r\n'
 
 
+def register(url, subject, **schema):
+    """Returns the bytes with which a value names the schema."""
+    request = urllib.request.Request(f"{url}subjects/{subject}/versions",
+                                     json.dumps(schema).encode(),
+                                     {"Content-Type": "application/json"})
+    with urllib.request.urlopen(request, timeout=30) as answer:
+        return b"\0" + json.load(answer)["id"].to_bytes(4, "big")
+
+
+def fill_times(server, url):
+    """A record in Avro and one in Protobuf, with dates and timestamps."""
+    def logical(name, kind="long"):
+        return {"type": kind, "logicalType": name}
+    types = {"day": logical("date", "int"), "plain": "int",
+             "early": ["null", logical("timestamp-micros")],
+             "local": logical("local-timestamp-nanos"),
+             "list": {"type": "array", "items": logical("timestamp-millis")}}
+    avro = register(url, "times-value", schema=json.dumps(
+        AVRO | {"fields": [{"name": name, "type": kind} for name, kind in types.items()]}))
+    protobuf = register(url, "stamps", schemaType="PROTOBUF", schema=(
+        'syntax = "proto3"; import "google/protobuf/timestamp.proto";'
+        "message M { google.protobuf.Timestamp at = 1; }"))
+    producer = confluent_kafka.Producer({"bootstrap.servers": server.address})
+    producer.produce("times", avro + bytes.fromhex("9ac502 9ac502 0201 0a 020600"), partition=0)
+    producer.produce("times", protobuf + bytes.fromhex("00 0a02 0807"), partition=0)
+    assert producer.flush(30) == 0
+
+
 def fill_odd(server, url):
     """Records that do not survive a trip through a browser's texts; returns the first one."""
-    request = urllib.request.Request(
-        url + "subjects/odd-value/versions", json.dumps({"schema": json.dumps(AVRO)}).encode(),
-        {"Content-Type": "application/json"})
-    with urllib.request.urlopen(request, timeout=30) as answer:
-        value = b"\0" + json.load(answer)["id"].to_bytes(4, "big") + b"\x08Oslo"
+    value = register(url, "odd-value", schema=json.dumps(AVRO)) + b"\x08Oslo"
     broker = {"bootstrap.servers": server.address}
     admin = AdminClient(broker)
     admin.create_topics([NewTopic("odd", 5, 1)])["odd"].result(30)
@@ -179,8 +203,9 @@ class Console(unittest.TestCase):
         """Resend, Hex, Download and Copy have the stored bytes, and no integer is rounded."""
         server, url = serve(self)
         sent = fill_odd(server, url)
+        fill_times(server, url)
         done = subprocess.run(["node", FOLDER / "tasks.mjs", url, str(leatd.SLOWER)],
-                              env=os.environ | {"LEAT_TASKS": "storedBytes,largeIntegers"},
+                              env=os.environ | {"LEAT_TASKS": "storedBytes,largeIntegers,dates"},
                               capture_output=True, text=True, timeout=400, check=False)
         self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
         consumer = confluent_kafka.Consumer({"bootstrap.servers": server.address, "group.id": "g"})

@@ -377,9 +377,23 @@ async function largeIntegers() {
     '{"id":9007199254740993}\n{"id":9007199254740992}\n')
 }
 
+/** Dates of Avro and Protobuf are formatted, and filters use the integers. */
+async function dates() {
+  const record = page.getByRole('complementary', { name: 'Record' })
+  await go('#/topics/times?record=0/0')
+  for (const text of ['2026-12-26', '1969-12-31T23:59:59.999999Z', '1970-01-01T00:00:00.000000005'])
+    for (const place of [page.locator('tbody'), record]) await place.getByText(text).waitFor()
+  await page.locator('tbody').getByText('plain 20813').waitFor()
+  await page.locator('tbody').getByText('at 1970-01-01T00:00:07.000Z').waitFor()
+  await record.getByText('1970-01-01T00:00:00.003Z').waitFor()
+  await record.getByRole('button', { name: '2026-12-26' }).click()
+  await page.getByText('1 matches').waitFor()
+  assert.match(page.url(), /20813/)
+}
+
 const usual = [overview, messages, follow, keyboard, files, sql, topics, ...(shots ? [] : [many]),
   buckets, objects, history, groups, connections, users, others, narrow]
-const tasks = [...usual, storedBytes, largeIntegers] // the last ones need other records
+const tasks = [...usual, storedBytes, largeIntegers, dates] // the last ones need other records
 const wanted = process.env.LEAT_TASKS?.split(',') // "sql,groups"; the usual ones unless it is there
 for (const task of wanted ? tasks.filter(({ name }) => wanted.includes(name)) : usual) {
   try {

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Value } from './api'
 import { parse } from './exact'
+import { timeText } from './times'
 import { textOf } from './words'
 
 export type Json = null | boolean | number | bigint | string | Json[] | { [name: string]: Json }
@@ -19,22 +20,28 @@ export function jsonOf(value: Value): Json | undefined {
 export const isTree = (value: unknown): value is Json[] | { [name: string]: Json } =>
   typeof value === 'object' && value !== null
 
+export const member = (value: Json | undefined, name: string) =>
+  isTree(value) ? (value as Record<string, Json | undefined>)[name] : undefined
+
 /** Lists and objects are their length. */
-export const brief = (value: Json | undefined) =>
+export const brief = (value: Json | undefined, type?: Json) =>
   Array.isArray(value)
     ? `[${value.length}]`
     : isTree(value)
       ? `{${Object.keys(value).length}}`
       : value === undefined
         ? ''
-        : String(value)
+        : (timeText(value, type) ?? String(value))
 
-export function Fields({ value, without }: { value: Value; without: string[] }) {
+type FieldsProps = { value: Value; timeTypes?: Value; without: string[] }
+
+export function Fields({ value, timeTypes = null, without }: FieldsProps) {
   const json = jsonOf(value)
+  const types = jsonOf(timeTypes)
   if (!isTree(json) || Array.isArray(json))
     return (
       <div class="fields">
-        <span>{textOf(value).slice(0, 400)}</span>
+        <span>{timeText(json, types) ?? textOf(value).slice(0, 400)}</span>
       </div>
     )
   return (
@@ -44,7 +51,7 @@ export function Fields({ value, without }: { value: Value; without: string[] }) 
         .slice(0, 12)
         .map(([name, field]) => (
           <span key={name}>
-            <i>{name}</i> {brief(field).slice(0, 100)}{' '}
+            <i>{name}</i> {brief(field, member(types, name)).slice(0, 100)}{' '}
           </span>
         ))}
     </div>
@@ -53,6 +60,8 @@ export function Fields({ value, without }: { value: Value; without: string[] }) 
 
 type TreeProps = {
   value: Json
+  /** The same part of the column _time_types. */
+  types?: Json
   /** For the fields at the top, which are columns in SQL. */
   onValue?: (name: string, value: Json) => void
   pins?: string[]
@@ -61,19 +70,19 @@ type TreeProps = {
 
 const shortened = (text: string) => (text.length > 5000 ? `${text.slice(0, 5000)}…` : text)
 
-const Leaf = ({ value }: { value: Json }) =>
+const Leaf = ({ value, type }: { value: Json; type?: Json }) =>
   typeof value === 'string' ? (
     <span class="s">{shortened(JSON.stringify(value))}</span>
   ) : (
-    <span class={value === null ? 'dim' : ''}>{String(value)}</span>
+    <span class={value === null ? 'dim' : ''}>{timeText(value, type) ?? String(value)}</span>
   )
 
-export function Tree({ value, onValue, pins = [], onPin }: TreeProps) {
+export function Tree({ value, types, onValue, pins = [], onPin }: TreeProps) {
   if (!isTree(value))
     return (
       <ul>
         <li>
-          <Leaf value={value} />
+          <Leaf value={value} type={types} />
         </li>
       </ul>
     )
@@ -86,7 +95,7 @@ export function Tree({ value, onValue, pins = [], onPin }: TreeProps) {
               <summary>
                 <span class="k">{name}</span> <span class="dim">{Object.keys(field).length}</span>
               </summary>
-              <Tree value={field} />
+              <Tree value={field} types={member(types, name)} />
             </details>
           ) : (
             <>
@@ -98,10 +107,10 @@ export function Tree({ value, onValue, pins = [], onPin }: TreeProps) {
                   title="Show only records with this value"
                   onClick={() => onValue(name, field)}
                 >
-                  <Leaf value={field} />
+                  <Leaf value={field} type={member(types, name)} />
                 </button>
               ) : (
-                <Leaf value={field} />
+                <Leaf value={field} type={member(types, name)} />
               )}
             </>
           )}

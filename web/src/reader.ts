@@ -8,6 +8,8 @@ export type Message = {
   time: number
   key: Value
   value: Value
+  /** Says which integers of the value are dates or timestamps (times.ts). */
+  timeTypes: Value
   headers: string | null
   subject: string | null
   size: number
@@ -33,7 +35,9 @@ type Span = { partition: number; low: number; high: number; edge: number }
 /** Of values that are larger, the list has the beginning. */
 export const WHOLE_MAX = 20000
 export const COLUMNS = '_partition, _offset, _timestamp, _key, _headers, _subject, _size'
-const BRIEF = `case when _size > ${WHOLE_MAX} then substr(_value, 1, 2000) else _value end as _value`
+const BRIEF =
+  `case when _size > ${WHOLE_MAX} then substr(_value, 1, 2000) else _value end as _value, ` +
+  `case when _size <= ${WHOLE_MAX} then _time_types end as _time_types`
 const PAGE = 100
 const PIECE = 5000
 const READ_MAX = 100000
@@ -51,6 +55,7 @@ export const message = (topic: string, row: Row): Message => ({
   time: row._timestamp as number,
   key: row._key,
   value: row._value,
+  timeTypes: row._time_types,
   headers: row._headers as string | null,
   subject: boundSubject(topic, row),
   size: row._size as number,

@@ -12,8 +12,8 @@ import { bytesOf, count, hex, isBytes, keyText, moment, plural, textOf } from '.
 export async function findRecord(topic: string, id: string): Promise<Stored> {
   const [partition, offset] = id.split('/').map(Number)
   const found = await rows<Row>(
-    `select ${COLUMNS}, _value, _raw_key, _raw_value, _raw_headers from ${quoted(topic)} ` +
-      'where _partition = :partition and _offset = :offset',
+    `select ${COLUMNS}, _value, _time_types, _raw_key, _raw_value, _raw_headers ` +
+      `from ${quoted(topic)} where _partition = :partition and _offset = :offset`,
     { partition, offset },
   )
   if (!found.length)
@@ -183,7 +183,13 @@ export function Record({
             <Raw text={textOf(item.value)} />
           ) : (
             <div class="json">
-              <Tree value={json} onValue={onValue} pins={pins} onPin={onPin} />
+              <Tree
+                value={json}
+                types={jsonOf(item.timeTypes)}
+                onValue={onValue}
+                pins={pins}
+                onPin={onPin}
+              />
             </div>
           )}
           <h3>Key and headers</h3>

@@ -3,7 +3,7 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { Fault, query, quoted, type Row, rows } from '../api'
 import { Mark } from '../icons'
-import { isTree, brief, Fields, jsonOf, type Json } from '../json'
+import { isTree, brief, Fields, jsonOf, member, type Json } from '../json'
 import { isWriting } from '../keys'
 import { copy, Empty, Failed, Menu, save, Waiting } from '../parts'
 import { KEPT_MAX, type Message, Reader, type Start, WHOLE_MAX } from '../reader'
@@ -423,6 +423,7 @@ export function Messages({ name }: { name: string }) {
                 row={(item) => {
                   const json = pins.length ? jsonOf(item.value) : undefined
                   const fields = isTree(json) && !Array.isArray(json) ? json : {}
+                  const types = pins.length ? jsonOf(item.timeTypes) : undefined
                   return (
                     <tr
                       key={idOf(item)}
@@ -448,11 +449,11 @@ export function Messages({ name }: { name: string }) {
                       )}
                       {pins.map((field) => (
                         <td key={field} class={isNumber(fields[field]) ? 'num' : ''}>
-                          {brief(fields[field]).slice(0, 40)}
+                          {brief(fields[field], member(types, field)).slice(0, 40)}
                         </td>
                       ))}
                       <td class="grow mono">
-                        <Fields value={item.value} without={pins} />
+                        <Fields value={item.value} timeTypes={item.timeTypes} without={pins} />
                       </td>
                     </tr>
                   )
