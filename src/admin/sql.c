@@ -78,8 +78,9 @@ static void query_is_over(void *arg, const struct query_end *end)
     struct asked *asked = arg;
     if (end->err && !asked->has_begun) {
         refuse(asked->call, status_of(end->err), end->message, end->offset);
-    } else if (end->err && asked->content_type[0] != 'a') {
-        admin_end_failed(asked->call, end->message); /* CSV has no place for an error */
+    } else if (end->err && (asked->content_type[0] != 'a' || !end->has_begun)) {
+        /* CSV has no place for an error, and an abandoned query has written none. */
+        admin_end_failed(asked->call, end->message);
     } else {
         begin(asked);
         admin_end(asked->call, true); /* an error is the last line */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "nats/nats.h"
+#include "os/exit.h"
 #include "server/cluster.h"
 #include "server/conf_file.h"
 #include "server/cpus.h"
@@ -320,7 +321,7 @@ static int serve_from(struct program *program, struct os *os,
         return has_failed;
     if (!settings->data)
         server_private_folder_remove(program->os, data_dir);
-    _exit(has_failed);
+    os_exit_now(has_failed);
 }
 
 static int serve(struct program *program, const struct server_settings *settings)

@@ -43,5 +43,5 @@ const char *server_failure(const struct server *server);
 /* Core 0: puts what can change while the server runs into force. take_settings: from malloc. */
 void server_reload(struct server *server, struct server_settings *take_settings);
 /* False: the thread of an abandoned query still uses the server, which was not freed. The data is
- * complete, and the caller must end the process with _exit. */
+ * complete, and the caller must end the process with os_exit_now. */
 bool server_close(struct server *server);

@@ -9,23 +9,27 @@ from lib import case
 from lib import sql
 
 THREADS = 3
-LARGE = "printf('%.*c', 4000000, 'a')"
 
 
-def one_row(term, source):
-    """Evaluates the term 60,000 times in one row, so SQLite passes no loop meanwhile."""
-    column = "+".join([term] * 100)
-    return f"SELECT {','.join([column] * 600)} FROM {source}"
+def long_row(term, size):
+    """The second row evaluates the term 50,000 times, and SQLite passes no loop meanwhile."""
+    call = f"max({','.join(['+'.join([term] * 100)] * 100)})"
+    return (f"SELECT 0 AS a UNION ALL SELECT {'+'.join([call] * 5)}"
+            f" FROM (SELECT printf('%.*c', {size}, 'a') AS x LIMIT 1)")
 
 
 class CancelTest(sql.SqlCase):
     memory = "2g"
 
     def begin(self, query):
+        """Returns the connection and the response of a query that has sent its first row."""
         client = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=60 * case.SLOWER)
         self.addCleanup(client.close)
         client.request("POST", "/api/v1/sql", json.dumps({"sql": query}))
-        return client
+        response = client.getresponse()
+        self.addCleanup(response.close)
+        self.assertEqual(json.loads(response.readline()), {"a": 0})
+        return client, response
 
     def await_work(self, seconds):
         """Waits until the server has used this much more processor time."""
@@ -33,9 +37,8 @@ class CancelTest(sql.SqlCase):
         self.assertTrue(case.eventually(lambda: self.server.cpu_s() >= end, 60 * case.SLOWER))
 
     def test_a_cancelled_query_releases_its_thread(self):
-        query = one_row("length(x)", f"(SELECT {LARGE} AS x LIMIT 1)")
-        clients = [self.begin(query) for _ in range(THREADS)]
-        self.await_work(2)
+        clients = [self.begin(long_row("length(x)", 4000000))[0] for _ in range(THREADS)]
+        self.await_work(0.5)
         for client in clients:
             client.close()
         self.assertEqual(self.rows("SELECT 1 AS a"), [{"a": 1}])
@@ -44,12 +47,11 @@ class CancelTest(sql.SqlCase):
         topic = self.make_topic(1)
         self.assertEqual(self.raw().produce(topic, 0, batch.build([(None, b"v", ())], 1))[0], 0)
         # Comparisons of aggregates neither allocate nor read, so nothing interrupts them.
-        client = self.begin(one_row("(max(x)=min(x))",
-                                    "(SELECT printf('%.*c', 30000000, 'a') AS x LIMIT 1)"))
-        self.await_work(2)
+        _, response = self.begin(long_row("(max(x)=min(x))", 20000000))
+        self.await_work(1)
         self.assertEqual(self.server.stop(), 0)
         self.assertIn("stopped", self.server.tail())
-        self.assertIn(b"The query was cancelled.", client.getresponse().read())
+        self.assertRaises(http.client.IncompleteRead, response.read)
         self.server.start()
         self.assertEqual(self.rows(f'SELECT _value FROM "{topic}"'), [{"_value": "v"}])
 
