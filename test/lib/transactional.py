@@ -27,10 +27,11 @@ def topics_of(reader):
 class Producer:
     """A producer that a test leads by the hand; version 1 adds partitions, version 2 does not."""
 
-    def __init__(self, client, name, version):
+    def __init__(self, client, name, version, timeout_ms=60000):
         self.client, self.name, self.version = client, name, version
         self.sequence = 0
-        reader = client.call(raw.INIT_PRODUCER_ID, 1, raw.string(name) + struct.pack(">i", 60000))
+        reader = client.call(raw.INIT_PRODUCER_ID, 1,
+                             raw.string(name) + struct.pack(">i", timeout_ms))
         reader.take("i")
         self.code, self.id, self.epoch = reader.take("hqh")
 

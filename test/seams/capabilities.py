@@ -18,6 +18,7 @@ from lib import transactional
 
 TIMEOUT_S = 30 * case.SLOWER
 HOUR_NS = 3600 * 10**9
+TRANSACTION_TIMEOUT_MS = 900_000  # the open transaction outlasts every test
 CONTROL = 0x20
 GROUP, TRANSACTION = 0, 1
 expect = unittest.TestCase()
@@ -46,6 +47,11 @@ class Site:
     def __exit__(self, *_):
         self.kafka.close()
         self.nats.close()
+
+    def set_timeout(self, timeout_s):
+        self.timeout_s = self.patience_s = timeout_s
+        for client in (self.kafka, self.nats):
+            client.socket.settimeout(timeout_s)
 
     def until(self, read, wanted):
         """For results of background work, and for coordinators that are still loading."""
@@ -160,8 +166,8 @@ class Transactions:
     def transact(self, site, name, topic, commit):
         producers = []
         site.find_coordinator(TRANSACTION, name)
-        site.until(lambda: producers.append(transactional.Producer(site.kafka, name, 2))
-                   or producers[-1].code, 0)
+        site.until(lambda: producers.append(
+            transactional.Producer(site.kafka, name, 2, TRANSACTION_TIMEOUT_MS)) or producers[-1].code, 0)
         expect.assertEqual(producers[-1].produce(topic), 0)
         if commit is not None:
             expect.assertEqual(producers[-1].end(commit), 0)
@@ -181,6 +187,13 @@ class Transactions:
 
 
 class Compaction:
+    """Compaction and retention."""
+
+    def has_lost_records(self, site):
+        code, _, start = site.kafka.list_offset("retained", 0, -2)
+        expect.assertEqual(code, 0)
+        return start > 0
+
     def write(self, site):
         site.create("compacted", cleanup_policy="compact", min_cleanable_dirty_ratio="0",
                     segment_ms="1")
@@ -192,10 +205,14 @@ class Compaction:
             self.use(site)
             return (b"\0\xff", b"0") not in site.consume("compacted")
         site.until(is_compacted, True)
+        site.create("retained", retention_bytes="1", segment_ms="1")
+        site.until(lambda: site.produce("retained", (None, b"x")) or self.has_lost_records(site),
+                   True)
 
     def check(self, site):
         last = dict(site.consume("compacted"))
         expect.assertEqual((last.get(b"\0\xff"), last.get(b"deleted")), (b"2", None))
+        site.until(lambda: self.has_lost_records(site), True)
 
     def use(self, site):
         site.produce("compacted", (b"more", b"x"))

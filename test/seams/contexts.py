@@ -79,8 +79,7 @@ class ContextsTest(ContextCase):
     def test_accounts(self):
         """The same names in $G and in an account are different objects, also in a backup."""
         server = self.server(has_accounts=True).start()
-        global_only = (capabilities.Subjects, capabilities.Schemas, capabilities.Acls)
-        own = [each for each in capabilities.ALL if not isinstance(each, global_only)]
+        own = [each for each in capabilities.ALL if not isinstance(each, capabilities.Subjects)]
         self.each(server, "write", user="admin")
         self.each(server, "write", user="ann", of=own)
         self.restore(server)

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # LEAT_DAMAGES=0 tries every file in every way; by default the seed chooses a few.
+import base64
 import os
 import random
 import shutil
@@ -44,6 +45,21 @@ def files_of(folder):
     return {path.relative_to(folder) for path in folder.rglob("*") if path.is_file()}
 
 
+def topics_of(server):
+    """{id as in the names of files: name}"""
+    with server.site() as site:
+        return {base64.urlsafe_b64encode(topic["topic_id"]).rstrip(b"=").decode(): topic["name"]
+                for topic in site.kafka.ask("Metadata", topics=None)["topics"]}
+
+
+def label_of(name, topics):
+    """Topic ids are random, so a seed can repeat its choice only by the names of topics."""
+    label = str(name)
+    for topic_id, topic in topics.items():
+        label = label.replace(topic_id, topic)
+    return label
+
+
 class DamageTest(contexts.ContextCase):
     def attempt(self, server, sound, name, damage):
         shutil.rmtree(server.data)
@@ -75,15 +91,17 @@ class DamageTest(contexts.ContextCase):
         """Only a segment can cost anything, only its own capability, and only until it is back."""
         server = self.server().start()
         self.each(server, "write")
+        topics = topics_of(server)
         self.assertEqual(server.stop(), 0)
         sound = shutil.copytree(server.data, server.folder / "sound")
-        attempts = [(name, damage) for name in sorted(files_of(sound))
+        names = sorted(files_of(sound), key=lambda name: label_of(name, topics))
+        attempts = [(name, damage) for name in names
                     if (sound / name).read_bytes().rstrip(b"\0")
                     for damage in (flip, shorten, remove)]
         if DAMAGES:
             attempts = random.Random(seed.SEED).sample(attempts, DAMAGES)
         for name, damage in attempts:
-            with self.subTest(str(name), damage=damage.__name__, LEAT_SEED=seed.SEED):
+            with self.subTest(label_of(name, topics), damage=damage.__name__, LEAT_SEED=seed.SEED):
                 self.attempt(server, sound, name, damage)
 
 

@@ -19,8 +19,8 @@ class ProtocolsTest(contexts.ContextCase):
 
     def producer(self, name):
         made = []
-        self.site.until(lambda: made.append(transactional.Producer(self.site.kafka, name, 1))
-                        or made[-1].code, 0)
+        self.site.until(lambda: made.append(transactional.Producer(
+            self.site.kafka, name, 1, capabilities.TRANSACTION_TIMEOUT_MS)) or made[-1].code, 0)
         return made[-1]
 
     def transact(self, topic, key, value, commit):
@@ -37,11 +37,12 @@ class ProtocolsTest(contexts.ContextCase):
         return producer
 
     def wait_for_marker(self, topic):
-        def open_transactions():
-            part = self.site.kafka.ask("DescribeProducers", topics=[
-                {"name": topic, "partition_indexes": [0]}])["topics"][0]["partitions"][0]
-            return sum(each["current_txn_start_offset"] >= 0 for each in part["active_producers"])
-        self.site.until(open_transactions, 0)
+        def unstable():
+            answer = self.site.kafka.ask("Fetch", 12, session_epoch=-1, topics=[
+                {"topic": topic, "partitions": [{"partition": 0}]}])
+            part = answer["responses"][0]["partitions"][0]
+            return part["high_watermark"] - part["last_stable_offset"]
+        self.site.until(unstable, 0)
 
     def test_an_adopted_topic_shows_only_committed_records(self):
         """As a stream, as a bucket, to a consumer and in a mirror."""

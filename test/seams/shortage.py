@@ -1,7 +1,8 @@
-"""Runs the workload of every capability through a full disk, in a mount namespace of its own."""
+"""Runs every workload without disk space or descriptors, in a mount namespace."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import pathlib
+import resource
 import sys
 import tempfile
 import unittest
@@ -65,6 +66,30 @@ class ShortageTest(contexts.ContextCase):
         self.assertEqual(code, 0, printed)
         with server.start().site() as site:
             self.assertEqual(len(site.consume("plain")), 50)
+
+    def test_no_descriptors(self):
+        """A server that has opened no log yet cannot open any file for a while."""
+        server = self.server()
+        self.each(server.start(), "write")
+        server.restart()
+        sites = [self.enterContext(server.site()) for _ in capabilities.ALL]
+        limits = resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE, (0, limits[1]))
+        failures = 0
+        for capability, site in zip(capabilities.ALL, sites, strict=True):
+            site.set_timeout(0.3)
+            try:
+                capability.use(site)
+            except (AssertionError, OSError):
+                failures += 1
+        self.assertGreater(failures, 0)
+        resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE, limits)
+        for capability in capabilities.ALL:
+            self.assertTrue(case.eventually(lambda each=capability: succeeds(server, each),
+                                            capabilities.TIMEOUT_S), capability)
+        self.each(server, "check")
+        server.restart(kill=True)
+        self.each(server, "check")
 
     def test_a_full_disk(self):
         """Reads go on, nothing that was answered is lost, and writes resume without a restart."""
