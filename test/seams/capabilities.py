@@ -166,8 +166,8 @@ class Transactions:
     def transact(self, site, name, topic, commit):
         producers = []
         site.find_coordinator(TRANSACTION, name)
-        site.until(lambda: producers.append(
-            transactional.Producer(site.kafka, name, 2, TRANSACTION_TIMEOUT_MS)) or producers[-1].code, 0)
+        site.until(lambda: producers.append(transactional.Producer(
+            site.kafka, name, 2, TRANSACTION_TIMEOUT_MS)) or producers[-1].code, 0)
         expect.assertEqual(producers[-1].produce(topic), 0)
         if commit is not None:
             expect.assertEqual(producers[-1].end(commit), 0)
