@@ -36,7 +36,7 @@ NODISCARD bool query_meter_check(struct query_meter *meter);
 void query_meter_watch_allocations(void);
 /* Names the query that the calling thread works on; NULL: none. */
 void query_meter_set_current(struct query_meter *meter);
-/* False: that query must stop, and its err and diag say why. */
+/* False: that query must stop, and its meter has the reason. */
 NODISCARD bool query_meter_check_current(void);
 /* Charges what SQLite uses now, whatever the budget says. */
 void query_meter_settle(struct query_memory *memory);

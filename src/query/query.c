@@ -200,7 +200,7 @@ void query_cancel(struct query_call *call)
 
 /* --- the end ---------------------------------------------------------------------------------- */
 
-/* Queries only read, so the stop can go on while their threads calculate. */
+/* Queries only read, so the stop can continue while their threads calculate. */
 static void abandon(struct core *core, struct core_timer *timer)
 {
     struct query *query = CONTAINER_OF(timer, struct query, abandon_timer);

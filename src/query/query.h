@@ -73,7 +73,7 @@ struct query_options {
 };
 NODISCARD enum err query_open(const struct query_options *options, struct query **out);
 /* Cancels what runs and refuses more. broker_drain waits for the ends, but a query that does not
- * end within two seconds is abandoned: its reader is told, and it gets no more data. */
+ * end within two seconds is abandoned: done is called, and it reads no more data. */
 void query_refuse(struct query *query);
 /* True: a query thread may still be running. The process must then exit without freeing the room
  * or the reactor. NULL is allowed. */

@@ -9,13 +9,14 @@ from lib import case
 from lib import sql
 
 THREADS = 3
+COLUMNS = 2000
 
 
-def long_row(term, size):
-    """The second row evaluates the term 50,000 times, and SQLite passes no loop meanwhile."""
-    call = f"max({','.join(['+'.join([term] * 100)] * 100)})"
-    return (f"SELECT 0 AS a UNION ALL SELECT {'+'.join([call] * 5)}"
-            f" FROM (SELECT printf('%.*c', {size}, 'a') AS x LIMIT 1)")
+def long_row(term, count):
+    """Each column of the second row adds count terms, and SQLite passes no loop meanwhile."""
+    column = "+".join([term] * count)
+    return (f"SELECT 0 AS a{',0' * (COLUMNS - 1)} UNION ALL SELECT {','.join([column] * COLUMNS)}"
+            " FROM (SELECT printf('%.*c', 10000000, 'a') AS x LIMIT 1)")
 
 
 class CancelTest(sql.SqlCase):
@@ -28,7 +29,7 @@ class CancelTest(sql.SqlCase):
         client.request("POST", "/api/v1/sql", json.dumps({"sql": query}))
         response = client.getresponse()
         self.addCleanup(response.close)
-        self.assertEqual(json.loads(response.readline()), {"a": 0})
+        self.assertEqual(json.loads(response.readline())["a"], 0)
         return client, response
 
     def await_work(self, seconds):
@@ -37,7 +38,8 @@ class CancelTest(sql.SqlCase):
         self.assertTrue(case.eventually(lambda: self.server.cpu_s() >= end, 60 * case.SLOWER))
 
     def test_a_cancelled_query_releases_its_thread(self):
-        clients = [self.begin(long_row("length(x)", 4000000))[0] for _ in range(THREADS)]
+        # Longer sums use more registers, whose copies of x would exhaust the memory.
+        clients = [self.begin(long_row("length(x)", 4))[0] for _ in range(THREADS)]
         self.await_work(0.5)
         for client in clients:
             client.close()
@@ -47,7 +49,7 @@ class CancelTest(sql.SqlCase):
         topic = self.make_topic(1)
         self.assertEqual(self.raw().produce(topic, 0, batch.build([(None, b"v", ())], 1))[0], 0)
         # Comparisons of aggregates neither allocate nor read, so nothing interrupts them.
-        _, response = self.begin(long_row("(max(x)=min(x))", 20000000))
+        _, response = self.begin(long_row("(max(x)=min(x))", 25))
         self.await_work(1)
         self.assertEqual(self.server.stop(), 0)
         self.assertIn("stopped", self.server.tail())

@@ -8,7 +8,7 @@ export type Message = {
   time: number
   key: Value
   value: Value
-  /** Says which integers of the value are dates or timestamps (times.ts). */
+  /** Marks which integers of the value are dates or timestamps (times.ts). */
   timeTypes: Value
   headers: string | null
   subject: string | null
