@@ -2,6 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/budget.h"
 
+/* Charges of long-lived memory may take this fraction of the spare part. A full server needs it to
+ * load its stored state, and for the requests that read and delete that state. */
+#define MARGIN_SHARE 4
+
 void budget_init(struct budget *budget, size_t size_max)
 {
     *budget = (struct budget){.size_max = size_max};
@@ -10,7 +14,7 @@ void budget_init(struct budget *budget, size_t size_max)
 static size_t ceiling_of(const struct budget *budget, size_t size, enum budget_use use)
 {
     if (use == BUDGET_STAYS)
-        return budget->size_max - budget->spare_size;
+        return budget->size_max - budget->spare_size + budget->spare_size / MARGIN_SHARE;
     return budget->size_max - (size > BUDGET_SMALL_SIZE ? budget->spare_size / 2 : 0);
 }
 
@@ -67,7 +71,20 @@ size_t budget_used(const struct budget *budget)
     return atomic_load_explicit(&budget->used, memory_order_relaxed);
 }
 
+size_t budget_total(const struct budget *budget)
+{
+    return budget_used(budget) + atomic_load_explicit(&budget->overhead, memory_order_relaxed);
+}
+
 bool budget_is_full(const struct budget *budget)
 {
-    return budget_used(budget) >= budget->size_max - budget->spare_size;
+    return budget_total(budget) >= budget->size_max - budget->spare_size;
+}
+
+bool budget_admits(const struct budget *budget)
+{
+    if (!budget_is_full(budget))
+        return true;
+    budget_refused(budget);
+    return false;
 }

@@ -44,9 +44,10 @@ static void test_small_things_always_have_room(void **state)
     assert_int_equal(refusals, 1);
     assert_true(budget_charge(&budget, size / 4 * 3));
     assert_true(budget_is_full(&budget));
+    assert_true(budget_charge(&budget, size / 16));
     assert_false(budget_try(&budget, 1, BUDGET_STAYS));
     assert_int_equal(refusals, 1);
-    assert_true(budget_charge_passing(&budget, size / 8));
+    assert_true(budget_charge_passing(&budget, size / 16));
     assert_false(budget_charge_passing(&budget, size / 8));
     assert_int_equal(refusals, 2);
     assert_true(budget_charge_passing(&budget, BUDGET_SMALL_SIZE));
@@ -87,11 +88,29 @@ static void test_threads_never_exceed_it(void **state)
     assert_int_equal(budget_used(&budget), 0);
 }
 
+static void test_overhead_fills_but_fails_no_charge(void **state)
+{
+    struct budget budget;
+    budget_init(&budget, 800);
+    budget.spare_size = 100;
+    struct budget_overhead overhead = {.budget = &budget};
+    budget_overhead_set(&overhead, 699);
+    assert_true(budget_admits(&budget));
+    assert_true(budget_charge(&budget, 1));
+    assert_false(budget_admits(&budget));
+    assert_true(budget_charge(&budget, 724));
+    assert_false(budget_charge(&budget, 1));
+    budget_release(&budget, 725);
+    budget_overhead_set(&overhead, 0);
+    assert_int_equal(budget_total(&budget), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_charge_to_the_brim),
         cmocka_unit_test(test_small_things_always_have_room),
+        cmocka_unit_test(test_overhead_fills_but_fails_no_charge),
         cmocka_unit_test(test_threads_never_exceed_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

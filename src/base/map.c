@@ -6,7 +6,8 @@
 
 #include "base/hash.h"
 
-#define MAP_CAPACITY_MIN 16
+#define MAP_CAPACITY_MIN  16
+#define MAP_CAPACITY_KEPT 256 /* a table of this size is not worth shrinking */
 
 /* value NULL: free; the tombstone's address: removed, but a probe goes on behind it. */
 struct map_slot {
@@ -89,14 +90,24 @@ static struct map_slot *free_slot(struct map_slot *slots, size_t capacity, uint6
     return &slots[i];
 }
 
-/* Rebuilds without tombstones, with at least twice the room that is needed. */
-static bool rebuild(struct map *map)
+/* At least twice the room that is needed. The entries are in memory, so this cannot overflow. */
+static size_t capacity_wanted(const struct map *map)
 {
     size_t capacity = MAP_CAPACITY_MIN;
-    while (capacity / 2 < map->count + 1) {
-        if (__builtin_mul_overflow(capacity, (size_t)2, &capacity))
-            return false;
-    }
+    while (capacity / 2 < map->count + 1)
+        capacity *= 2;
+    return capacity;
+}
+
+static size_t used_max(const struct map *map)
+{
+    return map->capacity - map->capacity / 4;
+}
+
+/* Rebuilds without tombstones. */
+static bool rebuild(struct map *map)
+{
+    size_t capacity = capacity_wanted(map);
     struct map_slot *slots = calloc(capacity, sizeof(*slots));
     if (!slots)
         return false;
@@ -117,7 +128,7 @@ static bool put(struct map *map, const struct map_key *key, void *value, void **
     struct map_slot *slot = find(map, key);
     void *old = slot ? slot->value : NULL;
     if (!slot) {
-        if (map->used + 1 > map->capacity - map->capacity / 4 && !rebuild(map))
+        if (map->used + 1 > used_max(map) && !rebuild(map))
             return false;
         slot = free_slot(map->slots, map->capacity, key->hash);
         map->used += slot->value == NULL;
@@ -214,4 +225,16 @@ void *map_next(const struct map *map, size_t *position)
             return slot->value;
     }
     return NULL;
+}
+
+size_t map_size(const struct map *map)
+{
+    bool is_nearly_full = map->used + map->capacity / 64 > used_max(map);
+    return (map->capacity + (is_nearly_full ? capacity_wanted(map) : 0)) * sizeof(struct map_slot);
+}
+
+void map_shrink(struct map *map)
+{
+    if (map->capacity > MAP_CAPACITY_KEPT && map->count < map->capacity / 16)
+        (void)rebuild(map);
 }

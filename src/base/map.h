@@ -31,3 +31,7 @@ void *map_remove_u64(struct map *map, uint64_t key);
 /* The next value at or after *position, in no particular order; NULL: end. Start with 0. The value
  * just returned may be removed. */
 void *map_next(const struct map *map, size_t *position);
+/* Bytes of the table. Shortly before a rebuild, this includes the table that will replace it. */
+size_t map_size(const struct map *map);
+/* Replaces a mostly empty table with a smaller one. Not during a walk with map_next(). */
+void map_shrink(struct map *map);

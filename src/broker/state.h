@@ -271,6 +271,7 @@ struct topic_version {
     struct broker_topic topic;
     struct topic_settings *settings;
     struct broker *broker;
+    struct budget_overhead overhead;
 };
 
 /* A topic in one core's copy. */

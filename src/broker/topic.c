@@ -11,6 +11,10 @@ struct topic_version *broker_topic_version_of(const struct broker_topic *topic)
     return CONTAINER_OF((struct broker_topic *)topic, struct topic_version, topic);
 }
 
+/* Estimated bytes of settings, catalogue entries and table slots, which are not charged. */
+#define TOPIC_OVERHEAD_SIZE     ((size_t)1024)
+#define PARTITION_OVERHEAD_SIZE ((size_t)128)
+
 static size_t topic_size(size_t name_size, uint32_t partition_count)
 {
     return sizeof(struct topic_version) + partition_count * sizeof(struct broker_partition *) +
@@ -43,6 +47,9 @@ struct topic_version *broker_topic_version_new(const struct topic_version_option
     topic->note = options->settings->note;
     version->settings = broker_topic_config_ref(options->settings);
     version->broker = options->broker;
+    version->overhead.budget = budget;
+    budget_overhead_set(&version->overhead,
+                        TOPIC_OVERHEAD_SIZE + options->partition_count * PARTITION_OVERHEAD_SIZE);
     for (uint32_t i = 0; options->partitions && i < topic->partition_count; i++)
         topic->partitions[i] = broker_partition_ref(options->partitions[i]);
     return version;
@@ -64,6 +71,7 @@ void broker_topic_unref(const struct broker_topic *topic)
     for (uint32_t i = 0; i < topic->partition_count; i++)
         broker_partition_unref(topic->partitions[i]);
     broker_topic_config_unref(version->settings);
+    budget_overhead_set(&version->overhead, 0);
     budget_release(reactor_budget(version->broker->reactor),
                    topic_size(topic->name.size, topic->partition_count));
     free(version);

@@ -261,6 +261,8 @@ static enum err create_locked(struct core *core, struct broker_topic_create *cre
     struct owner *owner = broker_owner_of(core);
     if (broker_topic_find(core, create->name))
         return ERR_EXISTS;
+    if (!create->internal && !budget_admits(reactor_budget(core_reactor(core))))
+        return ERR_NO_MEMORY;
     enum err err = broker_topic_name_claim(owner, create->name, &create->call.diag);
     if (err)
         return create_fault(create, BROKER_TOPIC_FAULT_NAME, err);

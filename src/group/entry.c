@@ -4,6 +4,8 @@
 
 #include "group/coordinator.h"
 
+#define SMALL_PARTS_SIZE 512 /* estimated bytes of a group's other tables */
+
 #define NS_PER_MS UINT64_C(1000000)
 
 static void entry_timer(struct core *core, struct core_timer *timer);
@@ -13,7 +15,13 @@ struct group_entry *group_entry_find(struct groups *groups, struct slice id)
     return map_get(&groups->by_id, id);
 }
 
-struct group_entry *group_entry_new(struct group_partition *partition, struct slice id)
+void group_entry_count_overhead(struct group_entry *entry)
+{
+    budget_overhead_set(&entry->overhead, SMALL_PARTS_SIZE + map_size(&entry->offsets) +
+                                              entry->offsets.count * BUDGET_MALLOC_SIZE);
+}
+
+struct group_entry *group_entry_restore(struct group_partition *partition, struct slice id)
 {
     struct groups *groups = partition->groups;
     if (!budget_charge(groups->env.budget, sizeof(struct group_entry)))
@@ -46,7 +54,14 @@ struct group_entry *group_entry_new(struct group_partition *partition, struct sl
         return NULL;
     }
     list_push_back(&partition->entries, &entry->node);
+    entry->overhead.budget = groups->env.budget;
+    group_entry_count_overhead(entry);
     return entry;
+}
+
+struct group_entry *group_entry_new(struct group_partition *partition, struct slice id)
+{
+    return budget_admits(partition->groups->env.budget) ? group_entry_restore(partition, id) : NULL;
 }
 
 void group_entry_free(struct group_entry *entry)
@@ -68,6 +83,7 @@ void group_entry_free(struct group_entry *entry)
     map_deinit(&entry->offsets);
     map_deinit(&entry->facts);
     membership_classic_deinit(&entry->group);
+    budget_overhead_set(&entry->overhead, 0);
     budget_release(groups->env.budget, sizeof(*entry));
     free(entry);
 }

@@ -54,6 +54,7 @@ struct group_entry {
     int64_t timer_ms; /* GROUP_NEVER_MS: not set */
     int64_t check_ms;
     struct map offsets; /* key -> struct group_slot */
+    struct budget_overhead overhead;
     struct list slots;
     unsigned writes;       /* in flight */
     unsigned group_writes; /* of these, with the group's metadata */
@@ -79,6 +80,10 @@ void group_coordinator_diag(struct broker_call *call, const char *kind, struct s
 /* --- entry.c --- */
 /* NULL: out of memory or budget. */
 struct group_entry *group_entry_new(struct group_partition *partition, struct slice id);
+/* The same for a stored group, which is also accepted while the budget is full. */
+struct group_entry *group_entry_restore(struct group_partition *partition, struct slice id);
+/* Tells the budget the size of the entry's tables. */
+void group_entry_count_overhead(struct group_entry *entry);
 /* Call after every change of an entry: sets its timer, or frees the entry if unused. */
 void group_entry_settle(struct group_entry *entry);
 /* Makes an empty share group. NULL: out of memory. */

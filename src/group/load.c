@@ -15,7 +15,7 @@ struct load_place {
 static struct group_entry *load_entry(struct group_partition *partition, struct slice id)
 {
     struct group_entry *entry = group_entry_find(partition->groups, id);
-    return entry ? entry : group_entry_new(partition, id);
+    return entry ? entry : group_entry_restore(partition, id);
 }
 
 /* Of a transaction: it counts when the marker is found, if at all. */

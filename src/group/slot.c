@@ -58,6 +58,7 @@ struct group_slot *group_slot_get(struct group_entry *entry, struct slice topic,
         return NULL;
     }
     list_push_back(&entry->slots, &slot->node);
+    group_entry_count_overhead(entry);
     return slot;
 }
 

@@ -122,7 +122,7 @@ enum err jetstream_admit(struct jetstream_stream *stream, struct broker_append *
         diag_set(diag, "%s", why);
         return ERR_INVALID;
     }
-    if (budget_is_full(stream->js->budget))
+    if (!budget_admits(stream->js->budget))
         return ERR_NO_MEMORY; /* the index could not refuse the records after their append */
     bool asks_records = config->max_msg_size >= 0 || config->discard == JETSTREAM_DISCARD_NEW ||
                         asks_makers(stream);

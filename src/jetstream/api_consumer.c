@@ -159,6 +159,11 @@ static void make(struct jetstream_request *request, struct jetstream_stream *str
         jetstream_api_refuse(request, &fault);
         return;
     }
+    if (!budget_admits(js->budget)) {
+        jetstream_consumer_config_free(take_config);
+        jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        return;
+    }
     struct jetstream_consumer_options options = {
         .take_config = take_config,
         .stream = stream->config,

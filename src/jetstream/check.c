@@ -161,7 +161,7 @@ static bool is_there_room(const struct jetstream_stream *stream, const struct je
                           const struct jetstream_staged *staged, struct jetstream_fault *fault)
 {
     int64_t size = (int64_t)item->header_size + item->payload_size;
-    if (budget_is_full(stream->js->budget)) {
+    if (!budget_admits(stream->js->budget)) {
         jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return false;
     }
@@ -191,7 +191,7 @@ enum jetstream_error jetstream_check_early(const struct jetstream_stream *stream
     uint64_t size = (uint64_t)item->header_size + item->payload_size;
     if (config->sealed)
         return JETSTREAM_ERROR_STREAM_SEALED;
-    if (budget_is_full(stream->js->budget))
+    if (!budget_admits(stream->js->budget))
         return JETSTREAM_ERROR_INSUFFICIENT_RESOURCES;
     if (!jetstream_account_has_room(stream, size))
         return JETSTREAM_ERROR_ACCOUNT_RESOURCES_EXCEEDED;

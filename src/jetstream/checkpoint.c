@@ -12,6 +12,7 @@
 #include "jetstream/limits.h"
 #include "jetstream/load.h"
 #include "jetstream/memo.h"
+#include "jetstream/memory.h"
 #include "jetstream/prune.h"
 #include "jetstream/removals.h"
 #include "jetstream/reopen.h"
@@ -22,6 +23,7 @@
 #define MESSAGES_DUE 50000 /* since the last checkpoint */
 #define STEPS_FEW    ((size_t)3 << 20) /* bytes: a start makes them again in a moment */
 #define STEPS_MANY   ((size_t)8 << 20) /* new pieces are worth what they cost */
+#define NEWS_SHARE   32 /* of the memory: so many bytes of ids and steps make a checkpoint due */
 #define RUNS_MAX     512
 #define PAUSE_NS     UINT64_C(250000000)   /* between two checkpoints */
 #define IDLE_NS      UINT64_C(5000000000)  /* a stream at rest gets one, however few the news */
@@ -35,6 +37,7 @@ static void free_checkpoint(struct jetstream_checkpoint *checkpoint)
         jetstream_index_release(checkpoint->index);
     jetstream_ledger_free(&checkpoint->ledger);
     text_deinit(&checkpoint->lives);
+    budget_overhead_set(&checkpoint->overhead, 0);
     free(checkpoint);
 }
 
@@ -120,6 +123,23 @@ static bool let_go(struct jetstream_checkpoint *checkpoint)
 
 static void save_one(struct jetstream_checkpoint *checkpoint);
 
+/* Not while a helper thread has the ledger. */
+static void count_overhead(struct jetstream_checkpoint *checkpoint)
+{
+    size_t size = sizeof(*checkpoint) + checkpoint->ledger.rest.size;
+    for (size_t i = 0; i < COUNT_OF(checkpoint->ledger.fresh); i++)
+        size += checkpoint->ledger.fresh[i].size;
+    budget_overhead_set(&checkpoint->overhead, size);
+}
+
+static bool has_many_news(const struct jetstream_checkpoint *checkpoint)
+{
+    const struct jetstream_stream *stream = checkpoint->stream;
+    size_t size = stream->repeats.unsaved_size + stream->index->steps.size;
+    return stream->next_seq - checkpoint->seq >= MESSAGES_DUE ||
+           size > checkpoint->js->budget->size_max / NEWS_SHARE;
+}
+
 static void saved_one(struct jetstream *js)
 {
     if (--js->saves_left > 0)
@@ -182,7 +202,9 @@ static void end_some(struct core *core, struct core_task *task)
                  "checkpoint cannot be mapped, the index stays in memory stream=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data);
     ledger->is_map_refused = false;
+    size_t used = budget_used(stream->js->budget);
     jetstream_index_remap(stream->index, ledger->mapped, ledger->mapped_size);
+    jetstream_memory_trim(stream->js->budget, used);
     ledger->mapped = NULL;
     written(checkpoint, ledger->err);
 }
@@ -199,9 +221,11 @@ static bool take_news(struct jetstream_checkpoint *checkpoint)
     if (ledger->is_chained)
         ledger->is_chained = jetstream_index_steps_take(stream->index, steps);
     if (!ledger->is_chained)
-        text_clear(steps);
+        text_deinit(steps);
     ledger->steps_next++;
     ledger->has_fresh = ledger->is_chained;
+    jetstream_repeats_saved(&stream->repeats);
+    count_overhead(checkpoint);
     return is_whole;
 }
 
@@ -242,9 +266,10 @@ static void write_done(struct core *core, struct core_work *work)
     const struct jetstream_stream *stream = checkpoint->stream;
     if (ledger->is_published)
         published(checkpoint);
+    count_overhead(checkpoint);
     bool is_due = ledger->is_chained && stream->stage == JETSTREAM_STAGE_OPEN &&
                   !jetstream_prune_is_busy(stream) && !checkpoint->js->drained &&
-                  stream->next_seq - checkpoint->seq >= MESSAGES_DUE;
+                  has_many_news(checkpoint);
     if (!ledger->is_over && is_due && (!take_news(checkpoint) || !ledger->has_fresh)) {
         ledger->err = ERR_NO_MEMORY;
         ledger->is_over = true;
@@ -395,6 +420,7 @@ static struct jetstream_checkpoint *make(struct jetstream_stream *stream)
         return NULL;
     checkpoint->stream = stream;
     checkpoint->js = js;
+    checkpoint->overhead.budget = js->budget;
     checkpoint->has_lost_lives = true;
     core_task_init(&checkpoint->task, end_some);
     core_timer_init(&checkpoint->timer, look_again);
@@ -437,8 +463,8 @@ void jetstream_checkpoint_look(struct jetstream_stream *stream)
     }
     if (!core_timer_is_set(&checkpoint->timer))
         core_timer_set(core, &checkpoint->timer, core_now_ns(core) + IDLE_NS);
-    if (stream->next_seq - checkpoint->seq >= MESSAGES_DUE &&
-        jetstream_limits_are_settled(stream) && core_now_ns(core) >= checkpoint->next_ns &&
+    if (has_many_news(checkpoint) && jetstream_limits_are_settled(stream) &&
+        core_now_ns(core) >= checkpoint->next_ns &&
         (checkpoint->ledger.is_chained || jetstream_index_cut_is_cheap(stream->index)))
         (void)cut(checkpoint, false);
 }
@@ -514,6 +540,8 @@ static enum err make_index(struct jetstream_checkpoint *checkpoint)
         err = ERR_CORRUPT;
         if (start + run->copy.size <= ledger->mapped_size)
             err = jetstream_index_steps_apply(index, slice_make(mapped + start, run->copy.size));
+        if (!err)
+            os_map_forget(mapped + start, run->copy.size);
     }
     if (err && index)
         jetstream_index_release(index);

@@ -10,8 +10,9 @@
 #include "jetstream/limits.h"
 #include "jetstream/schedules.h"
 
-#define ID_SIZE_MAX UINT16_MAX        /* more has no header block */
-#define LIVES_FEW   ((size_t)1 << 20) /* bytes of runs that are not worth a new one */
+#define ID_SIZE_MAX       UINT16_MAX        /* more has no header block */
+#define LIVES_FEW         ((size_t)1 << 20) /* bytes of runs that are not worth a new one */
+#define RESIDENT_SIZE_MAX ((size_t)1 << 20) /* bytes of a mapped run that were copied already */
 
 struct rest {
     uint32_t removals_first; /* number of the first record of removals that is not in the index */
@@ -92,7 +93,7 @@ static void write_lives(struct jetstream_checkpoint *checkpoint, struct text *ou
         write_all_lives(stream, out);
     else
         text_add(out, slice_make(checkpoint->lives.data, checkpoint->lives.size));
-    text_clear(&checkpoint->lives);
+    text_deinit(&checkpoint->lives);
     checkpoint->has_lost_lives = false;
 }
 
@@ -103,8 +104,8 @@ bool jetstream_checkpoint_write_rest(struct jetstream_checkpoint *checkpoint)
     struct text *out = &ledger->rest;
     struct slice last = stream->repeats.last;
     struct text bookmarks;
-    text_clear(&ledger->fresh[JETSTREAM_NOTES_IDS]); /* steps that were not written stay */
-    text_clear(&ledger->fresh[JETSTREAM_NOTES_LIVES]);
+    text_deinit(&ledger->fresh[JETSTREAM_NOTES_IDS]); /* steps that were not written stay */
+    text_deinit(&ledger->fresh[JETSTREAM_NOTES_LIVES]);
     ledger->ids_from_ms = core_wall_ms(checkpoint->js->core) -
                           stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
     write_ids(checkpoint, &ledger->fresh[JETSTREAM_NOTES_IDS]);
@@ -164,13 +165,19 @@ static bool read_ids(struct jetstream_stream *stream, struct slice run)
 {
     int64_t from_ms =
         core_wall_ms(stream->js->core) - stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
+    const uint8_t *resident = run.data;
     struct id id;
     while (run.size > 0) {
+        if ((size_t)(run.data - resident) > RESIDENT_SIZE_MAX) {
+            os_map_forget(resident, (size_t)(run.data - resident));
+            resident = run.data;
+        }
         struct slice text = take(&run, &id, sizeof(id)) ? take_text(&run, id.size) : SLICE_NULL;
         if (!text.data || (id.time_ms >= from_ms &&
                            jetstream_repeats_add(&stream->repeats, text, id.seq, id.time_ms)))
             return false;
     }
+    jetstream_repeats_saved(&stream->repeats);
     return true;
 }
 
@@ -206,8 +213,9 @@ static bool read_runs(struct jetstream_checkpoint *checkpoint, const uint8_t *ma
             is_good = read_ids(checkpoint->stream, bytes);
         else if (run->kind == JETSTREAM_NOTES_LIVES)
             is_good = read_lives(checkpoint->stream, bytes);
+        os_map_forget(bytes.data, bytes.size);
     }
-    text_clear(&checkpoint->lives); /* the file has them */
+    text_deinit(&checkpoint->lives); /* the file has them */
     return is_good;
 }
 

@@ -22,10 +22,8 @@ void *jetstream_edition_take(struct jetstream_edition *edition, struct budget *b
     if (!jetstream_edition_keeps(edition, number, memory))
         return memory;
     if (!edition->is_leaving) { /* it is mapped */
-        size_t charge = number == 0 ? size : 0;
-        edition->mapped_charge += charge;
-        if (budget)
-            budget_charge_always(budget, charge);
+        if (number == 0)        /* the kernel copies whole pages */
+            budget_overhead_round(&edition->written, edition->written.size + size);
         return memory;
     }
     return jetstream_edition_copy(budget, memory, size);

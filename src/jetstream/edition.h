@@ -17,8 +17,8 @@ struct jetstream_edition {
     bool is_leaving;       /* those of the number before are being written to the file */
     const uint8_t *mapped; /* the file's memory; NULL: none */
     size_t mapped_size;
-    size_t mapped_charge; /* bytes of it that were written, as the budget counts them */
-    size_t size;          /* bytes of the pieces with the number, or more */
+    struct budget_overhead written; /* bytes of it that were written */
+    size_t size;                    /* bytes of the pieces with the number, or more */
 };
 
 /* The number of a piece that is as the file has it; 0: and nobody has written to it since the

@@ -96,8 +96,8 @@ void jetstream_index_release(struct jetstream_index *index)
         free_block(index, i);
     jetstream_memory_resize(index->budget, index->blocks,
                             index->block_capacity * sizeof(*index->blocks), 0);
-    if (index->budget)
-        budget_release(index->budget, edition_of(index)->mapped_charge);
+    budget_overhead_set(&edition_of(index)->written, 0);
+    budget_overhead_set(&index->steps_overhead, 0);
     jetstream_subjects_deinit(&index->subjects);
     text_deinit(&index->steps);
     jetstream_memory_resize(index->budget, index, sizeof(*index), 0);

@@ -336,11 +336,10 @@ void jetstream_index_remap(struct jetstream_index *index, const void *mapped, si
     }
     if (edition->mapped)
         os_map_end(edition->mapped, edition->mapped_size);
-    if (index->budget)
-        budget_release(index->budget, edition->mapped_charge);
+    budget_overhead_set(&edition->written, 0);
+    edition->written.budget = index->budget;
     edition->mapped = mapped;
     edition->mapped_size = size;
-    edition->mapped_charge = 0;
 }
 
 /* --- from a file ------------------------------------------------------------------------------ */
@@ -447,7 +446,8 @@ struct jetstream_index *jetstream_index_restore(struct budget *budget,
     jetstream_subjects_init(&index->subjects, budget);
     index->subjects.root = head->root;
     struct jetstream_edition *edition = &index->subjects.cells.edition;
-    *edition = (struct jetstream_edition){.number = 2, .mapped = mapped, .mapped_size = size};
+    *edition = (struct jetstream_edition){
+        .number = 2, .mapped = mapped, .mapped_size = size, .written.budget = budget};
     if (head->block_count == 0 || !restore_pages(&index->subjects.cells, cut, mapped, size) ||
         !restore_blocks(index, cut, mapped, size) ||
         !restore_names(&index->subjects, cut, mapped, size)) {

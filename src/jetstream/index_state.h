@@ -51,6 +51,7 @@ struct jetstream_index {
     uint64_t log_start;
     uint64_t log_end;
     struct text steps; /* has_steps: what has changed since the last cut (index_steps.h) */
+    struct budget_overhead steps_overhead;
     bool has_steps;
 };
 

@@ -21,35 +21,37 @@ _Static_assert(sizeof(struct step) == 12 && sizeof(struct named) == 28, "layout 
 
 void jetstream_index_steps_start(struct jetstream_index *index)
 {
-    text_clear(&index->steps);
-    index->steps.failed = false;
+    text_deinit(&index->steps);
+    index->steps_overhead.budget = index->budget;
+    budget_overhead_set(&index->steps_overhead, 0);
     index->has_steps = true;
 }
 
 bool jetstream_index_steps_take(struct jetstream_index *index, struct text *out)
 {
     bool is_whole = index->has_steps && !index->steps.failed;
-    if (is_whole && out->size > 0) {
+    if (!is_whole)
+        return false;
+    if (out->size > 0) {
         text_add(out, slice_make(index->steps.data, index->steps.size));
-        text_clear(&index->steps);
-        return !out->failed;
-    }
-    struct text taken = index->steps;
-    if (is_whole) {
+    } else {
+        struct text taken = index->steps;
         index->steps = *out;
         *out = taken;
     }
-    return is_whole;
+    jetstream_index_steps_start(index);
+    return !out->failed;
 }
 
 static void add(struct jetstream_index *index, const void *step, size_t size)
 {
     if (index->steps.size < SIZE_MAX_OF_STEPS) {
         text_add(&index->steps, slice_make(step, size));
-        return;
+    } else {
+        text_deinit(&index->steps);
+        index->has_steps = false;
     }
-    text_deinit(&index->steps);
-    index->has_steps = false;
+    budget_overhead_round(&index->steps_overhead, index->steps.size);
 }
 
 void jetstream_index_steps_add(struct jetstream_index *index,

@@ -265,7 +265,7 @@ static enum err write_runs(struct jetstream_ledger *ledger, bool has_pieces)
         err = jetstream_shelf_write(&ledger->shelf, &part, 1);
         if (!err && !add_run(ledger, &run))
             err = ERR_NO_MEMORY;
-        text_clear(&ledger->fresh[kind]);
+        text_deinit(&ledger->fresh[kind]);
     }
     return err;
 }

@@ -2,7 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/memory.h"
 
+#include <malloc.h>
 #include <stdlib.h>
+
+#define TRIM_SHARE 32 /* of the memory */
 
 void *jetstream_memory_resize(struct budget *budget, void *memory, size_t size_before, size_t size)
 {
@@ -31,4 +34,10 @@ void *jetstream_memory_grow_always(struct budget *budget, void *memory, size_t s
     if (grown && budget)
         budget_charge_always(budget, size - size_before);
     return grown;
+}
+
+void jetstream_memory_trim(const struct budget *budget, size_t used_before)
+{
+    if (used_before > budget_used(budget) + budget->size_max / TRIM_SHARE)
+        (void)malloc_trim(0);
 }

@@ -10,3 +10,6 @@ void *jetstream_memory_resize(struct budget *budget, void *memory, size_t size_b
  * or a removal. NULL: the system has no memory. */
 void *jetstream_memory_grow_always(struct budget *budget, void *memory, size_t size_before,
                                    size_t size);
+/* Returns free heap memory to the kernel if much was released since budget_used() was used_before.
+ */
+void jetstream_memory_trim(const struct budget *budget, size_t used_before);

@@ -16,6 +16,9 @@
 #include "jetstream/stream.h"
 #include "jetstream/stretch.h"
 
+/* Estimated bytes of a consumer's concerns, its lines in /metrics and the overhead of malloc. */
+#define SMALL_PARTS_SIZE 1536
+
 #define LOOK_EVERY 32                  /* steps between two looks at the clock */
 #define RETRY_NS   INT64_C(1000000000) /* the right of who made a consumer may be back */
 
@@ -432,6 +435,8 @@ struct jetstream_outlet *jetstream_outlet_new(struct jetstream_stream *stream,
     outlet->consumer = take_consumer;
     outlet->name = jetstream_consumer_config_of(take_consumer)->name;
     outlet->created_ns = created_ns;
+    outlet->overhead.budget = stream->js->budget;
+    budget_overhead_set(&outlet->overhead, sizeof(*outlet) + SMALL_PARTS_SIZE);
     outlet->wait.ready = message_ready;
     jetstream_consumer_set_reader(take_consumer, read_message, outlet);
     list_init(&outlet->wait.node);
@@ -474,6 +479,7 @@ void jetstream_outlet_close(struct jetstream_outlet *outlet, const char *status)
         stream->js->ack_outlet = NULL;
     tree_remove(&stream->outlets, &outlet->node);
     jetstream_consumer_free(outlet->consumer);
+    budget_overhead_set(&outlet->overhead, 0);
     free(outlet);
     jetstream_stream_unref(stream);
 }

@@ -31,6 +31,7 @@ struct jetstream_outlet {
     struct list hungry;      /* of the stream's hungry outlets */
     struct jetstream_concern *concerns;
     size_t concern_count;
+    struct budget_overhead overhead;
 };
 
 /* A consumer's question whether somebody listens on a subject; arg: its struct jetstream_stream. */

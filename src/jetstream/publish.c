@@ -20,8 +20,9 @@
 #include "jetstream/time.h"
 #include "wire/nats_headers.h"
 
-#define NS_PER_S  INT64_C(1000000000)
-#define INBOX_MIN 64
+#define NS_PER_S        INT64_C(1000000000)
+#define IDS_WAIT_NS_MIN UINT64_C(1000000000)
+#define INBOX_MIN       64
 
 /* --- all that waits --------------------------------------------------------------------------- */
 
@@ -204,6 +205,18 @@ void jetstream_publish_expire(struct jetstream_stream *stream)
     int64_t window_ms = stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
     jetstream_repeats_expire(
         &stream->repeats, window_ms > 0 ? core_wall_ms(stream->js->core) - window_ms : INT64_MAX);
+    /* The ids of an idle stream must not hold memory that other streams need. */
+    struct core *core = stream->js->core;
+    uint64_t wait_ns = MAX((uint64_t)stream->config->duplicate_window_ns / 4, IDS_WAIT_NS_MIN);
+    if (stream->repeats.size > 0 && !core_timer_is_set(&stream->ids_timer))
+        core_timer_set(core, &stream->ids_timer, core_now_ns(core) + wait_ns);
+}
+
+static void expire_ids(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, ids_timer);
+    if (stream->stage == JETSTREAM_STAGE_OPEN)
+        jetstream_publish_expire(stream);
 }
 
 static void publish_run(struct core *core, struct core_task *task)
@@ -231,6 +244,8 @@ static void publish_run(struct core *core, struct core_task *task)
     }
     if (batch)
         jetstream_batch_send(batch);
+    if (stream->repeats.size > 0 && !core_timer_is_set(&stream->ids_timer))
+        jetstream_publish_expire(stream);
     jetstream_account_count(stream);
     stream->inbox_count -= at;
     if (stream->inbox_count == 0)
@@ -428,6 +443,7 @@ void jetstream_publish_refuse_all(struct jetstream_stream *stream,
 void jetstream_publish_init(struct jetstream_stream *stream)
 {
     core_task_init(&stream->publish_task, publish_run);
+    core_timer_init(&stream->ids_timer, expire_ids);
     list_init(&stream->atomics);
     map_init(&stream->fasts, core_random(stream->js->core));
     jetstream_counters_init(stream);
@@ -442,6 +458,7 @@ void jetstream_publish_deinit(struct jetstream_stream *stream)
         release(&stream->inbox[i]);
     }
     core_task_cancel(&stream->publish_task);
+    core_timer_cancel(stream->js->core, &stream->ids_timer);
     jetstream_atomic_close(stream);
     jetstream_fast_close(stream);
     map_deinit(&stream->fasts);

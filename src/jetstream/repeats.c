@@ -14,9 +14,19 @@ struct repeat {
 
 void jetstream_repeats_init(struct jetstream_repeats *repeats, uint64_t seed, struct budget *budget)
 {
-    *repeats = (struct jetstream_repeats){.budget = budget, .last = SLICE_LITERAL("")};
+    *repeats = (struct jetstream_repeats){
+        .budget = budget, .overhead.budget = budget, .last = SLICE_LITERAL("")};
     map_init(&repeats->by_id, seed);
     list_init(&repeats->order);
+}
+
+/* The room for the next checkpoint's copy is reserved in advance. */
+static void count_overhead(struct jetstream_repeats *repeats)
+{
+    repeats->unsaved_size = MIN(repeats->unsaved_size, repeats->size);
+    budget_overhead_round(&repeats->overhead, map_size(&repeats->by_id) +
+                                                  repeats->by_id.count * BUDGET_MALLOC_SIZE +
+                                                  repeats->unsaved_size);
 }
 
 static void repeat_free(struct jetstream_repeats *repeats, struct repeat *repeat)
@@ -25,6 +35,7 @@ static void repeat_free(struct jetstream_repeats *repeats, struct repeat *repeat
     if (map_get(&repeats->by_id, id) == repeat)
         (void)map_remove(&repeats->by_id, id);
     list_remove(&repeat->node);
+    repeats->size -= sizeof(*repeat) + repeat->size;
     if (repeats->budget)
         budget_release(repeats->budget, sizeof(*repeat) + repeat->size);
     free(repeat);
@@ -44,6 +55,7 @@ void jetstream_repeats_deinit(struct jetstream_repeats *repeats)
     list_for_each_safe (node, following, &repeats->order)
         repeat_free(repeats, LIST_ENTRY(node, struct repeat, node));
     map_deinit(&repeats->by_id);
+    count_overhead(repeats);
     forget(&repeats->last);
     forget(&repeats->before);
 }
@@ -94,10 +106,19 @@ enum err jetstream_repeats_add(struct jetstream_repeats *repeats, struct slice i
     list_push_back(&repeats->order, &repeat->node);
     struct slice key = slice_make(repeat->id, repeat->size);
     (void)map_remove(&repeats->by_id, key); /* an older one, whose key would go with it */
-    if (map_put(&repeats->by_id, key, repeat, NULL))
-        return ERR_OK;
-    repeat_free(repeats, repeat);
-    return ERR_NO_MEMORY;
+    repeats->size += size;
+    repeats->unsaved_size += repeats->has_checkpoints ? size : 0;
+    bool is_added = map_put(&repeats->by_id, key, repeat, NULL);
+    if (!is_added)
+        repeat_free(repeats, repeat);
+    count_overhead(repeats);
+    return is_added ? ERR_OK : ERR_NO_MEMORY;
+}
+
+void jetstream_repeats_saved(struct jetstream_repeats *repeats)
+{
+    repeats->unsaved_size = 0;
+    count_overhead(repeats);
 }
 
 bool jetstream_repeats_next(const struct jetstream_repeats *repeats, const void **at,
@@ -124,13 +145,18 @@ const void *jetstream_repeats_from(const struct jetstream_repeats *repeats, uint
 
 void jetstream_repeats_expire(struct jetstream_repeats *repeats, int64_t time_ms)
 {
+    size_t size = repeats->size;
     struct list *node;
     while ((node = list_first(&repeats->order))) {
         struct repeat *repeat = LIST_ENTRY(node, struct repeat, node);
         if (repeat->time_ms >= time_ms)
-            return;
+            break;
         repeat_free(repeats, repeat);
     }
+    if (repeats->size == size)
+        return;
+    map_shrink(&repeats->by_id);
+    count_overhead(repeats);
 }
 
 void jetstream_repeats_undo(struct jetstream_repeats *repeats, uint64_t seq)

@@ -11,6 +11,10 @@ struct jetstream_repeats {
     struct map by_id;  /* struct repeat */
     struct list order; /* oldest first */
     struct budget *budget;
+    struct budget_overhead overhead;
+    size_t size;         /* bytes charged for the ids */
+    size_t unsaved_size; /* of these, bytes that the next checkpoint will copy */
+    bool has_checkpoints;
     struct slice last; /* id of the last message; empty: it had none. Its own memory */
     uint64_t last_seq; /* of the message that has set `last`; 0: none that could be undone */
     /* For an undo: the id that the message before_seq replaced, if that id had expired. */
@@ -36,6 +40,8 @@ bool jetstream_repeats_next(const struct jetstream_repeats *repeats, const void 
                             struct jetstream_repeat *out);
 /* *at for the ids of messages from seq on. */
 const void *jetstream_repeats_from(const struct jetstream_repeats *repeats, uint64_t seq);
+/* A checkpoint has copied all ids. */
+void jetstream_repeats_saved(struct jetstream_repeats *repeats);
 /* Empty: the last message has no id. ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_repeats_set_last(struct jetstream_repeats *repeats, struct slice id);
 /* Forgets ids of messages from seq on, which were not stored; last is what it was before them. */

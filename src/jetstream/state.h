@@ -228,6 +228,8 @@ struct jetstream_stream {
     struct jetstream_checkpoint *checkpoint; /* NULL: none yet */
     uint64_t checkpoint_at;                  /* next_seq from which one may be due */
     struct jetstream_repeats repeats;        /* message ids */
+    struct core_timer ids_timer;             /* expires them while no messages arrive */
+    struct budget_overhead overhead;         /* the stream and its configuration */
     uint64_t next_seq;                       /* of the next message */
     uint64_t durable_seq;                    /* all up to this one are on disk */
     struct list waiting;                     /* struct jetstream_request, until it is open */

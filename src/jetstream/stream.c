@@ -74,6 +74,7 @@ void jetstream_stream_unref(struct jetstream_stream *stream)
     interest_free(stream->concerns);
     jetstream_stream_config_free(stream->config);
     broker_topic_unref(stream->topic);
+    budget_overhead_set(&stream->overhead, 0);
     free(stream->subjects);
     free(stream);
 }
@@ -325,6 +326,7 @@ void jetstream_stream_opened(struct jetstream_stream *stream, enum err err)
     jetstream_index_skip_to(stream->index, stream->next_seq);
     jetstream_prune_limits(stream);
     jetstream_schedules_watch(stream);
+    jetstream_publish_expire(stream);
     jetstream_memo_restore(stream);
     jetstream_damage_check(stream);
     jetstream_release_open(stream);
@@ -528,6 +530,12 @@ static struct jetstream_account *account_of(struct jetstream *js, const struct b
     return account;
 }
 
+static void count_overhead(struct jetstream_stream *stream)
+{
+    /* The topic has the configuration a second time, as text. */
+    budget_overhead_set(&stream->overhead, sizeof(*stream) + 2 * stream->config->arena.size_total);
+}
+
 void jetstream_stream_start(struct jetstream *js, const struct broker_topic *topic)
 {
     struct jetstream_stream *stream = calloc(1, sizeof(*stream));
@@ -560,6 +568,9 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     tree_init(&stream->outlets, jetstream_outlet_compare);
     core_timer_init(&stream->keep_timer, keep_again);
     jetstream_repeats_init(&stream->repeats, core_random(js->core), js->budget);
+    stream->repeats.has_checkpoints = config->storage != JETSTREAM_STORAGE_MEMORY;
+    stream->overhead.budget = js->budget;
+    count_overhead(stream);
     jetstream_publish_init(stream);
     jetstream_limits_init(stream);
     jetstream_release_init(stream);
@@ -590,6 +601,7 @@ void jetstream_stream_changed(struct jetstream_stream *stream, const struct brok
     stream->config = config;
     stream->maker = (struct jetstream_maker){.until_ms = 0};
     stream->name = config->name;
+    count_overhead(stream);
     place_set(stream);
     if (jetstream_stream_subscribe(stream) != ERR_OK)
         log_error(core_logger(js->core), "jetstream",
@@ -605,8 +617,11 @@ void jetstream_stream_changed(struct jetstream_stream *stream, const struct brok
     jetstream_inlet_reconfigured(stream);
     jetstream_stream_config_free(before);
     broker_topic_unref(old);
-    if (stream->stage == JETSTREAM_STAGE_OPEN)
-        jetstream_prune_limits(stream);
+    if (stream->stage != JETSTREAM_STAGE_OPEN)
+        return;
+    jetstream_prune_limits(stream);
+    core_timer_cancel(js->core, &stream->ids_timer); /* the window may be shorter */
+    jetstream_publish_expire(stream);
 }
 
 void jetstream_stream_close(struct jetstream_stream *stream)

@@ -15,6 +15,8 @@ _Static_assert((unsigned)NATS_CONFIG_CONTROL_LINE_MAX <= INTEREST_QUEUE_SIZE_MAX
 
 /* Subscriptions removed between two looks at the clock. */
 #define REMOVED_A_LOOK 256
+/* Subscriptions that a connection gets while the memory is full: requests need an inbox. */
+#define SUBS_AT_MEMORY_LIMIT 16
 
 #define SUBSCRIBE_VIOLATION "Permissions Violation for Subscription to"
 
@@ -23,7 +25,8 @@ static struct nats_sub *sub_new(struct nats_conn *conn, const struct wire_nats_r
     size_t size =
         nats_conn_sub_size(request->sid.size + request->subject.size + request->queue.size);
     struct budget *budget = reactor_budget(core_reactor(conn->home->core));
-    if (!budget_charge(budget, size))
+    if ((conn->subs.count >= SUBS_AT_MEMORY_LIMIT && !budget_admits(budget)) ||
+        !budget_charge(budget, size))
         return NULL;
     struct nats_sub *sub = malloc(size);
     if (!sub) {
@@ -127,8 +130,8 @@ void nats_subs_add(struct nats_conn *conn, const struct wire_nats_request *reque
     enum err err = sub_insert(conn, request);
     if (err == ERR_INVALID)
         nats_conn_fail(conn, NATS_ERROR_INVALID_SUBJECT);
-    else if (err == ERR_NO_MEMORY)
-        nats_conn_end(conn, NATS_REASON_OUT_OF_MEMORY);
+    else if (err == ERR_NO_MEMORY) /* clients know this error and keep their connection */
+        nats_conn_fail(conn, NATS_ERROR_MAX_SUBSCRIPTIONS);
     else if (conn->connect.verbose)
         nats_conn_send(conn, "+OK\r\n");
     if (!err && is_fed(conn, request->subject))

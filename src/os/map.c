@@ -3,6 +3,7 @@
 #include "os/map.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 static bool read_all(struct os *os, int fd, uint8_t *out, size_t size)
 {
@@ -31,4 +32,13 @@ void *os_map(struct os *os, int fd, size_t size)
 void os_map_end(const void *memory, size_t size)
 {
     (void)munmap((void *)(uintptr_t)memory, size);
+}
+
+void os_map_forget(const void *memory, size_t size)
+{
+    uintptr_t mask = (uintptr_t)sysconf(_SC_PAGESIZE) - 1;
+    uintptr_t start = ((uintptr_t)memory + mask) & ~mask;
+    uintptr_t end = ((uintptr_t)memory + size) & ~mask;
+    if (start < end)
+        (void)madvise((void *)start, end - start, MADV_DONTNEED);
 }

@@ -120,7 +120,8 @@ static void add_resources(const struct server_pages *pages, struct text *out)
     struct budget *budget = reactor_budget(reactor);
     uint64_t total, left;
     exposition_gauge(out, "leat_memory_bytes",
-                     "Memory in use by buffers, queues and caches, in bytes.", budget_used(budget));
+                     "Memory in use by buffers, queues and caches, in bytes.",
+                     budget_total(budget));
     exposition_gauge(out, "leat_memory_limit_bytes",
                      "Memory limit for buffers, queues and caches, in bytes.", budget->size_max);
     broker_space(reactor_core(reactor, 0), &total, &left);
@@ -300,7 +301,7 @@ static void add_redpanda_machine(const struct metrics *metrics, struct text *out
     struct server_pages *pages = metrics->pages;
     struct reactor *reactor = pages->options.reactor;
     const struct budget *budget = reactor_budget(reactor);
-    uint64_t used = MIN(budget_used(budget), budget->size_max);
+    uint64_t used = MIN(budget_total(budget), budget->size_max);
     uint64_t total, left;
     broker_space(reactor_core(reactor, 0), &total, &left);
     pages->memory_used_max = MAX(pages->memory_used_max, used);

@@ -300,8 +300,9 @@ static void damage_name(void *arg, struct slice topic, uint32_t partition, int64
                     (int)topic.size, (const char *)topic.data, partition, first, next - 1);
 }
 
-/* Some records are lost; all others are served: a warning, and no reason to end the server. */
-static void add_damage(const struct server_pages *pages, struct text *out)
+/* Lost records and full memory are warnings: the server still serves, and a restart cures neither.
+ */
+static void add_warning(const struct server_pages *pages, struct text *out)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);
     struct damages damages = {.count = 0};
@@ -316,7 +317,10 @@ static void add_damage(const struct server_pages *pages, struct text *out)
         cluster_report_damage(pages->options.cluster, damage_name, &damages);
     if (damages.count > DAMAGE_NAMED_MAX)
         text_add_format(&damages.words, ", and %zu more", damages.count - DAMAGE_NAMED_MAX);
-    if (damages.count > 0) {
+    if (budget_is_full(reactor_budget(pages->options.reactor)))
+        text_add_format(&damages.words, "%sthe memory limit is reached, so new state is refused",
+                        damages.count > 0 ? "; " : "");
+    if (damages.words.size > 0) {
         text_add_text(out, ",\"warning\":");
         text_add_json(out, text_slice(&damages.words));
     }
@@ -331,7 +335,7 @@ static void answer_health(const struct server_pages *pages, int status, const ch
     text_init(&text);
     if (!words) {
         text_add_text(&text, "{\"status\":\"ok\"");
-        add_damage(pages, &text);
+        add_warning(pages, &text);
         text_add_text(&text, "}");
         admin_answer(call, 200, text_slice(&text));
         text_deinit(&text);

@@ -1,0 +1,209 @@
+#!/usr/bin/env python3
+"""`memory` bounds the resident memory for each kind of state, and a full server stays usable."""
+# SPDX-License-Identifier: Apache-2.0
+import hashlib
+import itertools
+import json
+import pathlib
+import re
+import struct
+import unittest
+import urllib.request
+
+from lib import case
+from lib import jetstream
+from lib import leatd
+from lib import raw
+
+MEMORY_BYTES = 48 << 20
+RESIDENT_BYTES_MAX = MEMORY_BYTES * 1.25
+OFFSET_COMMIT, OFFSET_FETCH = 8, 9
+HOUR_NS = 3600 * 10**9
+TIMEOUT_S = 60 * case.SLOWER
+REFUSALS = (10023, 10049)  # insufficient resources; the stream was not created
+
+
+def command(subject, reply, body=b"", head=b""):
+    if head:
+        return b"HPUB %s %s %d %d\r\n%s%s\r\n" % (subject.encode(), reply.encode(), len(head),
+                                                  len(head) + len(body), head, body)
+    return b"PUB %s %s %d\r\n%s\r\n" % (subject.encode(), reply.encode(), len(body), body)
+
+
+def with_id(i, reply):
+    return command("s.a", reply, b"x", b"NATS/1.0\r\nNats-Msg-Id: %0800d\r\n\r\n" % i)
+
+
+class MemoryBound(unittest.TestCase):
+    measure = "VmHWM"
+
+    def setUp(self):
+        self.http_port = leatd.free_port()
+        self.server = jetstream.server(memory=str(MEMORY_BYTES), cores=1,
+                                       config=f'http: "127.0.0.1:{self.http_port}"\n')
+        self.addCleanup(self.server.close)
+        self.server.start()
+        self.client().must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"],
+                                               "duplicate_window": HOUR_NS, "max_consumers": 10**6})
+
+    def client(self):
+        client = jetstream.Client(self.server.nats_port, timeout_s=TIMEOUT_S)
+        self.addCleanup(client.close)
+        return client
+
+    def fill(self, request, at_once, count_max=None):
+        """Sends request(i, reply) until one is refused; returns the number of accepted ones."""
+        client = self.client()
+        sid = client.subscribe("answers")
+        accepted = 0
+        for first in itertools.count(0, at_once):
+            client.send(b"".join(request(i, "answers") for i in range(first, first + at_once)))
+            errors = [client.next(sid).json().get("error") for _ in range(at_once)]
+            accepted += errors.count(None)
+            for error in filter(None, errors):
+                self.assertIn(error["err_code"], REFUSALS, error)
+            if any(errors) or accepted == count_max:
+                break
+        return accepted
+
+    def page(self, name):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/{name}",
+                                    timeout=TIMEOUT_S) as answer:
+            return answer.read().decode()
+
+    def health(self):
+        return json.loads(self.page("healthz"))
+
+    def check_resident(self):
+        if leatd.SANITIZER:
+            return
+        status = pathlib.Path(f"/proc/{self.server.process.pid}/status").read_text(encoding="ascii")
+        size = int(re.search(rf"{self.measure}:\s+(\d+) kB", status)[1]) * 1024
+        self.assertLess(size, RESIDENT_BYTES_MAX)
+
+    def check(self, count, expected):
+        """count(client) finds all that was accepted, before and after a crash and a stop."""
+        for kill in (True, False, None):
+            self.assertEqual(count(self.client()), expected)
+            self.assertEqual(self.health()["status"], "ok")
+            self.check_resident()
+            if kill is not None:
+                self.server.restart(kill=kill)
+        self.client().must("STREAM.DELETE.S")
+
+    @staticmethod
+    def state(name):
+        return lambda client: client.must("STREAM.INFO.S")["state"][name]
+
+    def test_message_ids(self):
+        accepted = self.fill(with_id, 200)
+        self.assertGreater(accepted, 15_000)
+        self.check(self.state("messages"), accepted)
+
+    def test_ids_of_an_idle_stream_expire(self):
+        def used():
+            return int(re.search(r"^leat_memory_bytes (\d+)", self.page("metrics"), re.M)[1])
+
+        config = {"name": "S", "subjects": ["s.>"], "max_consumers": 10**6, "max_msgs": 10}
+        client = self.client()
+        client.must("STREAM.UPDATE.S", {**config, "duplicate_window": HOUR_NS})
+        self.fill(with_id, 200)
+        # The buffers of the requests are free again, which may leave room for more ids.
+        for i in range(10**6, 10**6 + 10_000):
+            if "memory limit" in self.page("healthz"):
+                break
+            client.request("s.a", b"x", [("Nats-Msg-Id", f"{i:0800}")])
+        self.assertIn("memory limit", self.health()["warning"])
+        client.must("STREAM.UPDATE.S", {**config, "duplicate_window": 2 * 10**9})
+        self.assertTrue(case.eventually(lambda: used() < MEMORY_BYTES / 3, TIMEOUT_S, 0.1))
+        self.assertEqual(self.health(), {"status": "ok"})
+
+    def test_subjects(self):
+        def publish(i, reply):
+            return command("s." + hashlib.shake_128(b"%d" % i).hexdigest(100), reply, b"x")
+
+        # Unmodified pages of a mapped checkpoint are part of the kernel's page cache. Checkpoints
+        # free memory, so the server may never be full.
+        self.measure = "RssAnon"
+        accepted = self.fill(publish, 500, 150_000)
+        self.assertGreater(accepted, 40_000)
+        self.check(self.state("num_subjects"), accepted)
+
+    def test_consumers(self):
+        def create(i, reply):
+            config = {"durable_name": f"c{i}", "description": "d" * 4000}
+            return command(f"$JS.API.CONSUMER.CREATE.S.c{i}", reply,
+                           json.dumps({"stream_name": "S", "config": config}).encode())
+
+        accepted = self.fill(create, 100)
+        self.assertGreater(accepted, 3000)
+        self.check(self.state("consumer_count"), accepted)
+
+    def test_streams(self):
+        def create(i, reply):
+            config = {"name": f"S{i}", "description": "d" * 4000}
+            return command(f"$JS.API.STREAM.CREATE.S{i}", reply, json.dumps(config).encode())
+
+        accepted = self.fill(create, 50)
+        self.assertGreater(accepted, 500)
+        self.check(lambda client: client.must("INFO")["streams"], accepted + 1)
+
+    def test_topics(self):
+        with raw.Client(self.server.port, TIMEOUT_S) as client:
+            for first in itertools.count(0, 100):
+                topics = [raw.string(f"t{i}") + struct.pack(">ihii", 4, 1, 0, 0)
+                          for i in range(first, first + 100)]
+                client.call(raw.CREATE_TOPICS, 2, raw.array(topics) + struct.pack(">ib", 60000, 0))
+                if client.create_topic(f"u{first}")[0] != 0:
+                    break
+            self.assertEqual(client.delete_topic("t0"), 0)
+        self.check(self.state("messages"), 0)
+
+    def test_groups(self):
+        def name(i):
+            return raw.string(f"{i:02000}")
+
+        def commit(i):
+            offsets = raw.array([struct.pack(">iq", 0, 7) + raw.string("")])
+            return (name(i) + struct.pack(">i", -1) + raw.string("")
+                    + struct.pack(">q", -1) + raw.array([raw.string("t") + offsets]))
+
+        clients = [raw.Client(self.server.port, TIMEOUT_S) for _ in range(100)]
+        for client in clients:
+            self.addCleanup(client.close)
+        clients[0].create_topic("t")
+        accepted = []
+        for first in itertools.count(0, len(clients)):
+            for i, client in enumerate(clients):
+                client.send(OFFSET_COMMIT, 2, commit(first + i))
+            codes = [client.receive()[1].data[-2:] for client in clients]
+            accepted += [first + i for i, code in enumerate(codes) if code == bytes(2)]
+            if any("memory limit reached" in line for line in self.server.lines):
+                break
+        self.assertGreater(len(accepted), 3000)
+
+        def has_offset(client, i):
+            answer = client.call(OFFSET_FETCH, 1, name(i) + raw.array(
+                [raw.string("t") + raw.array([struct.pack(">i", 0)])]))
+            return answer.data.endswith(struct.pack(">q", 7) + raw.string("") + bytes(2))
+
+        def count(_):
+            # The sample is large enough to load every partition of the offsets topic.
+            with raw.Client(self.server.port, TIMEOUT_S) as client:
+                return sum(has_offset(client, i) for i in accepted[-500:])
+
+        self.check(count, 500)
+
+    def test_subscriptions(self):
+        client = self.client()
+        for first in itertools.count(0, 200):
+            client.send(b"".join(b"SUB a.%0200d %d\r\n" % (i, i) for i in range(first, first + 200))
+                        + b"PING\r\n")
+            if (line := client.spoken()) != b"PONG":
+                break
+        self.assertEqual(line, b"-ERR 'maximum subscriptions exceeded'")
+        self.check(self.state("messages"), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
