@@ -65,12 +65,18 @@ static bool has_limits(const struct jetstream_stream_config *config)
 {
     return config->max_msgs > 0 || config->max_bytes > 0 || config->max_age_ns > 0 ||
            config->max_msgs_per_subject > 0 || config->allow_ttl || config->allow_rollup ||
-           config->retention == JETSTREAM_RETENTION_INTEREST;
+           config->retention == JETSTREAM_RETENTION_INTEREST ||
+           config->storage == JETSTREAM_STORAGE_MEMORY;
 }
 
 static bool must_check_records(const struct jetstream_stream_config *config)
 {
     return has_limits(config) && !accepts_removal(config);
+}
+
+static bool sets_sequences(const struct jetstream_stream_config *config)
+{
+    return config->mirror || config->first_seq > 1;
 }
 
 static void refuse(const struct jetstream_adopt_options *options, const char *why,
@@ -94,7 +100,10 @@ static void scan_end(struct scan *scan, enum err err)
         free(subject);
     map_deinit(&scan->subjects);
     budget_release(scan->js->budget, scan->charged);
-    if (scan->has_transaction)
+    if (scan->end > 0 && sets_sequences(scan->options.config))
+        refuse(&scan->options, "it has offsets of its own", "",
+               "a mirror or a stream with first_seq needs a new name");
+    else if (scan->has_transaction)
         refuse(&scan->options, "it has an open transaction", "", "try again when that has ended");
     else if (scan->limit)
         refuse(&scan->options, "records of it would be removed by ", scan->limit, remedy);
@@ -133,6 +142,8 @@ static const char *find_limit(const struct scan *scan, const struct record *reco
     jetstream_asked_read(header, &asked);
     if (config->retention == JETSTREAM_RETENTION_INTEREST)
         return "interest retention";
+    if (config->storage == JETSTREAM_STORAGE_MEMORY)
+        return "memory storage at the next restart";
     if (config->max_msgs > 0 && scan->count > config->max_msgs)
         return "max_msgs";
     if (config->max_bytes > 0 && scan->size > config->max_bytes)
@@ -152,11 +163,8 @@ static enum err scan_record(struct scan *scan, const struct record *record)
     enum err err = jetstream_record_read(&scan->place, is_ours, record, &scan->js->scratch, &parts);
     if (err)
         return err;
-    size_t subject_size = parts.subject.size, header_size = parts.header.size;
     scan->count++;
-    scan->size += config->storage == JETSTREAM_STORAGE_MEMORY
-                      ? jetstream_index_size_memory(subject_size, header_size, parts.payload.size)
-                      : jetstream_index_size(subject_size, header_size, parts.payload.size);
+    scan->size += jetstream_index_size(parts.subject.size, parts.header.size, parts.payload.size);
     scan->limit = find_limit(scan, record, parts.header);
     if (scan->limit || config->max_msgs_per_subject <= 0)
         return ERR_OK;

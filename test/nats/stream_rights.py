@@ -128,6 +128,18 @@ class PermissionsTest(RightsCase):
                 self.assertNotIn("error", self.create(
                     admin, other, metadata={"leat.adopt": "true"}, **{limit: removes}))
 
+    def test_adoption_with_memory_storage_must_be_asked_for(self):
+        admin, name = self.dial(), self.topic()
+        self.assert_refused(self.create(admin, name, storage="memory"), "memory", "leat.adopt")
+        self.assertNotIn("error", self.create(admin, name, storage="memory",
+                                              metadata={"leat.adopt": "true"}))
+
+    def test_a_topic_with_records_cannot_take_other_sequences(self):
+        admin, origin = self.dial(), self.topic()
+        self.create(admin, origin)
+        for config in ({"mirror": {"name": origin}, "subjects": []}, {"first_seq": 100}):
+            self.assert_refused(self.create(admin, self.topic(), **config), "offsets of its own")
+
     def test_adoption_reads_the_whole_topic(self):
         name, kafka = self.topic(), self.kafka()
         for _ in range(4):
