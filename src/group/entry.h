@@ -82,7 +82,7 @@ void group_coordinator_diag(struct broker_call *call, const char *kind, struct s
 struct group_entry *group_entry_new(struct group_partition *partition, struct slice id);
 /* The same for a stored group, which is also accepted while the budget is full. */
 struct group_entry *group_entry_restore(struct group_partition *partition, struct slice id);
-/* Tells the budget the size of the entry's tables. */
+/* Updates the overhead that the budget counts for the tables of the entry. */
 void group_entry_count_overhead(struct group_entry *entry);
 /* Call after every change of an entry: sets its timer, or frees the entry if unused. */
 void group_entry_settle(struct group_entry *entry);

@@ -23,11 +23,12 @@
 #define MESSAGES_DUE 50000 /* since the last checkpoint */
 #define STEPS_FEW    ((size_t)3 << 20) /* bytes: a start makes them again in a moment */
 #define STEPS_MANY   ((size_t)8 << 20) /* new pieces are worth what they cost */
-#define NEWS_SHARE   32 /* of the memory: so many bytes of ids and steps make a checkpoint due */
-#define RUNS_MAX     512
-#define PAUSE_NS     UINT64_C(250000000)   /* between two checkpoints */
-#define IDLE_NS      UINT64_C(5000000000)  /* a stream at rest gets one, however few the news */
-#define RETRY_NS     UINT64_C(60000000000) /* after an error */
+/* A checkpoint is due when new ids and steps exceed this fraction of the memory. */
+#define NEWS_SHARE 32
+#define RUNS_MAX   512
+#define PAUSE_NS   UINT64_C(250000000)   /* between two checkpoints */
+#define IDLE_NS    UINT64_C(5000000000)  /* a stream at rest gets one, however few the news */
+#define RETRY_NS   UINT64_C(60000000000) /* after an error */
 
 /* --- life ------------------------------------------------------------------------------------- */
 

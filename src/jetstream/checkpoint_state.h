@@ -29,7 +29,7 @@ struct jetstream_checkpoint {
     uint64_t proof_seq; /* while loading: this message must be in the log; 0: it was there */
     struct text lives;  /* struct jetstream_life, since the last cut */
     bool has_lost_lives;
-    struct budget_overhead overhead; /* the texts of the ledger */
+    struct budget_overhead overhead; /* counts the ledger's buffers */
     uint32_t removals_first;         /* number of the first record that counts (removals.h) */
     uint32_t removals_next;
     uint32_t cut_removals;
