@@ -61,9 +61,7 @@ static bool answer_alone(struct nats_core *home, const struct exchange_letter *l
     return is_taken;
 }
 
-/* Clients choose reply and delivery subjects. What the server sends there must not count as a
- * request or an acknowledgement, because nobody's rights were checked for it. */
-static bool is_for_jetstream(struct slice to)
+bool nats_answer_is_barred(struct slice to)
 {
     return to.size > 8 && to.data[0] == '$' &&
            (memcmp(to.data, "$JS.API.", 8) == 0 || memcmp(to.data, "$JS.ACK.", 8) == 0);
@@ -71,7 +69,7 @@ static bool is_for_jetstream(struct slice to)
 
 bool nats_answer_letter(struct nats_answers *answers, const struct exchange_letter *letter)
 {
-    if (!letter->is_request && is_for_jetstream(letter->to))
+    if (!letter->is_request && nats_answer_is_barred(letter->to))
         return false;
     size_t size = letter->header.size + letter->payload.size;
     bool is_plain = letter->account == 0 && letter->header.size == 0 && letter->payload.data &&
@@ -87,7 +85,8 @@ bool nats_answer_letter(struct nats_answers *answers, const struct exchange_lett
     uint8_t *at = start;
     struct nats_message message = {.account = letter->account,
                                    .header_size = (uint32_t)letter->header.size,
-                                   .is_last = letter->is_last};
+                                   .is_last = letter->is_last,
+                                   .is_unchecked = !letter->is_request};
     struct slice to = put(&at, letter->to);
     message.to = letter->subject.data ? to : SLICE_NULL;
     message.subject = letter->subject.data ? put(&at, letter->subject) : to;

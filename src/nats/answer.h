@@ -14,6 +14,9 @@ struct nats_answers {
     uint32_t used;
 };
 
+/* Whether the subject is that of a JetStream request or acknowledgement. Clients choose reply and
+ * delivery subjects, so no answer or delivery may go there: nobody's rights were checked for it. */
+bool nats_answer_is_barred(struct slice to);
 /* Sends a service's message. False: nobody wants it. */
 bool nats_answer_letter(struct nats_answers *answers, const struct exchange_letter *letter);
 /* If memory is lacking or json has failed, the message counts as dropped. */

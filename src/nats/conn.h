@@ -158,6 +158,7 @@ struct nats_message {
     bool names_client;        /* its Nats-Request-Info is the server's */
     bool is_last;             /* no more answers to the same request follow */
     bool is_forwarded;        /* a service of another account gets the request, too */
+    bool is_unchecked;        /* the server's own: no import makes a JetStream request of it */
     uint8_t hops;             /* cores whose members of the group had just left */
     uint32_t mandate_size;    /* of who publishes, behind the payload's "\r\n"; 0: nobody asks */
 };

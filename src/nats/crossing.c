@@ -15,6 +15,7 @@
 #include <strings.h>
 
 #include "base/subject.h"
+#include "nats/answer.h"
 #include "nats/events.h"
 #include "nats/guard.h"
 #include "nats/maker.h"
@@ -61,8 +62,8 @@ struct changes {
     struct slice subject; /* whose subscribers get it */
     struct slice reply;
     struct slice info;    /* for the header Nats-Request-Info; null: that one stays */
-    struct slice mandate; /* for WIRE_NATS_MANDATE; null: there is none */
-    struct slice behind;  /* the same for services alone; null: there is none */
+    struct slice mandate; /* for WIRE_NATS_MANDATE, which a schedule stores; null: none */
+    struct slice behind;  /* the mandate for services, behind the client's bytes; null: none */
     uint32_t account;
 };
 
@@ -74,14 +75,10 @@ static bool begins_with(struct slice line, const char *name)
            strncasecmp((const char *)line.data, name, strlen(name)) == 0;
 }
 
-/* The headers without those that only the server writes, then its own. Another account is not
- * traced. */
-static void add_headers(struct text *out, const struct nats_message *message,
-                        const struct changes *changes)
+/* Adds the lines, except for empty ones and those that only the server writes. */
+static void add_lines(struct text *out, struct slice rest, const struct nats_message *message,
+                      const struct changes *changes)
 {
-    struct slice rest = slice_make(buf_range_slice(message->payload).data, message->header_size);
-    if (rest.size == 0)
-        text_add_text(out, "NATS/1.0\r\n");
     while (rest.size > 0) {
         const uint8_t *end = memmem(rest.data, rest.size, "\r\n", 2);
         size_t size = end ? (size_t)(end - rest.data) + 2 : rest.size;
@@ -92,6 +89,30 @@ static void add_headers(struct text *out, const struct nats_message *message,
             text_add(out, line);
         rest = slice_make(rest.data + size, rest.size - size);
     }
+}
+
+/* The size of the block up to the first line that is no field, where a reader stops. */
+static size_t fields_size(struct slice block)
+{
+    struct wire_nats_headers headers;
+    struct wire_nats_header header;
+    if (wire_nats_headers_start(block, &headers) != ERR_OK)
+        return block.size; /* nothing of it is read */
+    while (wire_nats_headers_next(&headers, &header))
+        continue;
+    return block.size - headers.rest.size;
+}
+
+/* The client's headers and the server's own, which stand before any malformed line so that it
+ * cannot hide them. Another account is not traced. */
+static void add_headers(struct text *out, const struct nats_message *message,
+                        const struct changes *changes)
+{
+    struct slice block = slice_make(buf_range_slice(message->payload).data, message->header_size);
+    size_t size = fields_size(block);
+    if (block.size == 0)
+        text_add_text(out, "NATS/1.0\r\n");
+    add_lines(out, slice_make(block.data, size), message, changes);
     const struct {
         const char *name;
         struct slice value;
@@ -106,6 +127,7 @@ static void add_headers(struct text *out, const struct nats_message *message,
             text_add(out, own[i].value);
             text_add_text(out, "\r\n");
         }
+    add_lines(out, slice_make(block.data + size, block.size - size), message, changes);
     text_add_text(out, "\r\n");
 }
 
@@ -306,12 +328,16 @@ static void request_add(struct nats_core *home, const struct nats_message *messa
 
 bool nats_crossing_asker(struct nats_core *home, uint32_t *account, struct slice *subject)
 {
-    const struct request *request = request_find(home, *account, *subject);
-    if (request) {
+    const struct request *request;
+    bool is_found = false;
+    /* The publisher's core cannot look into a request that it has sent to core 0, so the origin of
+     * the next one in a chain of imports is that request. */
+    while ((request = request_find(home, *account, *subject)) != NULL) {
         *account = request->origin;
         *subject = request->origin_reply;
+        is_found = true;
     }
-    return request != NULL;
+    return is_found;
 }
 
 /* Clients cannot name such a reply subject, so it comes from a consumer. */
@@ -330,6 +356,10 @@ static bool send_answer(struct nats_core *home, struct nats_message *message)
     struct request *request = request_find(home, message->account, to);
     if (!request)
         return false;
+    if (nats_answer_is_barred(request->reply)) {
+        request_free(home, request);
+        return false;
+    }
     struct changes changes = {
         .subject = request->reply,
         .reply = is_ack(message->reply) ? message->reply : SLICE_NULL,
@@ -407,7 +437,9 @@ static bool cross(struct nats_core *home, struct nats_message *message,
         write_asker(message->publisher, crossing, depth, is_shared, &asker);
         changes.info = text_slice(&asker);
     }
-    if (crossing->is_service && message->reply.data && !is_ack(message->reply) && !is_traced_only) {
+    bool is_barred = message->is_unchecked && nats_answer_is_barred(changes.subject);
+    if (crossing->is_service && message->reply.data && !is_ack(message->reply) && !is_traced_only &&
+        !is_barred) {
         request_add(home, message, crossing, changes.subject, &reply);
         changes.reply = reply.size > 0 ? text_slice(&reply) : SLICE_NULL;
     }
@@ -418,7 +450,7 @@ static bool cross(struct nats_core *home, struct nats_message *message,
                          changes.subject);
     if (subject.failed || asker.failed || reply.failed) {
         metric_add(&home->counters.dropped, 1);
-    } else if (!is_taken && copy(home, message, &changes, &copied)) {
+    } else if (!is_taken && !is_barred && copy(home, message, &changes, &copied)) {
         bool goes_on = crossing->is_service && depth < NATS_REACH_DEPTH_MAX;
         copied.is_forwarded =
             goes_on && is_requested_elsewhere(crossing->to->crossings, changes.subject);
@@ -534,7 +566,7 @@ bool nats_crossing_introduce(struct nats_conn *conn, const struct wire_nats_requ
     struct changes changes = {.subject = message.subject,
                               .reply = message.reply,
                               .info = text_slice(&client),
-                              .mandate = has_mandate ? text_slice(&mandate) : SLICE_NULL,
+                              .behind = has_mandate ? text_slice(&mandate) : SLICE_NULL,
                               .account = message.account};
     bool is_copied = !client.failed && !mandate.failed && copy(home, &message, &changes, &copied);
     copied.trace = home->trace;

@@ -9,6 +9,7 @@
 #include "broker/mandate.h"
 #include "broker/tenant.h"
 #include "nats/bound.h"
+#include "nats/mapping.h"
 #include "nats/state.h"
 #include "nats/streams.h"
 #include "wire/nats_json.h"
@@ -208,6 +209,26 @@ bool nats_guard_publishes(struct nats_conn *conn, struct slice subject)
 
 /* --- what the server writes for a client ------------------------------------------------------ */
 
+static bool may_write(struct nats_conn *conn, struct slice subject)
+{
+    return behind(subject, "$JS.").data ? is_jetstream_allowed(conn, subject)
+                                        : is_subject_allowed(conn, subject, SECURITY_ACL_WRITE);
+}
+
+bool nats_guard_directs(struct nats_conn *conn, struct slice subject)
+{
+    if (!nats_guard_is_bound(conn))
+        return true;
+    /* Mappings apply if another client publishes there, and not if the server does. */
+    struct text mapped;
+    text_init(&mapped);
+    (void)nats_mapping_find(conn->home, conn->mappings, subject, &mapped);
+    bool is_fine = !mapped.failed && may_write(conn, subject) &&
+                   (mapped.size == 0 || may_write(conn, text_slice(&mapped)));
+    text_deinit(&mapped);
+    return is_fine;
+}
+
 /* Where a consumer would deliver that the client may not write to; null: nowhere. Names of members
  * count in any case, and the last one of a name: none may be such a subject. */
 static struct slice find_delivery(struct nats_conn *conn, struct slice body, struct arena *arena)
@@ -281,12 +302,10 @@ static struct slice find_refused(struct nats_conn *conn, struct slice subject, s
 
 struct slice nats_guard_answer(struct nats_conn *conn, const struct wire_nats_request *request)
 {
-    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
     struct slice subject = request->subject;
     bool is_service = subject.size > 0 && subject.data[0] == '$';
     if (request->reply.data && !behind(request->reply, "_INBOX.").data &&
-        (is_service || topic_for(conn, subject, memory).data) &&
-        !is_subject_allowed(conn, request->reply, SECURITY_ACL_WRITE))
+        !nats_guard_directs(conn, request->reply))
         return request->reply;
     if (!is_service)
         return SLICE_NULL;

@@ -13,9 +13,11 @@ bool nats_guard_delivers(struct nats_conn *conn, const struct nats_message *mess
 /* Whether the answer to this JetStream request shows only the streams that the client may describe.
  * Such a request must carry the client's mandate. */
 bool nats_guard_filters(const struct nats_conn *conn, struct slice subject);
-/* The server itself answers requests of JetStream and messages to topics, and delivers what
- * consumers read. Where that would write to a topic to which the client may not: the subject; else
- * null. */
+/* Whether the client may have an answer or a trace event sent to the subject. Such a message does
+ * not carry the client's mandate, so the client needs the rights to publish there itself. */
+bool nats_guard_directs(struct nats_conn *conn, struct slice subject);
+/* Services and the server answer requests, and the server delivers what consumers read. Where that
+ * would write to a topic to which the client may not: the subject; else null. */
 struct slice nats_guard_answer(struct nats_conn *conn, const struct wire_nats_request *request);
 /* Whether ACLs say what the client may do with topics and streams: in an account, once it has some.
  */

@@ -183,6 +183,7 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
     message.names_client = false;
     message.is_last = false;
     message.is_forwarded = false;
+    message.is_unchecked = false;
     message.hops = 0;
     message.mandate_size = 0;
     if (!must_vouch)

@@ -12,6 +12,7 @@
 #include "base/subject.h"
 #include "interest/exchange.h"
 #include "nats/answer.h"
+#include "nats/guard.h"
 #include "nats/report.h"
 #include "nats/service.h"
 #include "wire/nats_headers.h"
@@ -222,6 +223,10 @@ static bool whole_new(struct nats_conn *conn, const struct wire_nats_request *re
         return true;
     if (!nats_publish_is_permitted(conn, to))
         return false;
+    if (!nats_guard_directs(conn, to)) {
+        nats_conn_fail_subject(conn, "Permissions Violation for Publish to", to, SLICE_NULL, "");
+        return false;
+    }
     struct whole *whole = malloc(sizeof(*whole) + to.size);
     if (!whole)
         return true;

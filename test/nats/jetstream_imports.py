@@ -73,7 +73,7 @@ class Imports(jetstream.StreamCase):
         return sid
 
     def test_pull_and_acknowledge(self):
-        clients = [self.user("b") for _ in range(6)]  # some of them are on the other core
+        clients = [self.user("b") for _ in range(6)]
         self.stream("PULL", ["x", "y"] * len(clients))
         self.consumer("PULL")
         for client in clients:
