@@ -25,7 +25,7 @@ enum admin_rule {
     ADMIN_TREE = 1,  /* the page answers for the paths below its own too */
     ADMIN_KNOWN = 2, /* it is told who asks; where users log in, they do so here */
     ADMIN_LOCAL = 4, /* a caller without a login must be on this machine or a trusted network */
-    ADMIN_OPEN = 8,  /* anybody may ask; a page that is neither open nor known is refused */
+    ADMIN_OPEN = 8,  /* open to all clients; a page that is neither open nor known is refused */
 };
 
 /* What requests to a page do, for the audit log: of answers with status 2xx it tells that something

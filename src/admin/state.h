@@ -54,7 +54,7 @@ void admin_call_gone(struct admin_call *call);
 
 /* Whether a browser may send this: a page of another server must not change anything here. */
 bool admin_origin_is_own(const struct admin_http_request *request);
-/* Whether the client is on this machine or in one of the networks, and has asked for a host that no
- * other server's page can have. */
+/* Whether the client is on this machine or in one of the networks, and has requested a host name
+ * that a page from another server cannot have. */
 bool admin_origin_is_trusted(const struct admin_http_request *request,
                              const struct sockaddr_storage *peer, struct slice networks);

@@ -330,7 +330,7 @@ struct broker_read {
     bool want_memory;
     const struct broker_replica *replica; /* reads all that is durable here, and has what lies
                                              before offset; NULL: a client */
-    int64_t replica_start;                /* where that replica's log starts; -1: it does not say */
+    int64_t replica_start;                /* that replica's log start offset; -1: not reported */
     bool read_committed; /* Kafka's isolation level: reads end at the last stable offset, and
                        store.aborted lists the aborted transactions in the range by first offset */
     /* out */
@@ -357,7 +357,7 @@ struct broker_watch {
     struct broker_call call; /* done: fired, or disarmed with ERR_CANCELLED */
     int64_t offset;
     bool read_committed;
-    bool is_replica;  /* what is durable is visible */
+    bool is_replica;  /* all durable records are visible */
     uint64_t version; /* of a read; also fires when the partition has another. 0: any version */
     bool armed;       /* on the origin core: done is pending */
     /* private to the broker */

@@ -42,7 +42,7 @@ struct cluster_image;
 struct text;
 bool broker_guard_adopt(void *arg, const struct cluster_image *image);
 /* For an import: appends the key of the fact whose value is this AccessControlEntryRecord.
- * ERR_INVALID, with words: Leat does not accept the ACL. */
+ * Returns ERR_INVALID and a message if Leat does not accept the ACL. */
 NODISCARD enum err broker_guard_import(struct slice record, struct text *out_key,
                                        struct diag *diag);
 /* Whether all cores have them. */

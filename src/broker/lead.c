@@ -90,7 +90,7 @@ static struct broker_trim *trim_of(struct list *node)
     return CONTAINER_OF(LIST_ENTRY(node, struct broker_call, node), struct broker_trim, call);
 }
 
-/* Ends those that all live replicas have followed, and those that have waited long enough. */
+/* Completes the trims that all live replicas have applied, and those that have timed out. */
 static void trims_look(struct broker_lead *lead)
 {
     if (list_empty(&lead->trims))

@@ -361,7 +361,7 @@ struct cluster_changes {
     uint64_t seen;     /* cluster_image_topic_changes() */
     uint64_t defaults; /* cluster_defaults.serial */
     struct list led;   /* topics of partitions that this node leads, or does not any more */
-    bool has_missed;   /* one of them, for want of memory: all are looked at */
+    bool has_missed;   /* an allocation for that list failed, so all topics are checked */
     bool is_beginning; /* the first ones are being made known */
 };
 

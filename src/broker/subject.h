@@ -49,7 +49,7 @@ struct broker_subject_place {
 
 /* The records of a key-value bucket, the stream KV_<bucket>, have keys without the first two tokens
  * of their subjects. Writes "$KV.<bucket>." to out (BROKER_SUBJECT_BUCKET_SIZE_MAX bytes) and
- * returns it; null: the stream is no bucket. */
+ * returns it, or null if the stream is not a bucket. */
 struct slice broker_subject_bucket(struct slice stream, uint8_t *out);
 
 /* Whether the filters match the literal subject. Never for reserved subjects or the view's. */

@@ -23,7 +23,7 @@ struct slice broker_tenant_plain(const struct security_principal *principal, str
 /* Whether the topic is of the user's account, and none that only JetStream knows. The server itself
  * has all. */
 bool broker_tenant_has_topic(const struct security_principal *principal, struct slice stored);
-/* Tells the core whether the server has accounts other than $G and the system account. */
+/* Records on the core whether the server has accounts other than $G and the system account. */
 void broker_tenant_announce(struct core *core, bool has_tenants);
 /* Whether the topic is an internal one with records about tenants, and the user is not of the
  * system account. Only an authorizer can let such a user read it. */

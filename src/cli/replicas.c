@@ -98,7 +98,7 @@ static void setting_take(struct status *status, size_t at, struct slice name, st
         status->places[at + i].in_sync_min = value;
 }
 
-/* min.insync.replicas is 1 where a server does not say it. */
+/* min.insync.replicas is taken as 1 if a server does not report it. */
 static void settings_ask(struct status *status)
 {
     struct slice keys[] = {SLICE_LITERAL("min.insync.replicas"),

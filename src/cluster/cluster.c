@@ -137,7 +137,7 @@ static void described(void *arg, const void *message, const char *why)
                  why);
     else if (response->error_code != CLUSTER_CODE_NONE)
         diag_set(&refusal,
-                 "the controller does not say which cluster it is: error %d%s; set leat.cluster.id "
+                 "the controller did not report the cluster id: error %d%s; set leat.cluster.id "
                  "to the cluster's id",
                  response->error_code, describe_need(response->error_code));
     else if (response->cluster_id.size == 0 || response->cluster_id.size > CLUSTER_ID_SIZE_MAX)
@@ -437,7 +437,7 @@ static bool leads_open(struct cluster *cluster, const struct cluster_between *be
     return cluster->leads && cluster->folders && mails_open(cluster, between);
 }
 
-/* What keeps this node's replicas up to date. */
+/* The components that keep this node's replicas up to date. */
 static bool followers_open(struct cluster *cluster, const struct cluster_between *between)
 {
     const struct cluster_options *options = &cluster->options;

@@ -49,7 +49,7 @@ struct cluster_options {
     /* The same for client quotas. NULL: they are not enforced. */
     bool (*adopt_quotas)(struct core *core, const struct cluster_image *image);
     /* The effective settings of a topic's logs: the topic's own, then this broker's, then those of
-     * all brokers, then the file's. On core 0. False: no memory. */
+     * all brokers, then the file's. Runs on core 0. Returns false if memory runs out. */
     bool (*log_config)(void *arg, const struct cluster_image *image, struct slice topic,
                        struct store_log_config *out);
     void *log_config_arg;

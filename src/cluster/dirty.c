@@ -33,7 +33,7 @@ static void topic_add(struct cluster_dirty *dirty, const struct cluster_image *i
         if (!list_empty(&entry->here))
             cluster_dirty_add(dirty, &(struct store_log_key){
                                          *topic, (uint32_t)cluster_image_partition_index(entry)});
-    /* Several settings of one large topic must not cost more than a look at all partitions. */
+    /* Several settings of one large topic must not cost more than a scan of all partitions. */
     dirty->is_all |= dirty->count > 2 * cluster_image_here(image);
 }
 

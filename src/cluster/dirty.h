@@ -1,11 +1,11 @@
-// The partitions of this node that the next update must look at, so that it skips all others.
+// The set of this node's partitions that the next update must process. It skips all others.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "cluster/image.h"
 #include "store/store.h"
 
-/* All zeros is the empty set. A key may occur more than once. */
+/* A zeroed struct is the empty set. A key may occur more than once. */
 struct cluster_dirty {
     bool is_all; /* every partition; keys do not matter then */
     struct store_log_key *keys;
@@ -13,9 +13,9 @@ struct cluster_dirty {
     size_t capacity;
 };
 
-/* Leaves the empty set. */
+/* The set is empty afterwards. */
 void cluster_dirty_deinit(struct cluster_dirty *dirty);
-/* Without memory the set becomes that of all partitions. */
+/* If memory runs out, the set is widened to all partitions. */
 void cluster_dirty_add(struct cluster_dirty *dirty, const struct store_log_key *key);
 /* Adds the partitions that have changed since cluster_image_here_changes() was `since`, or all if
  * that was too long ago or in another image. */
@@ -33,5 +33,5 @@ struct cluster_dirty_walk {
 };
 void cluster_dirty_walk_begin(const struct cluster_dirty *dirty, const struct cluster_image *image,
                               struct cluster_dirty_walk *walk);
-/* Valid until the next call; NULL: no more, and the walk is over. */
+/* The result is valid until the next call. NULL means that the walk has ended. */
 const struct kafka_partition_record *cluster_dirty_walk_next(struct cluster_dirty_walk *walk);

@@ -27,7 +27,7 @@ struct cluster_folders {
     struct kafka_assign_replicas_to_dirs_request request;
     struct kafka_assign_replicas_to_dirs_request_directory directories[2]; /* lost, this one */
     struct kafka_elect_leaders_request election;
-    struct arena arena;   /* of the request under way */
+    struct arena arena;   /* for the request in flight */
     uint64_t full_ns;     /* when the disk was full last; 0: never */
     uint64_t out_changes; /* of cluster_marks, at the last look */
     bool is_full;

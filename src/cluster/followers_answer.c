@@ -1,4 +1,4 @@
-// Applies a leader's answers: appends records as they are, and truncates copies that have diverged.
+// Applies a leader's answers: appends records unchanged, and truncates replicas that have diverged.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -222,7 +222,7 @@ static void ahead_judge(struct cluster_follower *follower, struct cluster_replic
     follower->is_ahead = true;
 }
 
-/* Why waiting does not help against the error; NULL: it may. */
+/* Returns the reason why a retry cannot resolve the error, or NULL if it might. */
 static const char *lasting_reason(int16_t code)
 {
     switch (code) {
@@ -314,7 +314,7 @@ static void records_take(struct cluster_follower *follower, struct cluster_repli
              (long long)part->end, err_text(err));
 }
 
-/* Whether the replica is still as it was when the leader was asked. */
+/* Whether the replica is unchanged since the request was sent to the leader. */
 static bool is_current(const struct cluster_follower *follower, const struct follower_part *part,
                        const struct cluster_replica *replica)
 {
@@ -348,7 +348,7 @@ static void partition_take(struct cluster_follower *follower, struct follower_pa
         refusal_take(follower, replica, partition->error_code);
         return;
     }
-    /* Within a session the leader is silent as long as nothing is missing. */
+    /* Within a session the leader omits a partition for which it has nothing new. */
     bool was_whole =
         follower->session_epoch > 0 && replica->leader_end >= 0 && replica->leader_end <= part->end;
     if (was_whole || partition->high_watermark <= part->end)
@@ -372,7 +372,7 @@ static void turn_end(struct cluster_follower *follower, uint64_t wait_ms)
         cluster_followers_go_on(follower, wait_ms);
 }
 
-/* The leader has lost or evicted the session, which is no failure. */
+/* The leader has lost or evicted the session, which is not a failure. */
 static bool is_session_lost(const struct cluster_follower *follower,
                             const struct kafka_fetch_response *response)
 {

@@ -18,10 +18,10 @@ enum follower_purpose {
 /* A partition that is fetched from the leader. It may outlive its replica. */
 struct follower_part {
     struct store_log_key key;
-    struct list due_node;                      /* the next Fetch must look at it */
-    struct kafka_fetch_request_partition sent; /* what the leader's session has */
-    enum follower_purpose purpose;             /* of sent */
-    int64_t end;                               /* of the replica's log at that time */
+    struct list due_node;                      /* the next Fetch must check it */
+    struct kafka_fetch_request_partition sent; /* the state in the leader's fetch session */
+    enum follower_purpose purpose;             /* the purpose of `sent` */
+    int64_t end;                               /* the replica's log end offset at that time */
     bool is_in_session;
     bool is_outdated; /* an answer was not applied, and the leader repeats it only for a partition
                          that leaves the session and is added again */
@@ -33,11 +33,11 @@ struct cluster_follower {
     int32_t leader;
     struct cluster_channel *channel;
     struct core_timer timer;
-    struct arena arena; /* of the request under way */
+    struct arena arena; /* for the request in flight */
     struct map parts;   /* by key */
     struct list due;    /* parts that are not in the session, or may have changed */
     size_t session_count;
-    int32_t session_id;    /* 0: the leader has given none */
+    int32_t session_id;    /* 0: the leader has not assigned one */
     int32_t session_epoch; /* of the next Fetch; 0: it names all partitions */
     unsigned under_way;    /* appends and cuts of this turn */
     size_t unsynced_bytes; /* of the appends */
@@ -62,10 +62,10 @@ struct cluster_followers {
 void cluster_followers_go_on(struct cluster_follower *follower, uint64_t wait_ms);
 /* Whether the next Fetch can begin. */
 bool cluster_followers_is_free(const struct cluster_follower *follower);
-/* Whether the replica is this follower's to fetch. replica may be NULL. */
+/* Whether this follower fetches the replica. replica may be NULL. */
 bool cluster_followers_owns(const struct cluster_follower *follower,
                             const struct cluster_replica *replica);
-/* Makes the next Fetch look at the partition. NULL: the follower has no such part. */
+/* Marks the partition for the next Fetch. Returns NULL if the follower has no such part. */
 struct follower_part *cluster_followers_part_due(struct cluster_follower *follower,
                                                  const struct store_log_key *key);
 /* The next Fetch names all partitions and opens a new session. */

@@ -25,7 +25,7 @@ struct cluster_group {
     struct slice state;                 /* Stable, Empty, ... */
     int64_t member_count;               /* -1: not known */
     struct cluster_group_topic *topics; /* that members subscribe to, perhaps repeated */
-    bool has_places;                    /* false: its coordinator does not say them */
+    bool has_places;                    /* false: its coordinator does not report offsets */
     struct cluster_group_place *places;
     size_t place_count;
 };

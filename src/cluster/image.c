@@ -91,7 +91,7 @@ void cluster_image_here_note(struct cluster_image *image, const struct uuid *top
         (struct cluster_image_change){topic ? *topic : (struct uuid){{0}}, partition};
 }
 
-/* Whether a ring whose counter stands at `next` still has the change. */
+/* Whether the ring buffer still holds the change when its counter is `next`. */
 static bool is_kept(uint64_t change, uint64_t next)
 {
     uint64_t first = next & ~(uint64_t)UINT32_MAX; /* of this image */

@@ -104,7 +104,7 @@ const struct cluster_entry *cluster_image_setting_first(const struct cluster_ima
                                                         enum cluster_resource type,
                                                         struct slice resource);
 const struct cluster_entry *cluster_image_setting_next(const struct cluster_entry *entry);
-/* The settings of all brokers, or with is_own those of the node of cluster_image_watch(). */
+/* The cluster-wide settings; with is_own, those of the node given to cluster_image_watch(). */
 const struct cluster_entry *cluster_image_default_first(const struct cluster_image *image,
                                                         bool is_own);
 /* Another number after each change of these settings. */
@@ -116,7 +116,7 @@ struct cluster_image_change {
     struct uuid topic; /* zero: the change concerns all topics */
     int32_t partition; /* -1: all of the topic */
 };
-/* One of these changes. False: it is forgotten, or of another image. */
+/* Looks up one change. Returns false if it is no longer kept or belongs to another image. */
 NODISCARD bool cluster_image_here_changed(const struct cluster_image *image, uint64_t change,
                                           struct cluster_image_change *out);
 /* Another number after each change of an ACL. */

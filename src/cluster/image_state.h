@@ -29,7 +29,7 @@ struct cluster_image {
     struct arena arena; /* of one change */
 };
 
-/* Counts one of cluster_image_here_changes(). topic NULL: all topics. */
+/* Records a change for cluster_image_here_changes(). A NULL topic means all topics. */
 void cluster_image_here_note(struct cluster_image *image, const struct uuid *topic,
                              int32_t partition);
 /* Begins a key; the caller appends its parts to image->key. */

@@ -98,8 +98,8 @@ static void end_take(struct cluster_lead *lead, struct cluster_moment at)
     lead->end = at.end;
 }
 
-/* Up to date at a time: it asked for what the log did not have yet at its Fetch before. A replica
- * that goes back below the high watermark has lost records, and nobody waits for it. */
+/* A replica was caught up at its previous Fetch if it now fetches from the log end of that time.
+ * One that goes back below the high watermark has lost records; the leader does not wait for it. */
 void cluster_lead_fetched(struct cluster_lead *lead, struct cluster_peer *peer, int64_t offset,
                           struct cluster_moment at)
 {

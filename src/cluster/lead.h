@@ -12,7 +12,7 @@
 struct cluster_peer {
     int32_t id;
     int64_t end;           /* offset of its last Fetch: it has all below; -1: none came yet */
-    int64_t start;         /* of its log, as it said with it; -1: not known */
+    int64_t start;         /* its log start offset in that Fetch; -1: not known */
     int64_t broker_epoch;  /* that it said with it */
     uint64_t caught_up_ns; /* when it had all that there was */
     int64_t then_end;      /* where the log ended at its last Fetch, */

@@ -354,8 +354,8 @@ static void lead_refresh(struct cluster_leads *leads, struct cluster_replica *re
     (void)cluster_lead_advance(replica->lead, moment_of(leads, replica));
 }
 
-/* This copy knows the high watermark of its last Fetch, or the one that was stored before a
- * restart: the replicas in sync tell the rest. */
+/* This replica knows the high watermark of its last Fetch, or the one that was stored before a
+ * restart. The Fetch requests of the in-sync replicas advance it from there. */
 static bool lead_begin(struct cluster_leads *leads, struct cluster_replica *replica)
 {
     int64_t end = store_log_durable(replica->log);

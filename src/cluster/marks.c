@@ -6,7 +6,7 @@
 //    1 is_cut u8         14 damage first i64
 //    2 epoch i32         22 damage next i64
 // epoch is the leader epoch of the record below high. The log may be truncated and written again
-// before the fact is replaced; a start therefore trusts the mark only within that epoch.
+// before the fact is replaced; the mark is therefore trusted only within that epoch.
 #include "cluster/marks.h"
 
 #include "cluster/replicas.h"
@@ -52,7 +52,7 @@ void cluster_marks_forget(struct cluster_replica *replica)
     fact_put(replica, SLICE_NULL, NULL, NULL);
 }
 
-/* Facts become durable in order, so the last one reports for all. */
+/* Facts become durable in order, so the completion of the last one covers all of them. */
 void cluster_marks_flush(struct cluster_marks *marks, store_done_fn done, void *arg)
 {
     struct cluster_replica *last = NULL;

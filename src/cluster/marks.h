@@ -1,4 +1,4 @@
-// What a restart must know about a replica besides its log: the high watermark and any damage.
+// The persistent state of a replica other than its log: the high watermark and any damage.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -18,7 +18,7 @@ struct cluster_mark {
     int64_t high;               /* the records below it are known to be committed in the cluster */
     struct cluster_span damage; /* contains all known damage */
     bool is_cut; /* a repair has truncated the log, and the replica has not caught up yet */
-    bool is_damage_found;    /* since the start, not only by an earlier run */
+    bool is_damage_found;    /* found by this process, not only by an earlier run */
     bool is_damage_reported; /* in the server's log */
     struct list unsaved_node;
     struct list damaged_node;
@@ -32,7 +32,7 @@ struct cluster_marks {
     struct list unsaved; /* replicas whose marks have changed */
     struct list damaged; /* replicas with damage or a repair; repairs.c removes them */
     struct core_timer timer;
-    void (*on_damage)(void *arg); /* NULL: nobody repairs */
+    void (*on_damage)(void *arg); /* NULL if damage is not repaired */
     void *damage_arg;
     uint64_t out_changes; /* grows when cluster_repair.is_out of a replica changes */
 };

@@ -18,7 +18,7 @@
 
 #define NS_PER_MS          UINT64_C(1000000)
 #define LOOK_MS            250
-#define LEAVE_MS           10000 /* while a replica in sync probes, producers wait for it */
+#define LEAVE_MS           10000 /* producers wait for an in-sync replica while it probes */
 #define REST_MS            10000 /* doubles with each failure */
 #define REST_DOUBLINGS_MAX 8u
 #define HOPELESS_FAILURES  2
@@ -30,7 +30,7 @@ struct cluster_repairs {
     struct core_task task;
 };
 
-/* What the metadata says about a replica. */
+/* The state of a replica according to the metadata. */
 struct standing {
     struct slice topic;
     int32_t leader;
@@ -151,7 +151,7 @@ static void work_begin(struct cluster_replica *replica)
     replica->under_way++;
 }
 
-/* The repairs may be gone by now. */
+/* The cluster_repairs may have been freed by now. */
 static void work_end(struct cluster_replica *replica)
 {
     replica->repair.step = CLUSTER_REPAIR_NONE;
@@ -253,7 +253,7 @@ static void report(struct cluster_repairs *repairs, struct cluster_replica *repl
     mark->is_damage_reported = true;
     bool has_caught_up =
         replica->leader_end >= 0 && store_log_durable(replica->log) >= replica->leader_end;
-    /* After an unclean election this log is all that the partition has. */
+    /* After an unclean election this log is the partition's only source of records. */
     if (!mark->is_cut || !(has_caught_up || (standing->is_leader && standing->others == 0)))
         return;
     mark->is_cut = false;

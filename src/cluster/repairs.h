@@ -12,8 +12,8 @@ struct cluster_replicas;
 
 enum cluster_repair_step {
     CLUSTER_REPAIR_NONE,
-    CLUSTER_REPAIR_PROBE,    /* the leader's log is read from the damage on, and nothing is kept */
-    CLUSTER_REPAIR_VERIFIED, /* the leader has all; the replica waits until it cannot be elected */
+    CLUSTER_REPAIR_PROBE,    /* the leader's log is read from the damage onward and discarded */
+    CLUSTER_REPAIR_VERIFIED, /* the probe succeeded; the replica waits until it cannot be elected */
     CLUSTER_REPAIR_BUSY,     /* the log is being read or truncated */
 };
 
@@ -22,7 +22,7 @@ struct cluster_repair {
     enum cluster_repair_step step;
     int32_t leader_epoch; /* of the probe */
     int64_t from;         /* where the probe began */
-    int64_t offset;       /* how far it has come */
+    int64_t offset;       /* the offset that the probe has reached */
     uint64_t deadline_ns; /* for the controllers to take the replica out of the in-sync replicas */
     uint64_t rest_ns;     /* no attempt begins before this time */
     unsigned failures;    /* probes in a row that the leader could not serve */
@@ -44,7 +44,7 @@ struct cluster_repairs_options {
 struct cluster_repairs *cluster_repairs_new(const struct cluster_repairs_options *options);
 void cluster_repairs_free(struct cluster_repairs *repairs); /* NULL is allowed */
 
-/* Takes the leader's answer to a probe. False: the records are damaged. */
+/* Processes the leader's answer to a probe. Returns false if the records are damaged. */
 bool cluster_repairs_probed(struct cluster_replica *replica, struct slice records, int64_t high);
 /* Ends a probe without a repair. is_damaged: the leader cannot read the records either. */
 void cluster_repairs_give_up(struct cluster_replica *replica, bool is_damaged);

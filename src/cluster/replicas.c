@@ -25,11 +25,11 @@ struct cluster_replicas {
     struct map map;
     void (*on_change)(void *arg);
     void *arg;
-    struct core_task task;      /* tells of a change, outside the call that makes it */
-    struct core_timer timer;    /* tells it later */
+    struct core_task task;      /* reports a change, outside the call that makes it */
+    struct core_timer timer;    /* reports it after a delay */
     int64_t epoch;              /* of cluster_replicas_epoch() */
-    int64_t epoch_next;         /* on its way to the disk, */
-    unsigned epoch_puts;        /* with so many before it */
+    int64_t epoch_next;         /* the epoch that is being stored */
+    unsigned epoch_puts;        /* the number of epoch writes in progress */
     struct cluster_dirty dirty; /* replicas that have changed since the last update */
     bool has_left_over;
     struct cluster_arrivals arrivals;
@@ -381,7 +381,7 @@ void cluster_replicas_update(struct cluster_replicas *replicas, const struct clu
     cluster_dirty_walk_begin(dirty, image, &walk);
     while ((partition = cluster_dirty_walk_next(&walk)))
         partition_take(replicas, image, partition);
-    /* A partition that could not be read, for want of memory, is no reason to delete a copy. */
+    /* A replica is not deleted because an allocation failed while its partition was read. */
     if (walk.all.has_failed)
         cluster_replicas_again(replicas);
     position = 0;

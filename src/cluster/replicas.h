@@ -38,7 +38,7 @@ struct cluster_replica {
     int16_t refusal;               /* Kafka's error code in the leader's last answer */
     uint64_t retry_ns;             /* nothing is asked before */
     unsigned refusals;             /* of the leader, one after another */
-    int64_t leader_end;            /* the high watermark that the leader told; -1: none yet */
+    int64_t leader_end;            /* the leader's reported high watermark; -1: none yet */
     uint64_t whole_ns;             /* when nothing that the leader had was missing; 0: never yet */
     enum err err;                  /* of the last try */
     /* cluster/leads.c */
@@ -62,8 +62,8 @@ typedef bool (*cluster_log_config_fn)(void *arg, const struct cluster_image *ima
                                       struct slice topic, struct store_log_config *out);
 void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
                                 void *arg);
-/* Begins and ends copies as the image says. The image is complete. may_end: it is also known to be
- * newer than any image of an earlier run; otherwise copies that it does not name stay. dirty: the
+/* Creates and removes replicas to match the image, which is complete. may_end: it is known to be
+ * newer than any image of an earlier run; otherwise replicas that it omits are kept. dirty: the
  * partitions whose metadata has changed; the call adds those whose replicas have changed. */
 void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
                              bool may_end, struct cluster_dirty *dirty);

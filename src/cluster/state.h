@@ -48,10 +48,10 @@ struct cluster {
     struct cluster_inquiries *inquiries;               /* likewise */
     uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */
     uint64_t topic_changes; /* likewise */
-    const struct cluster_image *image_adopted; /* whose ACLs are in force, */
+    const struct cluster_image *image_adopted; /* the image whose ACLs are applied */
     uint64_t acl_changes;                      /* likewise */
-    uint64_t quota_changes;    /* cluster_image_quota_changes() of the quotas in force */
-    struct list creations;     /* cluster/create.c: of topics, under way */
+    uint64_t quota_changes;    /* cluster_image_quota_changes() of the applied quotas */
+    struct list creations;     /* cluster/create.c: topic creations in progress */
     struct diag creation_told; /* why the last one failed; empty: it did not */
     struct cluster_producer_ids producer_ids;
     struct kafka_describe_cluster_request request;
@@ -65,10 +65,10 @@ struct cluster {
     unsigned refusals_told; /* enum refusal, or'ed */
     bool is_observing;
     bool is_unconfirmed; /* no controller has accepted the cluster's id of the options yet */
-    bool is_cordon_told; /* the log has said that the controllers ignore the cordon */
+    bool is_cordon_told; /* the warning that the controllers ignore the cordon was logged */
     bool is_leaving;
     bool has_stopped; /* the metadata cannot be followed any more */
-    bool lacks_acls;  /* the cluster's newest ACLs are not in force */
+    bool lacks_acls;  /* the cluster's newest ACLs have not been applied */
     bool has_failed;  /* a log that this node led */
     bool is_assigned; /* replicas are assigned to this node */
     char name[16];

@@ -14,8 +14,8 @@
 #define PATH_SIZE_MAX 4800
 #define KEEP_MS       INT64_C(86400000)
 #define CHECK_NS      UINT64_C(1000000000)
-#define REMOVALS_MAX  256 /* of one job: reads of clients use the same helpers */
-/* Strays go while less than 5% of the disk, and less than 8 GiB, is free: before appends stop. */
+#define REMOVALS_MAX  256 /* per job, because client reads use the same helper threads */
+/* Strays are deleted while free space is below both 5% and 8 GiB, which is before appends stop. */
 #define FREE_SHARE     20
 #define FREE_BYTES_MAX (UINT64_C(8) << 30)
 
@@ -25,8 +25,8 @@ struct cluster_strays {
     struct core_timer timer;
     struct core_work work;
     bool is_working;
-    bool is_freed; /* while the helper works */
-    /* The helper owns these fields while it works. */
+    bool is_freed; /* freed while the helper thread was working */
+    /* The helper thread owns these fields while it works. */
     bool is_full;
     int64_t now_ms;
     int64_t due_ms; /* no folder expires earlier */
@@ -42,7 +42,7 @@ struct names {
     size_t capacity;
 };
 
-/* Without memory the name is left for the next listing. */
+/* If memory runs out, the name is left for the next listing. */
 static void name_add(void *arg, const char *name, bool is_directory)
 {
     struct names *names = arg;
@@ -61,7 +61,7 @@ static void name_add(void *arg, const char *name, bool is_directory)
         names->items[names->count++] = (const char *)copy.data;
 }
 
-/* INT64_MAX: the name is not that of a stray replica. */
+/* Returns INT64_MAX if the name is not that of a stray replica. */
 static int64_t time_of(const char *name)
 {
     const char *dot = strrchr(name, '.');

@@ -35,7 +35,7 @@ struct scan {
     int64_t end; /* of the log when the scan began; -1: not known yet */
     int64_t count;
     int64_t size;
-    const char *limit;    /* the first one that would remove a record; NULL: none */
+    const char *limit;    /* the first limit that would remove a record, or NULL */
     bool has_transaction; /* an open one, which would keep the stream from loading */
 };
 

@@ -104,7 +104,7 @@ NODISCARD bool jetstream_consumer_unpin(struct jetstream_consumer *consumer, str
 /* The consumer is being deleted or closed: every waiting request gets a status, such as
  * "409 Consumer Deleted". */
 void jetstream_consumer_end(struct jetstream_consumer *consumer, const char *status);
-/* The server stops: drops every waiting request, and calls tell with its status. */
+/* At shutdown, drops every waiting request and calls `tell` with its status. */
 void jetstream_consumer_dismiss(struct jetstream_consumer *consumer,
                                 void (*tell)(void *arg, struct slice reply, struct slice header),
                                 void *arg);

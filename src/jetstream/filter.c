@@ -28,7 +28,7 @@ enum {
     SUBJECTS_FEW = 32768,
     /* Messages that are looked at ahead of a reader. */
     RUN_MAX = 64,
-    /* So many texts with wildcards are tried one by one. */
+    /* Up to this number of filters with wildcards are tested one by one. */
     TEXTS_FEW = 4,
     /* Branches that a search has postponed; each halves the texts that it continues with. */
     BRANCHES_MAX = 64,

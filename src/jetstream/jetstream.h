@@ -26,7 +26,7 @@ struct jetstream_options {
 
 /* On core 0, after broker_open() and before the reactor runs. */
 NODISCARD enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out);
-/* Core 0, before connections are closed: tells waiting pull requests that the server stops. */
+/* Reports the shutdown to waiting pull requests. Call on core 0 before connections are closed. */
 void jetstream_dismiss(struct jetstream *js);
 /* Core 0. Makes the state of consumers durable and refuses what comes later; then calls done.
  * Before broker_drain(). */

@@ -142,7 +142,7 @@ static uint64_t add_accounts(const struct jetstream *js, struct sums *sums)
     return count;
 }
 
-/* Dashboards divide by the maximum, so the capacity stands in for a limit that is not set. */
+/* Dashboards divide by the maximum, so the capacity is reported if no limit is set. */
 static uint64_t memory_max(const struct jetstream *js)
 {
     int64_t limit = js->options.memory_size_max;

@@ -40,7 +40,7 @@ bool jetstream_stream_config_is_name(struct slice name)
     return name.size > 0;
 }
 
-/* What only STREAM.CREATE and STREAM.RESTORE demand. */
+/* The checks that apply only to STREAM.CREATE and STREAM.RESTORE. */
 static bool check_new(const struct jetstream_stream_config *config,
                       enum jetstream_stream_action action, struct jetstream_fault *fault)
 {

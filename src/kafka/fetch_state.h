@@ -65,8 +65,8 @@ struct fetch {
     void (*done)(struct kafka_request *request);
 };
 
-/* Takes the partitions of the session again, since some have stopped resting. Without memory the
- * fetch keeps those that it has. Nothing is read or watched during the call. */
+/* Reloads the session's partitions because some have stopped resting. If memory runs out, the
+ * fetch keeps its current ones. Nothing is read or watched during the call. */
 void kafka_fetch_refill(struct fetch *fetch);
 /* Reads all partitions, waits until there is enough or the time is over, then calls done once:
  * perhaps inside this call. */

@@ -52,7 +52,7 @@ struct kafka_session {
     size_t count; /* of both */
     size_t resting_count;
     struct broker_replica replica; /* that fetches; id -1: a consumer */
-    void (*on_wake)(void *arg);    /* a partition has stopped resting; NULL: nobody waits */
+    void (*on_wake)(void *arg);    /* a partition has stopped resting; NULL: no fetch waits */
     void *wake_arg;
     bool has_woken; /* that has happened since the fetch took its partitions */
     size_t charged; /* of the budget */

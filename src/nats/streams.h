@@ -13,6 +13,6 @@ struct nats_streams *nats_streams_new(struct nats_core *home);
 void nats_streams_free(struct nats_streams *streams);
 /* The stored topic name of the stream that takes messages on the subject; null: there is none.
  * account is a result of broker_account_prefix(). If memory ran out, the result is a name on which
- * nobody has rights. Reserved subjects, such as inboxes, belong to no stream. */
+ * no user has rights. Reserved subjects, such as inboxes, belong to no stream. */
 struct slice nats_streams_find(struct nats_streams *streams, struct slice account,
                                struct slice subject);

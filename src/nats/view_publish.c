@@ -343,8 +343,8 @@ static bool is_stream_denied(const struct nats_conn *conn, const struct broker_t
     return topic->note && topic->binding;
 }
 
-/* The subject of a key in a bucket; null: the topic is no bucket, or the key makes no bound
- * subject. memory: BROKER_SUBJECT_SIZE_MAX bytes. */
+/* Returns the subject of a key in a bucket, or null if the topic is not a bucket or the key does
+ * not form a bound subject. memory has BROKER_SUBJECT_SIZE_MAX bytes. */
 static struct slice key_subject(const struct broker_subject_place *place,
                                 const struct broker_topic *topic, struct slice key, uint8_t *memory)
 {

@@ -17,8 +17,8 @@ struct sending {
     struct nats_core *home;
     struct nats_reader *reader;
     struct broker_subject_place place;
-    struct slice bucket; /* what the subjects of its keys begin with; null: it is no bucket */
-    struct buf *buf;     /* several small messages lie in one */
+    struct slice bucket; /* the subject prefix of its keys; null if it is not a bucket */
+    struct buf *buf;     /* several small messages share one buffer */
     uint32_t used;
     size_t size;
     bool view_is_wanted;

@@ -37,8 +37,8 @@ struct query_decode {
 };
 
 void query_decode_deinit(struct query_decode *decode);
-/* The record's value, unless a schema reads it; then its JSON, in scratch. The record may be one
- * of query_skim_record(). */
+/* Returns the record's value or, if a schema decodes it, its JSON in scratch. The record may come
+ * from query_skim_record(). */
 struct slice query_decode_value(struct query_decode *decode, const struct record *record,
                                 struct text *scratch);
 /* The value's JSON with the name of the type in place of each date or timestamp. Null: no schema

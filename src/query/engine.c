@@ -282,7 +282,7 @@ static enum err make_column(struct query_engine *engine, struct slice name, int 
     return err;
 }
 
-/* What is missing becomes a table or a column. Other errors are the query's. */
+/* Creates the table or column that SQLite reports as missing. Other errors fail the query. */
 static enum err make_missing(struct query_engine *engine, int result)
 {
     static const char missing[] = "no such table: ";

@@ -53,6 +53,6 @@ struct query_wanted {
     size_t count;
     size_t hint; /* the one likely to come next */
 };
-/* Sets values; stops as soon as it has all. A member of the field's spelling is preferred to one
- * that differs in case. False: out of memory. */
+/* Sets values, and stops when all are found. A member with the field's exact spelling is preferred
+ * to one that differs in case. Returns false if memory runs out. */
 NODISCARD bool query_fields_extract(struct query_wanted *wanted, struct slice value);

@@ -33,7 +33,7 @@ void schemas_decode_bytes_write(struct text *out, struct slice bytes);
 void schemas_decode_double_write(struct text *out, double number);
 void schemas_decode_float_write(struct text *out, float number);
 /* Writes unscaled / 10^scale as a number with all its digits. unscaled is big-endian, in two's
- * complement. One of more than SCHEMAS_DECODE_DECIMAL_SIZE_MAX bytes is written as bytes, because
+ * complement. A value over SCHEMAS_DECODE_DECIMAL_SIZE_MAX bytes is written as bytes, because
  * the cost of the conversion is quadratic. */
 #define SCHEMAS_DECODE_DECIMAL_SIZE_MAX 1024
 void schemas_decode_decimal_write(struct text *out, struct slice unscaled, int32_t scale);

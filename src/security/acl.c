@@ -279,7 +279,7 @@ static void masks_add(struct security_acl_set *set, struct masks *masks,
         struct host *host = &set->hosts[set->host_count];
         *host = (struct host){.next = masks->hosts};
         if (!security_acl_address(acl->host, host->address))
-            return; /* a name or a network matches nobody */
+            return; /* a host name or a network matches no client */
         masks->hosts = set->host_count++;
         allow = &host->allow;
         deny = &host->deny;

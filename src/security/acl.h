@@ -63,8 +63,8 @@ struct security_acl {
 /* Whether it can be enforced. ERR_INVALID with words. */
 NODISCARD enum err security_acl_check(const struct security_acl *acl, struct diag *diag);
 /* Only the part of that check which a set needs, for ACLs that a controller has accepted: a host
- * that is no address matches nobody. A set also needs names of at most UINT16_MAX bytes, and
- * prefixes of at least one. */
+ * that is not an address matches no client. A set also needs names of at most UINT16_MAX bytes,
+ * and prefixes of at least one byte. */
 NODISCARD enum err security_acl_check_kinds(const struct security_acl *acl, struct diag *diag);
 
 /* Which operations Kafka asks for with resources of the kind: bit n is operation n, without ALL. */

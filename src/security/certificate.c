@@ -269,7 +269,7 @@ static struct slice trim(struct slice part)
     return slice_make(part.data, end);
 }
 
-/* Cuts at separators without a backslash; 0: this is no name. A name writes zero bytes as "\00". */
+/* Splits at unescaped separators; returns 0 for an invalid name. Names escape NUL as "\00". */
 static size_t cut(struct slice name, char separator, struct slice parts[PARTS_MAX])
 {
     size_t count = 0, begin = 0;

@@ -36,8 +36,8 @@ void security_certificate_form(const struct ssl_st *ssl, enum security_certifica
  * address, which is given as text. Null: the address will do, or no better name is known. The
  * result is valid as long as the session. */
 struct slice security_certificate_host(const struct ssl_st *ssl, const char *address);
-/* Two distinguished names with the same parts in the same order, however they are escaped and
- * spaced. False for what is no such name. */
+/* Whether two distinguished names have the same parts in the same order, regardless of escaping
+ * and spacing. Returns false if either is not a distinguished name. */
 bool security_certificate_is_equal(struct slice a, struct slice b);
 /* The same with the parts in any order. A part counts as often as it is there. */
 bool security_certificate_is_same(struct slice a, struct slice b);

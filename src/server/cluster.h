@@ -24,7 +24,7 @@ NODISCARD enum err server_cluster_open(const struct server_options *options,
  * an empty folder, and after it. */
 NODISCARD enum err server_cluster_mark(const struct server_options *options, bool is_open,
                                        struct diag *diag);
-/* What a file without leat.cluster.member was taken for; NULL: there is nothing to say. */
+/* Returns a notice of how a file without leat.cluster.member was interpreted, or NULL. */
 const char *server_cluster_notice(const struct server_settings *settings);
 /* cluster NULL: done is called at once; else as cluster_leave(). */
 void server_cluster_leave(struct cluster *cluster, void (*done)(void *arg), void *arg);

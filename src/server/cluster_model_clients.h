@@ -61,7 +61,7 @@ struct clients {
     int64_t (*start_of)(void *arg, int32_t partition); /* the greatest of all replicas */
     void *arg;
     bool is_compacted; /* the topic: readers find gaps */
-    bool is_over;      /* nobody begins anything */
+    bool is_over;      /* clients start no new operations */
     uint64_t acked_count;
     uint64_t read_count;
 };

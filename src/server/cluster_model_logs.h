@@ -51,8 +51,8 @@ static inline void survivor_note(void *arg, int64_t offset, uint64_t record)
            map_put_u64(&survivors->last, key_of(record), (void *)(uintptr_t)(offset + 1), NULL));
 }
 
-/* Each record that anybody was told of is in the log, unless a later one has its key. Returns how
- * many records the log has. */
+/* Checks that each record reported to a client is in the log, unless a later one has its key.
+ * Returns the number of records in the log. */
 static inline uint64_t survivors_check(struct clients *clients, int32_t partition, struct slice log)
 {
     struct survivors survivors = {.clients = clients, .partition = partition};

@@ -1,4 +1,4 @@
-// Puts the client quotas of a cluster's metadata in force on this node.
+// Applies the client quotas of a cluster's metadata to this node.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

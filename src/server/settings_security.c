@@ -342,7 +342,7 @@ enum err server_settings_security_tls(struct server_settings *settings,
     return read_all(&walk, tls);
 }
 
-/* Only an empty value turns the check off, so server_settings_security_get() cannot tell. */
+/* Only an empty value turns the check off, and server_settings_security_get() cannot detect one. */
 static bool skips_host_check(struct server_settings *settings, const char *listener)
 {
     const struct server_settings_secret *found = NULL;

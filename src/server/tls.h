@@ -25,7 +25,7 @@ enum server_tls_staples {
 };
 
 struct server_tls {
-    const char *name;      /* of the listener or the block, for what is said about it */
+    const char *name;      /* of the listener or the block, for use in messages */
     bool is_outgoing;      /* as in struct security_tls_options */
     bool skips_host_check; /* likewise */
     struct server_tls_key *keys;

@@ -59,7 +59,7 @@ static enum err side_open(struct catalogue_pair *pair, enum catalogue_role role)
     if (fd < 0)
         return fd == -ENOENT ? ERR_OK : err_from_errno(-fd);
     side->fd = fd;
-    /* what only the cache of a killed process has must be durable before anybody acts on it */
+    /* Data that a killed process left in the page cache must be durable before it is used. */
     if (pair->os->ops->fdatasync(pair->os, fd) < 0)
         return ERR_IO;
     enum err err = journal_scan_start(&side->scan, fd, pair->name.number, magics);

@@ -3,7 +3,7 @@
 //
 // A segment takes part when it is sealed and when a published checkpoint covers it: a replay then
 // writes nothing into it. In a replica it must also lie below the high watermark. A log that is
-// closed is judged by the numbers of its checkpoint, so that looking at many costs little.
+// closed is judged by the numbers of its checkpoint, so that checking many is cheap.
 #include <stdlib.h>
 
 #include "store/compact_run.h"

@@ -371,7 +371,7 @@ void store_log_set_aside(struct store_log *take_log, store_done_fn done, void *a
                             .purpose = LOG_MOVES, .keeps_files = true, .done = done, .arg = arg});
 }
 
-/* The checkpoint is made, or none is possible. */
+/* The checkpoint has been written, or none is possible. */
 static void set_aside_continue(struct store_log *log)
 {
     log->quiet.is_awaited = false;

@@ -11,7 +11,7 @@ struct log_retention {
     bool is_due;           /* retention woke the log */
     unsigned unlink_count; /* jobs that remove files */
     int64_t oldest_ms;     /* greatest timestamp of the oldest segment; -1: not known */
-    int64_t high;          /* a replica's high watermark; INT64_MAX: the log is no replica */
+    int64_t high;          /* a replica's high watermark; INT64_MAX: the log is not a replica */
 };
 
 /* Retention on the log's turn, also of a closed log. */

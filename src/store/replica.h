@@ -1,4 +1,4 @@
-// What the store offers for logs that are replicas of a cluster's partitions.
+// The store's operations on logs that are replicas of a cluster's partitions.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
