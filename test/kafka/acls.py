@@ -230,10 +230,11 @@ class AclTest(case.ServerCase):
         self.assertIsNone(self.ask("alice", "STREAM.CREATE.tasks", stream))
         self.assertNotIn("error", self.ask("admin", "STREAM.CREATE.tasks", stream))
         self.addCleanup(self.admin.delete_topics, ["tasks"])
-        for name in ("STREAM.INFO.tasks", "STREAM.MSG.GET.tasks", "STREAM.NAMES", "INFO",
-                     "CONSUMER.CREATE.tasks", "CONSUMER.MSG.NEXT.tasks.C", "STREAM.PURGE.tasks",
-                     "STREAM.DELETE.tasks"):
+        for name in ("STREAM.INFO.tasks", "STREAM.MSG.GET.tasks", "CONSUMER.CREATE.tasks",
+                     "CONSUMER.MSG.NEXT.tasks.C", "STREAM.PURGE.tasks", "STREAM.DELETE.tasks"):
             self.assertIsNone(self.ask("alice", name), name)
+        self.assertEqual(self.ask("alice", "STREAM.NAMES")["total"], 0)
+        self.assertEqual(self.ask("alice", "INFO")["streams"], 0)
         self.admin.create_acls([acl("alice", READ, "tasks")])
         self.assertNotIn("error", self.ask("alice", "STREAM.INFO.tasks"))
         self.assertIn("error", self.ask("alice", "STREAM.MSG.GET.tasks", '{"seq":1}'))
