@@ -164,6 +164,7 @@ static void test_chunked_bodies(void **state)
     struct world *world = *state;
     ask(world, CHUNKED HEAD "2\r\nhe\r\n3;a=b\r\nllo\r\n0\r\nA: b\r\n\r\n",
         "POST  hello ANONYMOUS");
+    ask(world, CHUNKED HEAD "1\t;a\r\nb\r\n0\r\n\r\n", "POST  b ANONYMOUS");
     ask(world, CHUNKED "Expect: 100-continue\r\n" HEAD "3\r\na", "HTTP/1.1 100 Continue\r\n\r\n");
     ask(world, "bc\r\n0\r\n\r\n", "POST  abc ANONYMOUS");
     ask(world, CHUNKED HEAD "0\r\n\r\nGET /echo/next HTTP/1.1\r\n" HEAD, "GET /next  ANONYMOUS");
@@ -215,6 +216,14 @@ static void test_refused(void **state)
         {CHUNKED HEAD "186a1\r\n", "413"},
         {CHUNKED HEAD "x\r\n", "400"},
         {CHUNKED HEAD "1\r\nab\r\n", "400"},
+        {CHUNKED HEAD "1;a\nb\r\n", "400"},
+        {CHUNKED HEAD "1 zz\r\n", "400"},
+        {CHUNKED HEAD "0\r\n\nGET /echo HTTP/1.1\r\n" HEAD, "400"},
+        {CHUNKED HEAD "0\r\nA: b\nc\r\n\r\n", "400"},
+        {"POST /echo HTTP/1.1\r\nContent-Length: 0\r\nContent-Length: 1\r\n" HEAD "a", "400"},
+        {"GET /echo HTTP/1.1\r\nHost: localhost\r\n" HEAD, "400"},
+        {"GET /echo HTTP/1.1\r\nA: b\nContent-Length: 1\r\n" HEAD, "400"},
+        {"GET /echo?a\rb HTTP/1.1\r\n" HEAD, "400"},
         {CHUNKED "Content-Length: 0\r\n" HEAD, "400"},
         {CHUNKED "Transfer-Encoding: chunked\r\n" HEAD, "400"},
         {"POST /echo HTTP/1.0\r\nTransfer-Encoding: chunked\r\n" HEAD, "400"},

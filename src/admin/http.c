@@ -38,13 +38,32 @@ static struct slice trim(struct slice text)
     return text;
 }
 
-static enum err parse_field(struct slice line, struct admin_http_request *out)
+/* A proxy in front could take these bytes for the end of the line (RFC 9112, section 2.2). */
+static bool has_line_end(struct slice line)
+{
+    return memchr(line.data, '\r', line.size) || memchr(line.data, '\n', line.size) ||
+           memchr(line.data, 0, line.size);
+}
+
+/* The fields that earlier lines had. */
+struct seen {
+    bool has_host;
+    bool has_length;
+};
+
+static enum err parse_field(struct slice line, struct seen *seen, struct admin_http_request *out)
 {
     struct slice name;
     uint64_t size;
-    if (!cut(&line, ":", &name) || name.size == 0 || trim(name).size != name.size)
+    if (has_line_end(line) || !cut(&line, ":", &name) || name.size == 0 ||
+        trim(name).size != name.size)
         return ERR_INVALID;
     struct slice value = trim(line);
+    if (equal_nocase(name, "host")) {
+        if (seen->has_host)
+            return ERR_INVALID;
+        seen->has_host = true;
+    }
     if (equal_nocase(name, "connection") && equal_nocase(value, "close"))
         out->keep_alive = false;
     if (equal_nocase(name, "connection") && equal_nocase(value, "keep-alive"))
@@ -58,8 +77,9 @@ static enum err parse_field(struct slice line, struct admin_http_request *out)
     }
     if (!equal_nocase(name, "content-length"))
         return ERR_OK;
-    if (!text_parse_u64(value, &size) || (out->body_size > 0 && size != out->body_size))
+    if (!text_parse_u64(value, &size) || (seen->has_length && size != out->body_size))
         return ERR_INVALID;
+    seen->has_length = true;
     out->body_size = size;
     return ERR_OK;
 }
@@ -82,7 +102,7 @@ static bool take_authority(struct slice *target, struct slice *out)
 static enum err parse_line(struct slice line, struct admin_http_request *out)
 {
     struct slice target;
-    if (!cut(&line, " ", &out->method) || !cut(&line, " ", &target))
+    if (has_line_end(line) || !cut(&line, " ", &out->method) || !cut(&line, " ", &target))
         return ERR_INVALID;
     if (out->method.size == 0 || target.size == 0)
         return ERR_INVALID;
@@ -120,11 +140,12 @@ enum err admin_http_parse(struct slice input, struct admin_http_request *out)
     if (!cut(&head, "\r\n", &line))
         return ERR_INVALID;
     out->fields = head;
+    struct seen seen = {0};
     enum err err = parse_line(line, out);
     while (!err && head.size > 0 && cut(&head, "\r\n", &line))
-        err = parse_field(line, out);
+        err = parse_field(line, &seen, out);
     /* A proxy in front could choose the other length (RFC 9112, section 6.1). */
-    if (!err && out->has_chunks && admin_http_field(out, "content-length").data)
+    if (!err && out->has_chunks && seen.has_length)
         return ERR_INVALID;
     return err;
 }

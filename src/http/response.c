@@ -46,6 +46,15 @@ static bool is_word(struct slice text, const char *word)
     return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
 }
 
+/* Another parser could take a bare CR or LF for the end of the line. */
+static bool has_controls(struct slice line)
+{
+    for (size_t i = 0; i < line.size; i++)
+        if (line.data[i] < ' ' && line.data[i] != '\t')
+            return true;
+    return false;
+}
+
 /* --- the header ------------------------------------------------------------------------------- */
 
 struct fields {
@@ -152,7 +161,8 @@ static bool read_chunk_size(struct slice line, uint64_t *out)
         *out = *out << 4 | (uint64_t)(isdigit(line.data[i]) ? line.data[i] - '0'
                                                             : tolower(line.data[i]) - 'a' + 10);
     }
-    return i > 0 && (i == line.size || line.data[i] == ';' || line.data[i] == ' ');
+    struct slice rest = trimmed(slice_make(line.data + i, line.size - i));
+    return i > 0 && (rest.size == 0 || (rest.data[0] == ';' && !has_controls(rest)));
 }
 
 static enum http_response_next read_chunk_line(struct http_response *response, struct slice *input)
@@ -178,6 +188,8 @@ static enum http_response_next read_trailer(struct http_response *response, stru
     response->head_size += is_there ? size - input->size : 0;
     if (response->head_size + (is_there ? 0 : size) > HTTP_RESPONSE_HEAD_SIZE_MAX)
         return refuse(response, "its header is too large");
+    if (is_there && line.size > 0 && (has_controls(line) || !memchr(line.data, ':', line.size)))
+        return refuse(response, "a line of its trailer is not a field");
     if (is_there && line.size == 0)
         response->stage = HTTP_RESPONSE_DONE;
     return HTTP_RESPONSE_MORE;
