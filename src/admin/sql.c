@@ -73,14 +73,27 @@ static void rows_are_there(void *arg, struct slice bytes)
         query_continue(asked->query);
 }
 
+/* For a query that has not written its error, because it was cancelled. */
+static void end_with_error_line(struct admin_call *call, const char *message)
+{
+    struct text text;
+    text_init(&text);
+    text_add_text(&text, "{\"@error\":{\"message\":");
+    text_add_json(&text, slice_text(message));
+    text_add_text(&text, "}}\n");
+    admin_end(call, !text.failed && admin_write(call, text_slice(&text)));
+    text_deinit(&text);
+}
+
 static void query_is_over(void *arg, const struct query_end *end)
 {
     struct asked *asked = arg;
     if (end->err && !asked->has_begun) {
         refuse(asked->call, status_of(end->err), end->message, end->offset);
-    } else if (end->err && (asked->content_type[0] != 'a' || !end->has_begun)) {
-        /* CSV has no place for an error, and an abandoned query has written none. */
-        admin_end_failed(asked->call, end->message);
+    } else if (end->err && asked->content_type[0] != 'a') {
+        admin_end_failed(asked->call, end->message); /* CSV has no place for an error */
+    } else if (end->err && !end->has_begun) {
+        end_with_error_line(asked->call, end->message);
     } else {
         begin(asked);
         admin_end(asked->call, true); /* an error is the last line */

@@ -83,7 +83,9 @@ static enum err bind_all(struct query_call *call)
 static void piece_arrives(struct core *core, struct core_message *message)
 {
     struct query_call *call = CONTAINER_OF(message, struct query_call, piece_message);
-    if (atomic_load(&call->meter.is_cancelled))
+    call->has_piece_arrived = true;
+    call->has_dropped_output = atomic_load(&call->meter.is_cancelled);
+    if (call->has_dropped_output)
         query_continue(call);
     else
         call->request.output(call->request.arg, text_slice(&call->piece));

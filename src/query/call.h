@@ -22,9 +22,11 @@ enum query_call_piece {
 };
 
 struct query_call {
-    struct os_work work;   /* in the thread's queue, or on the thread */
-    struct os_queue *todo; /* the thread's queue */
-    size_t *lane_count;    /* core 0: of the thread's queries */
+    struct os_work work;     /* in the thread's queue, or on the thread */
+    struct os_queue *todo;   /* the thread's queue */
+    size_t *lane_count;      /* core 0: of the thread's queries */
+    bool has_piece_arrived;  /* on core 0, and awaits query_continue */
+    bool has_dropped_output; /* on core 0, after a cancellation */
     struct query *query;
     struct list node; /* core 0: of all queries */
     struct query_request request;

@@ -34,6 +34,9 @@ struct query {
     struct core_timer abandon_timer;
 };
 
+static const struct query_end cancelled = {
+    .err = ERR_CANCELLED, .message = "The query was cancelled.", .offset = SIZE_MAX};
+
 static void abandon(struct core *core, struct core_timer *timer);
 
 enum err query_open(const struct query_options *options, struct query **out)
@@ -131,7 +134,9 @@ static void call_has_ended(struct core *core, struct core_message *message)
     if (--call->query->count == 0 && call->query->is_refusing)
         core_timer_cancel(core, &call->query->abandon_timer);
     (*call->lane_count)--;
-    call->request.done(call->request.arg, &call->end);
+    /* A query that had finished may still have lost its last rows to the cancellation. */
+    bool is_cut = call->end.err == ERR_CANCELLED || call->has_dropped_output;
+    call->request.done(call->request.arg, is_cut ? &cancelled : &call->end);
     call_free(call);
     broker_release(core);
 }
@@ -187,6 +192,9 @@ struct query_call *query_start(struct query *query, const struct query_request *
 
 void query_continue(struct query_call *call)
 {
+    if (!call->has_piece_arrived) /* a piece that is on its way must not be reused */
+        return;
+    call->has_piece_arrived = false;
     if (atomic_exchange(&call->piece_state, QUERY_CALL_FREE) == QUERY_CALL_AWAITED)
         os_queue_push(call->todo, &call->work);
 }
@@ -204,8 +212,6 @@ void query_cancel(struct query_call *call)
 static void abandon(struct core *core, struct core_timer *timer)
 {
     struct query *query = CONTAINER_OF(timer, struct query, abandon_timer);
-    const struct query_end end = {
-        .err = ERR_CANCELLED, .message = "The query was cancelled.", .offset = SIZE_MAX};
     for (size_t i = 0; i < COUNT_OF(query->lanes); i++)
         if (query->lanes[i].desk.running_count > 0) { /* the broker is still in use */
             core_timer_set(core, timer, core_now_ns(core) + ABANDON_NS);
@@ -216,7 +222,7 @@ static void abandon(struct core *core, struct core_timer *timer)
         query->lanes[i].desk.is_abandoned = true;
     for (struct list *node = query->calls.next; node != &query->calls; node = node->next) {
         const struct query_call *call = CONTAINER_OF(node, struct query_call, node);
-        call->request.done(call->request.arg, &end);
+        call->request.done(call->request.arg, &cancelled);
         broker_release(core);
     }
 }

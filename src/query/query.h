@@ -97,7 +97,7 @@ struct query_end {
     enum err err;        /* INVALID, ACCESS, TIMEOUT, LIMIT, CANCELLED, CLOSED, NO_MEMORY, ... */
     const char *message; /* for a person, if err */
     size_t offset;       /* of the mistake in the text; SIZE_MAX: unknown */
-    bool has_begun;      /* output was there before the error; in JSON the last line has it */
+    bool has_begun; /* output came before the error, and JSON ends with it; false if cancelled */
 };
 
 struct query_request {

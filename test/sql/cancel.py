@@ -10,6 +10,7 @@ from lib import sql
 
 THREADS = 3
 COLUMNS = 2000
+CANCELLED = {"@error": {"message": "The query was cancelled."}}
 
 
 def long_row(term, count):
@@ -40,20 +41,26 @@ class CancelTest(sql.SqlCase):
     def test_a_cancelled_query_releases_its_thread(self):
         # Longer sums use more registers, whose copies of x would exhaust the memory.
         clients = [self.begin(long_row("length(x)", 4))[0] for _ in range(THREADS)]
-        self.await_work(0.5)
+        self.await_work(0.3)
         for client in clients:
             client.close()
         self.assertEqual(self.rows("SELECT 1 AS a"), [{"a": 1}])
+
+    def test_an_answer_that_a_stop_cancels_ends_with_the_error(self):
+        _, response = self.begin("WITH RECURSIVE n(a) AS (SELECT 0 UNION ALL SELECT a + 1 FROM n) "
+                                 "SELECT a FROM n WHERE a = 0")
+        self.assertEqual(self.server.stop(), 0)
+        self.assertEqual(json.loads(response.read()), CANCELLED)
 
     def test_a_stop_does_not_wait_for_a_query(self):
         topic = self.make_topic(1)
         self.assertEqual(self.raw().produce(topic, 0, batch.build([(None, b"v", ())], 1))[0], 0)
         # Comparisons of aggregates neither allocate nor read, so nothing interrupts them.
         _, response = self.begin(long_row("(max(x)=min(x))", 25))
-        self.await_work(1)
+        self.await_work(0.4)
         self.assertEqual(self.server.stop(), 0)
         self.assertIn("stopped", self.server.tail())
-        self.assertRaises(http.client.IncompleteRead, response.read)
+        self.assertEqual(json.loads(response.read()), CANCELLED)
         self.server.start()
         self.assertEqual(self.rows(f'SELECT _value FROM "{topic}"'), [{"_value": "v"}])
 
