@@ -17,6 +17,19 @@ from lib import leatd
 from lib import sql
 
 TIMEOUT_S = 60 * case.SLOWER
+STEP_S = 0.2
+
+
+def expect(test, read, wanted):
+    """Waits until read() returns what is wanted, since groups and topics change asynchronously."""
+    if not case.eventually(lambda: read() == wanted, TIMEOUT_S, STEP_S):
+        test.assertEqual(read(), wanted)
+
+
+def await_record(test, consumer):
+    """A record shows that the consumer has joined its group; an error event does not."""
+    test.assertTrue(case.eventually(
+        lambda: (message := consumer.poll(STEP_S)) is not None and not message.error(), TIMEOUT_S))
 
 
 class MonitoringCase(sql.SqlCase, command.CommandCase):
@@ -43,7 +56,9 @@ class MonitoringCase(sql.SqlCase, command.CommandCase):
 
 
 class LagTest(MonitoringCase):
-    kafka = "group.initial.rebalance.delay.ms: 0"
+    # The member of the consumer group sends a single heartbeat, and must not expire.
+    kafka = ("group.initial.rebalance.delay.ms: 0, group.consumer.session.timeout.ms: 600000, "
+             "group.consumer.max.session.timeout.ms: 600000")
 
     def fill(self, group):
         """A topic with 30 records, of which the group has committed 4 in one partition."""
@@ -54,13 +69,12 @@ class LagTest(MonitoringCase):
         return topic
 
     def expect_all_partitions(self, group):
-        places = self.rows("SELECT partition, committed, lag FROM sys.lag WHERE group_name = :name "
-                           "ORDER BY 1", name=group)
-        self.assertEqual([tuple(row.values()) for row in places],
-                         [(0, None, 10), (1, 4, 6), (2, None, 10)])
-        self.assertEqual(self.rows("SELECT lag FROM sys.groups WHERE name = :name", name=group),
-                         [{"lag": 26}])
-        self.assertEqual([row["lag"] for row in self.leat_json("group", "lag", group)], [26])
+        query = "SELECT partition, committed, lag FROM sys.lag WHERE group_name = :name ORDER BY 1"
+        expect(self, lambda: [tuple(row.values()) for row in self.rows(query, name=group)],
+               [(0, None, 10), (1, 4, 6), (2, None, 10)])
+        expect(self, lambda: self.rows("SELECT lag FROM sys.groups WHERE name = :name", name=group),
+               [{"lag": 26}])
+        expect(self, lambda: [row["lag"] for row in self.leat_json("group", "lag", group)], [26])
 
     def test_partitions_without_a_commit_in_a_classic_group(self):
         topic = self.fill("classic")
@@ -69,7 +83,7 @@ class LagTest(MonitoringCase):
             "enable.auto.commit": False, "auto.offset.reset": "earliest"})
         self.addCleanup(consumer.close)
         consumer.subscribe([topic])
-        self.assertIsNotNone(consumer.poll(TIMEOUT_S))
+        await_record(self, consumer)
         self.expect_all_partitions("classic")
 
     def test_partitions_without_a_commit_in_a_consumer_group(self):
@@ -83,9 +97,9 @@ class LagTest(MonitoringCase):
         topic = self.make_topic(1)
         for number, group in enumerate(("a\tb", "a\x01b", "a?b")):
             self.commit(group, topic, {0: number})
-        offsets = [value for (name, labels), value in self.metrics().items()
-                   if name == "leat_group_committed_offset" and ("topic", topic) in labels]
-        self.assertCountEqual(offsets, [0, 1, 2])
+        expect(self, lambda: sorted(
+            value for (name, labels), value in self.metrics().items()
+            if name == "leat_group_committed_offset" and ("topic", topic) in labels), [0, 1, 2])
 
 
 class AccountsTest(unittest.TestCase):
@@ -116,10 +130,11 @@ class AccountsTest(unittest.TestCase):
             "auto.offset.reset": "earliest"})
         self.addCleanup(consumer.close)
         consumer.subscribe(["orders"])
-        self.assertIsNotNone(consumer.poll(TIMEOUT_S))
+        await_record(self, consumer)
         query = b'{"sql": "SELECT topic, lag FROM sys.lag"}'
-        self.assertEqual(json.loads(ask(b"ann", "sql", query)), {"topic": "orders", "lag": 3})
-        self.assertEqual(json.loads(ask(b"ann", "groups/why?group=g&watch=100"))["lag"], 3)
+        expect(self, lambda: [json.loads(row) for row in ask(b"ann", "sql", query).splitlines()],
+               [{"topic": "orders", "lag": 3}])
+        expect(self, lambda: json.loads(ask(b"ann", "groups/why?group=g&watch=100")).get("lag"), 3)
 
 
 class ManyPartitionsTest(MonitoringCase):
@@ -130,28 +145,32 @@ class ManyPartitionsTest(MonitoringCase):
         self.commit("billing", topic, {0: 1, 2: 4})
         self.assertEqual(self.metrics()["leat_metrics_by_partition", ()], 1)
         self.make_topic(2000)
-        found = self.metrics() | self.metrics("/metrics/kafka") | self.metrics("/public_metrics")
         of_topic = (("topic", topic),)
-        for series, value in (
-                (("leat_metrics_by_partition", ()), 0),
-                (("leat_partition_high_watermark", of_topic), 30),
-                (("leat_partition_damaged", of_topic), 0),
-                (("leat_group_lag", (("group", "billing"), *of_topic)), 15),
-                (("leat_group_committed_offset", (("group", "billing"), *of_topic)), 5),
-                (("kafka_topic_partitions", of_topic), 3),
-                (("kafka_consumergroup_lag_sum", (("consumergroup", "billing"), *of_topic)), 15),
-                (("redpanda_kafka_consumer_group_lag_sum", (("redpanda_group", "billing"),)), 15)):
-            self.assertEqual(found.get(series), value, series)
-        self.assertFalse([name for name, labels in found if "partition" in dict(labels)])
+        wanted = {
+            ("leat_metrics_by_partition", ()): 0,
+            ("leat_partition_high_watermark", of_topic): 30,
+            ("leat_partition_damaged", of_topic): 0,
+            ("leat_group_lag", (("group", "billing"), *of_topic)): 15,
+            ("leat_group_committed_offset", (("group", "billing"), *of_topic)): 5,
+            ("kafka_topic_partitions", of_topic): 3,
+            ("kafka_consumergroup_lag_sum", (("consumergroup", "billing"), *of_topic)): 15,
+            ("redpanda_kafka_consumer_group_lag_sum", (("redpanda_group", "billing"),)): 15}
+
+        def read():
+            """The wanted series, and any that still has a partition."""
+            found = self.metrics() | self.metrics("/metrics/kafka")
+            found |= self.metrics("/public_metrics")
+            return {series: value for series, value in found.items()
+                    if series in wanted or "partition" in dict(series[1])}
+        expect(self, read, wanted)
 
 
 class RatesTest(MonitoringCase):
     def written(self):
-        """The records of each topic that the history has counted, once it has counted some."""
-        query = ("SELECT name, numbers FROM sys.history "
-                 "WHERE measure = 'written' AND type = 'topic' AND seconds = 10")
-        self.assertTrue(case.eventually(lambda: self.rows(query), TIMEOUT_S))
-        return {row["name"]: json.loads(row["numbers"]) for row in self.rows(query)}
+        """The topics of which a finished step of the history has counted records."""
+        query = ("SELECT name FROM sys.history, json_each(numbers) "
+                 "WHERE measure = 'written' AND history.type = 'topic' AND value > 0")
+        return {row["name"] for row in self.rows(query)}
 
     def test_the_first_records_of_a_new_topic_count(self):
         """Those of a topic from before the start do not."""
@@ -160,7 +179,7 @@ class RatesTest(MonitoringCase):
         self.server.restart()
         new = self.make_topic(1)
         self.write(new, 0, 500)
-        self.assertTrue(case.eventually(lambda: new in self.written(), TIMEOUT_S))
+        self.assertTrue(case.eventually(lambda: new in self.written(), TIMEOUT_S, STEP_S))
         self.assertNotIn(old, self.written())
 
 
