@@ -2,12 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "query/functions.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* The cost of a call is its number of byte comparisons in the worst case. */
 #define COST_MAX     (UINT64_C(1) << 31) /* a few seconds */
 #define COST_CHECKED (UINT64_C(1) << 20) /* from here on, a call first checks for cancellation */
+#define REPEATS_MAX  (UINT64_C(1) << 28) /* of characters in a call of printf; a few seconds */
 #define JSON_SUBTYPE 'J'                 /* SQLite's subtype of JSON values */
 
 #ifndef SQLITE_RESULT_SUBTYPE /* needed from SQLite 3.45 on */
@@ -104,7 +106,7 @@ static void replace(sqlite3_context *context, int count, sqlite3_value **values)
 
 struct costly {
     const char *name;
-    int argument_count;
+    int argument_count; /* -1: any number, and the first is a format of printf */
     unsigned unit_size; /* the cost is the product of the first two sizes in these units */
     int version_min;    /* of SQLite */
     int subtype;        /* of the result */
@@ -128,6 +130,8 @@ static const struct costly costly[] = {
     {"unhex", 2, 1, .version_min = 3041000},
     {"json_patch", 2, 8, .subtype = JSON_SUBTYPE, .flags = SQLITE_RESULT_SUBTYPE},
     {"jsonb_patch", 2, 8, .version_min = 3045000},
+    {"printf", -1, .match = NULL},
+    {"format", -1, .match = NULL},
 };
 
 /* A replaced function is reachable only through another connection, which is opened on demand. */
@@ -146,26 +150,34 @@ static void bounded_free(void *arg)
     free(bounded);
 }
 
-static int original_prepare(struct bounded *bounded, int pattern_size_max)
+static int original_prepare(struct bounded *bounded, int count, int pattern_size_max)
 {
-    char sql[64];
-    const struct costly *function = bounded->function;
+    sqlite3_finalize(bounded->call);
+    bounded->call = NULL;
     (void)sqlite3_close(bounded->db);
     int result = sqlite3_open_v2(":memory:", &bounded->db,
                                  SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, "leat");
     if (result)
         return result;
     sqlite3_limit(bounded->db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, pattern_size_max);
-    sqlite3_snprintf(sizeof(sql), sql, "SELECT %s(?,?%s)", function->name,
-                     function->argument_count == 3 ? ",?" : "");
-    return sqlite3_prepare_v2(bounded->db, sql, -1, &bounded->call, NULL);
+    sqlite3_str *text = sqlite3_str_new(NULL);
+    sqlite3_str_appendf(text, "SELECT %s(", bounded->function->name);
+    for (int i = 1; i <= count; i++)
+        sqlite3_str_appendall(text, i < count ? "?," : "?)");
+    char *sql = sqlite3_str_finish(text);
+    result = sql ? sqlite3_prepare_v2(bounded->db, sql, -1, &bounded->call, NULL) : SQLITE_NOMEM;
+    sqlite3_free(sql);
+    return result;
 }
 
-static void original_call(struct bounded *bounded, sqlite3_context *context, sqlite3_value **values,
-                          int pattern_size_max)
+/* printf treats NULL like a missing argument, so its longest call serves the shorter ones too. */
+static void original_call(struct bounded *bounded, sqlite3_context *context, int count,
+                          sqlite3_value **values, int pattern_size_max)
 {
-    int result = bounded->call ? SQLITE_OK : original_prepare(bounded, pattern_size_max);
-    for (int i = 0; i < bounded->function->argument_count && !result; i++)
+    int result = bounded->call && count <= sqlite3_bind_parameter_count(bounded->call)
+                     ? SQLITE_OK
+                     : original_prepare(bounded, count, pattern_size_max);
+    for (int i = 0; i < count && !result; i++)
         result = sqlite3_bind_value(bounded->call, i + 1, values[i]);
     if (!result)
         result = sqlite3_step(bounded->call);
@@ -179,6 +191,8 @@ static void original_call(struct bounded *bounded, sqlite3_context *context, sql
         sqlite3_result_error(context, sqlite3_errmsg(bounded->db), -1);
     }
     (void)sqlite3_reset(bounded->call);
+    if (bounded->call)
+        (void)sqlite3_clear_bindings(bounded->call);
 }
 
 /* False: the query must stop, and the meter has the reason. */
@@ -210,7 +224,7 @@ static void bounded_call(sqlite3_context *context, int count, sqlite3_value **va
         return;
     }
     if (!bounded->function->match || !has_texts || first_size > pattern_size_max) {
-        original_call(bounded, context, values, pattern_size_max);
+        original_call(bounded, context, count, values, pattern_size_max);
         return;
     }
     const char *pattern = (const char *)sqlite3_value_text(values[0]);
@@ -219,6 +233,71 @@ static void bounded_call(sqlite3_context *context, int count, sqlite3_value **va
         sqlite3_result_int(context, bounded->function->match(pattern, text) == 0);
     else
         sqlite3_result_error_nomem(context);
+}
+
+/* The position in a format of printf, and the argument that comes next. */
+struct format {
+    const char *at;
+    sqlite3_value **values;
+    int count;
+    int next;
+};
+
+/* Takes a width or a precision. Like SQLite, it uses the low 32 bits of an argument. */
+static uint64_t format_take_number(struct format *format)
+{
+    uint64_t number = 0;
+    if (*format->at == '*') {
+        int index = format->next++;
+        format->at++;
+        return index < format->count ? (uint64_t)llabs(sqlite3_value_int(format->values[index]))
+                                     : 0;
+    }
+    for (; *format->at >= '0' && *format->at <= '9'; format->at++)
+        number = MIN(number * 10 + (uint64_t)(*format->at - '0'), (uint64_t)UINT32_MAX);
+    return number;
+}
+
+/* The sum of the precisions of %c. SQLite loops that often, even if the result has no more room.
+ * The other conversions allocate their memory first, which the meter can refuse. */
+static uint64_t format_count_repeats(struct format *format)
+{
+    uint64_t repeats = 0;
+    while (format->at && (format->at = strchr(format->at, '%'))) {
+        uint64_t precision = 0;
+        format->at += 1 + strspn(format->at + 1, "-+ #!0,");
+        (void)format_take_number(format);
+        if (*format->at == '.') {
+            format->at++;
+            precision = format_take_number(format);
+        }
+        format->at += strspn(format->at, "l");
+        char conversion = *format->at;
+        repeats += conversion == 'c' ? precision : 0;
+        format->next += conversion != '%' && conversion != 'n';
+        format->at += conversion != 0;
+    }
+    return repeats;
+}
+
+static void format_call(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    struct bounded *bounded = sqlite3_user_data(context);
+    if (count == 0)
+        return;
+    struct format format = {(const char *)sqlite3_value_text(values[0]), values, count, 1};
+    uint64_t repeats = format_count_repeats(&format);
+    if (repeats > REPEATS_MAX) {
+        bounded->meter->err = ERR_LIMIT;
+        diag_set(&bounded->meter->diag,
+                 "The precision of %%c is too large for one call of %s. The limit is %" PRIu64
+                 " characters.",
+                 bounded->function->name, REPEATS_MAX);
+    }
+    if (repeats >= COST_CHECKED && !query_meter_check(bounded->meter))
+        sqlite3_result_error_code(context, SQLITE_ERROR);
+    else
+        original_call(bounded, context, count, values, -1);
 }
 
 int query_functions_bound(sqlite3 *db, struct query_meter *meter)
@@ -235,9 +314,9 @@ int query_functions_bound(sqlite3 *db, struct query_meter *meter)
         if (!bounded)
             return SQLITE_NOMEM;
         *bounded = (struct bounded){.function = function, .meter = meter};
-        result = sqlite3_create_function_v2(db, function->name, function->argument_count,
-                                            flags | function->flags, bounded, bounded_call, NULL,
-                                            NULL, bounded_free);
+        result = sqlite3_create_function_v2(
+            db, function->name, function->argument_count, flags | function->flags, bounded,
+            function->argument_count < 0 ? format_call : bounded_call, NULL, NULL, bounded_free);
     }
     return result;
 }

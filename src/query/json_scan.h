@@ -82,7 +82,7 @@ static inline const uint8_t *query_json_scan_value_end(const uint8_t *at, const 
     const uint8_t *start = at;
     while (at != end && *at > ' ' && *at != ',' && *at != '}' && *at != ']' && *at != '"')
         at++;
-    return at == start ? NULL : at;
+    return at == start || at == end ? NULL : at; /* a number at the very end may be cut off */
 }
 
 /* query_json_next() */

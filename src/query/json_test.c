@@ -65,6 +65,8 @@ static void fields_are_learnt_and_found(void **state)
     assert_true(slice_equal_text(values[1], "1"));
     assert_true(query_fields_extract(&wanted, SLICE_LITERAL("{\"id\":3")));
     assert_null(values[0].data);
+    assert_null(values[1].data);
+    assert_true(query_fields_extract(&wanted, SLICE_LITERAL("{\"id\":3,\"deep\":[")));
     assert_true(slice_equal_text(values[1], "3"));
     query_fields_deinit(&fields);
 }

@@ -80,6 +80,18 @@ class FieldsTest(ValuesCase):
             self.assertEqual(self.column(query), ["X"], query)
         self.assertIn("There is no column cupon", self.error(f"SELECT cupon FROM {rare}"))
 
+    def test_a_qualified_name_is_neither_an_outer_column_nor_an_alias(self):
+        rare = self.topic([{"id": 0, "coupon": "X"}] + [{"id": 1}] * 150)
+        known = self.topic([{"coupon": "X"}, {"coupon": "Y"}])
+        self.assertEqual(self.column(
+            f"SELECT coupon FROM {known} WHERE coupon IN (SELECT r.coupon FROM {rare} r)"), ["X"])
+        self.assertEqual(self.column(
+            f"SELECT id AS coupon FROM {rare} r WHERE r.coupon = 'X'"), [0])
+
+    def test_a_number_that_is_cut_off_is_null(self):
+        topic = self.topic([{"f": 123}, b'{"f":12'])
+        self.assertEqual(self.column(f"SELECT f FROM {topic}"), [123, None])
+
     def test_a_field_of_a_topic_that_is_too_large_to_search(self):
         name = self.make_topic(1)
         self.write(name, [{"coupon": "X"}])
@@ -172,6 +184,9 @@ class FunctionsTest(ValuesCase):
             "instr({}, {})", "replace({}, {}, '<>')", "replace('aba', {}, {})", "{} LIKE {}",
             "{} LIKE {} ESCAPE 'a'", "{} GLOB {}", "trim({}, {})", "rtrim({}, {})")]
         calls.append("""json_array(json_patch('{"a":1,"b":2}', '{"a":null}'))""")
+        calls += ["printf()", "printf(NULL)", "format('%d %Q %s')", "printf('%', 1)",
+                  "printf('%5.2f|%-*s|%Q|%.3c', 1.5, 4, 'ä', 'a''b', 'ß')", "printf('%d %Q', 1)",
+                  "printf('%%.*c %*d %.*c', 2, 2000000000, 2, 'x')"]
         query = "SELECT " + ", ".join(f"quote({call})" for call in calls)
         self.assertEqual(dict(zip(calls, self.rows(query)[0].values())),
                          dict(zip(calls, database.execute(query).fetchone())))
@@ -183,6 +198,12 @@ class FunctionsTest(ValuesCase):
         self.assertEqual(self.column(f"SELECT length(replace({text}, {part}, ''))"), [2400000])
         for call in (f"trim({text}, {part})", f"json_patch({text}, {part})",
                      f"{text} LIKE '%' || printf('%.*c', 900, 'a') || 'b'"):
+            self.assertIn("too large for one call", self.error(f"SELECT {call}"))
+
+    def test_printf_refuses_a_huge_precision(self):
+        for call in ("printf('%.*c', 2000000000, 'x')", "format('%.2000000000c', 'x')",
+                     "printf('%% %n %d %-*.*lc', 1, 2, '-2000000000', 'x')",
+                     "printf('%.200000000c%.200000000c', 'x', 'y')"):
             self.assertIn("too large for one call", self.error(f"SELECT {call}"))
 
 
