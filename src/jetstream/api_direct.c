@@ -65,13 +65,10 @@ static void get_one(struct jetstream_request *request, struct jetstream_stream *
                     const struct jetstream_request_get *asked)
 {
     struct jetstream_found found;
-    uint64_t seq = jetstream_find_first(stream, asked);
-    struct jetstream_wait *wait = seq > 0 ? jetstream_find_wait(request) : NULL;
-    enum err err = wait ? jetstream_read_get(stream, seq, false, wait, &found) : ERR_NOT_FOUND;
+    uint64_t seq;
+    enum err err = jetstream_find_read(request, stream, asked, &seq, &found);
     if (err == ERR_AGAIN)
         return;
-    if (wait)
-        jetstream_find_unwait(wait);
     if (err) {
         answer_status(request, err == ERR_NOT_FOUND ? "404 Message Not Found"
                                                     : "500 insufficient resources");
@@ -96,16 +93,19 @@ static int compare(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
-/* The last message of the subject up to a sequence. */
-static uint64_t last_up_to(struct jetstream_stream *stream, const struct jetstream_subject *subject,
-                           uint64_t up_to)
+/* The last message of the subject up to a sequence; 0: none. False: out of memory. */
+static bool last_up_to(struct jetstream_stream *stream, const struct jetstream_subject *subject,
+                       uint64_t up_to, uint64_t *out_seq)
 {
+    *out_seq = subject->last_seq;
     if (subject->last_seq <= up_to)
-        return subject->last_seq;
+        return true;
     struct jetstream_filter *filter = jetstream_filter_new(stream->index, &subject->name, 1);
-    uint64_t seq = filter ? jetstream_filter_last(filter, up_to) : 0;
+    if (!filter)
+        return false;
+    *out_seq = jetstream_filter_last(filter, up_to);
     jetstream_filter_free(filter);
-    return seq;
+    return true;
 }
 
 /* NULL, or the status that ends the request. */
@@ -121,7 +121,9 @@ static const char *find_lasts(struct jetstream_request *request, struct jetstrea
         struct slice after = SLICE_NULL;
         while (
             jetstream_index_subject_after(stream->index, asked->multi_last[i], after, &subject)) {
-            uint64_t seq = last_up_to(stream, &subject, direct->up_to);
+            uint64_t seq;
+            if (!last_up_to(stream, &subject, direct->up_to, &seq))
+                return "500 insufficient resources";
             after = subject.name;
             if (seq == 0 || seq < asked->seq)
                 continue;

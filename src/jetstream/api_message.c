@@ -61,13 +61,10 @@ void jetstream_api_message_get(struct jetstream_request *request, struct slice r
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
     if (!stream)
         return;
-    uint64_t seq = jetstream_find_first(stream, &asked);
-    struct jetstream_wait *wait = seq > 0 ? jetstream_find_wait(request) : NULL;
-    enum err err = wait ? jetstream_read_get(stream, seq, false, wait, &found) : ERR_NOT_FOUND;
+    uint64_t seq;
+    enum err err = jetstream_find_read(request, stream, &asked, &seq, &found);
     if (err == ERR_AGAIN)
         return;
-    if (wait)
-        jetstream_find_unwait(wait);
     if (err)
         jetstream_api_refuse_with(request, err == ERR_NOT_FOUND
                                                ? JETSTREAM_ERROR_NO_MESSAGE_FOUND

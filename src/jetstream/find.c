@@ -62,29 +62,46 @@ uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice
     return last;
 }
 
-uint64_t jetstream_find_first(struct jetstream_stream *stream,
-                              const struct jetstream_request_get *asked)
-{
-    struct jetstream_message message;
-    uint64_t seq =
-        asked->has_start_time
-            ? jetstream_index_at_time(stream->index, jetstream_time_start_ms(asked->start_time_ns))
-            : asked->seq;
-    if (asked->has_start_time && seq == 0)
-        return 0;
-    if (asked->next_by_subject.size > 0)
-        return jetstream_find_next(stream, asked->next_by_subject, seq);
-    if (seq > 0)
-        return jetstream_index_get(stream->index, seq, &message) ? seq : 0;
-    return jetstream_find_last(stream, asked->last_by_subject);
-}
-
-uint64_t jetstream_find_next(struct jetstream_stream *stream, struct slice filter, uint64_t seq)
+static enum err find_next(struct jetstream_stream *stream, struct slice filter, uint64_t *seq)
 {
     struct jetstream_filter *next = jetstream_filter_new(stream->index, &filter, 1);
     if (!next)
-        return 0;
-    seq = jetstream_filter_next(next, MAX(seq, UINT64_C(1)));
+        return ERR_NO_MEMORY;
+    *seq = jetstream_filter_next(next, MAX(*seq, UINT64_C(1)));
     jetstream_filter_free(next);
-    return seq;
+    return *seq > 0 ? ERR_OK : ERR_NOT_FOUND;
+}
+
+static enum err find_first(struct jetstream_stream *stream,
+                           const struct jetstream_request_get *asked, uint64_t *out_seq)
+{
+    struct jetstream_message message;
+    *out_seq =
+        asked->has_start_time
+            ? jetstream_index_at_time(stream->index, jetstream_time_start_ms(asked->start_time_ns))
+            : asked->seq;
+    if (asked->has_start_time && *out_seq == 0)
+        return ERR_NOT_FOUND;
+    if (asked->next_by_subject.size > 0)
+        return find_next(stream, asked->next_by_subject, out_seq);
+    if (*out_seq > 0)
+        return jetstream_index_get(stream->index, *out_seq, &message) ? ERR_OK : ERR_NOT_FOUND;
+    *out_seq = jetstream_find_last(stream, asked->last_by_subject);
+    return *out_seq > 0 ? ERR_OK : ERR_NOT_FOUND;
+}
+
+enum err jetstream_find_read(struct jetstream_request *request, struct jetstream_stream *stream,
+                             const struct jetstream_request_get *asked, uint64_t *out_seq,
+                             struct jetstream_found *out)
+{
+    enum err err = find_first(stream, asked, out_seq);
+    if (err)
+        return err;
+    struct jetstream_wait *wait = jetstream_find_wait(request);
+    if (!wait)
+        return ERR_NO_MEMORY;
+    err = jetstream_read_get(stream, *out_seq, false, wait, out);
+    if (err != ERR_AGAIN)
+        jetstream_find_unwait(wait);
+    return err;
 }

@@ -5,13 +5,14 @@
 #include "jetstream/read.h"
 #include "jetstream/request.h"
 
-/* The message of a STREAM.MSG.GET, or the first one of a DIRECT.GET. 0: none. */
-uint64_t jetstream_find_first(struct jetstream_stream *stream,
-                              const struct jetstream_request_get *asked);
 /* The last message whose subject matches the filter. 0: none. */
 uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice filter);
-/* The first message at or after seq whose subject matches the filter. 0: none. */
-uint64_t jetstream_find_next(struct jetstream_stream *stream, struct slice filter, uint64_t seq);
+/* Reads the message of a STREAM.MSG.GET, or the first one of a DIRECT.GET. ERR_AGAIN: the request
+ * is served again when it is read. ERR_NOT_FOUND; ERR_NO_MEMORY: it may exist. */
+NODISCARD enum err jetstream_find_read(struct jetstream_request *request,
+                                       struct jetstream_stream *stream,
+                                       const struct jetstream_request_get *asked, uint64_t *out_seq,
+                                       struct jetstream_found *out);
 
 /* A wait after which the request is served again from its beginning. NULL: out of memory. Free it
  * with _unwait if it was not needed. */
