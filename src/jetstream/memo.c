@@ -8,6 +8,7 @@
 #include "jetstream/account.h"
 #include "jetstream/damage.h"
 #include "jetstream/limits.h"
+#include "jetstream/release.h"
 #include "jetstream/removals.h"
 #include "jetstream/stream.h"
 
@@ -478,7 +479,8 @@ void jetstream_memo_restore(struct jetstream_stream *stream)
                       "a consumer cannot be restored stream=%.*s consumer=%.*s error=%s",
                       (int)stream->config->name.size, (const char *)stream->config->name.data,
                       (int)kept->name.size, (const char *)kept->name.data, err_name(err));
-        } else if (!slice_equal_text(kept->name, JETSTREAM_DAMAGE_RECORD)) {
+        } else if (!slice_equal_text(kept->name, JETSTREAM_DAMAGE_RECORD) &&
+                   !slice_equal_text(kept->name, JETSTREAM_RELEASE_RECORD)) {
             free(map_remove(&records->records, kept->name));
         }
     }

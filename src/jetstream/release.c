@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/release.h"
 
+#include "base/endian.h"
 #include "jetstream/limits.h"
 #include "jetstream/outlet.h"
 #include "jetstream/stream.h"
@@ -9,13 +10,14 @@
 #define LOOK_EVERY   64                /* messages between two looks at the clock */
 #define ALL_AT_FIRST UINT64_C(1000000) /* so many take a moment */
 
-/* A work queue keeps what no consumer is there for; else what is not needed may go. */
-static bool is_done_with(struct jetstream_stream *stream, uint64_t seq)
+/* A message of a work queue, or of a backup without consumers, waits for its first consumer. */
+bool jetstream_release_is_due(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_message message;
     if (jetstream_outlet_is_needed(stream, seq))
         return false;
-    return stream->config->retention == JETSTREAM_RETENTION_INTEREST ||
+    return (stream->config->retention == JETSTREAM_RETENTION_INTEREST &&
+            seq > stream->release.held_seq) ||
            (jetstream_index_get(stream->index, seq, &message) &&
             jetstream_outlet_is_wanted(stream, message.subject));
 }
@@ -35,7 +37,7 @@ static void run(struct core *core, struct core_task *task)
     for (unsigned i = 1; seq > 0 && stream->config->retention != JETSTREAM_RETENTION_LIMITS; i++) {
         if (seq >= stream->release.gate)
             open_gate(stream);
-        if (is_done_with(stream, seq))
+        if (jetstream_release_is_due(stream, seq))
             (void)jetstream_limits_remove(stream, seq);
         if (i % LOOK_EVERY == 0 && core_time_is_up(core)) {
             stream->release.seq = seq + 1;
@@ -69,8 +71,22 @@ static uint64_t first_needed(const struct jetstream_stream *stream)
     return MIN(last, least);
 }
 
+void jetstream_release_hold(struct jetstream_stream *stream, uint64_t last_seq,
+                            jetstream_memo_done_fn done, void *arg)
+{
+    uint8_t state[sizeof(last_seq)];
+    be64_put(state, last_seq);
+    struct jetstream_memo_record record = {.name = SLICE_LITERAL(JETSTREAM_RELEASE_RECORD),
+                                           .config = SLICE_LITERAL("{}"),
+                                           .state = slice_make(state, sizeof(state)),
+                                           .is_for_opening = true};
+    jetstream_memo_put(stream, &record, done, arg);
+}
+
 void jetstream_release_open(struct jetstream_stream *stream)
 {
+    struct slice held = jetstream_memo_state(stream, SLICE_LITERAL(JETSTREAM_RELEASE_RECORD));
+    stream->release.held_seq = held.size == sizeof(uint64_t) ? be64_get(held.data) : 0;
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
     stream->release.gate = state.messages > ALL_AT_FIRST ? first_needed(stream) : UINT64_MAX;

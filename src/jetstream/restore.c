@@ -15,6 +15,7 @@
 #include "jetstream/json_read.h"
 #include "jetstream/maker.h"
 #include "jetstream/memo.h"
+#include "jetstream/release.h"
 #include "jetstream/s2.h"
 #include "jetstream/stream.h"
 #include "jetstream/transfer.h"
@@ -72,6 +73,7 @@ struct jetstream_restore {
     size_t deleted_capacity;
     struct list consumers;
     unsigned calls_out;
+    bool is_held;    /* a record that keeps the messages was written: a consumer, or a hold */
     bool has_end;    /* of the backup */
     bool is_over;    /* failed, or done */
     char words[128]; /* why it failed */
@@ -398,6 +400,7 @@ static void mark_is_gone(void *arg, enum err err)
 static void consumer_is_kept(void *arg, enum err err)
 {
     struct jetstream_restore *restore = arg;
+    restore->is_held = true;
     if (call_is_back(restore, err, err_text(err)))
         step(restore);
 }
@@ -455,6 +458,10 @@ static void finish(struct jetstream_restore *restore)
         broker_punch(core, broker_partition_at(restore->stream->topic, 0), &restore->punch);
     } else if (!list_empty(&restore->consumers)) {
         keep_consumer(restore, LIST_ENTRY(restore->consumers.next, struct consumer, node));
+    } else if (!restore->is_held &&
+               restore->stream->config->retention == JETSTREAM_RETENTION_INTEREST) {
+        call_goes_out(restore);
+        jetstream_release_hold(restore->stream, restore->next_seq - 1, consumer_is_kept, restore);
     } else {
         struct jetstream_memo_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
         call_goes_out(restore);

@@ -176,8 +176,9 @@ struct jetstream_sweep {
 /* The search for messages that nobody needs: release.h. */
 struct jetstream_release {
     struct core_task task;
-    uint64_t seq;  /* where it goes on */
-    uint64_t gate; /* until it is there, requests and consumers wait; 0: they need not */
+    uint64_t seq;      /* where it goes on */
+    uint64_t gate;     /* until it is there, requests and consumers wait; 0: they need not */
+    uint64_t held_seq; /* the last one of a backup without consumers; 0: none */
 };
 
 /* A subject of a stream. */

@@ -96,6 +96,37 @@ class Backup(jetstream.StreamCase):
         self.server.restart()
         self.assertEqual(self.see(self.client()), before)
 
+    def test_an_interest_stream_without_consumers_keeps_its_messages(self):
+        client = self.client()
+
+        def consumer(name, subject):
+            client.must(f"CONSUMER.CREATE.I.{name}", {"stream_name": "I", "config": {
+                "durable_name": name, "ack_policy": "all", "filter_subject": subject}})
+
+        def count():
+            return client.must("STREAM.INFO.I")["state"]["messages"]
+
+        client.must("STREAM.CREATE.I", {"name": "I", "subjects": ["i.*"], "retention": "interest"})
+        consumer("all", "i.*")
+        for token in "ababa":
+            client.request(f"i.{token}", token)
+        about, packed, _ = self.back_up(client, "I", no_consumers=True)
+        client.must("STREAM.DELETE.I")
+        self.assertEqual(self.restore(client, about, packed)["state"]["messages"], 5)
+        client.request("i.a", "nobody is interested")
+        self.server.restart(kill=True)
+        client = self.client()
+        self.assertEqual(count(), 5)
+        for token, number, left in (("a", 3, 2), ("b", 2, 0)):
+            consumer(token, f"i.{token}")
+            messages, _ = client.pull("I", token, number)
+            self.assertEqual([message.data for message in messages], [token.encode()] * number)
+            client.request(messages[-1].reply)
+            self.assertEqual(count(), left)
+            self.server.restart()
+            client = self.client()
+            self.assertEqual(count(), left)
+
     def test_a_sealed_stream(self):
         client = self.client()
         about, packed = self.recorded("2.15")
