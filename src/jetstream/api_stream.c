@@ -303,6 +303,12 @@ static bool fits(const struct jetstream_request *request,
     if (!jetstream_reserved_check(request, config, fault) ||
         !jetstream_reserved_fits(account, config, fault))
         return false;
+    if (!jetstream_maker_copies(request, config)) {
+        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                               "a mirror or a source requires the ACL operation WRITE on the "
+                               "stream that receives the messages");
+        return false;
+    }
     if (is_taken(account, config)) {
         jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_SUBJECT_OVERLAP);
         return false;

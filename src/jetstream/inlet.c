@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/subject.h"
+#include "broker/mandate.h"
 #include "jetstream/account.h"
 #include "jetstream/bookmark.h"
 #include "jetstream/filter.h"
@@ -230,19 +231,21 @@ static enum err copy_one(struct jetstream_inlet *inlet, struct jetstream_haul **
     return ERR_OK;
 }
 
-/* Who made the stream must still be allowed to read the origin. */
-static bool may_read(const struct jetstream_inlet *inlet)
+/* Who made the stream must still be allowed to read the origin and to write to the stream. */
+static bool may_copy(const struct jetstream_inlet *inlet)
 {
     struct jetstream_stream *stream = inlet->stream;
     struct slice mandate = stream->config->mandate;
     struct slice origin = inlet->origin->topic->name;
-    if (jetstream_maker_reads(stream, mandate, origin, &stream->maker))
+    if (jetstream_maker_reads(stream, mandate, origin, &stream->maker) &&
+        (mandate.size == 0 || broker_mandate_writes(stream->js->core, mandate,
+                                                    stream->account->name, stream->topic->name)))
         return true;
     struct slice maker = jetstream_maker_name(mandate);
     if (inlet->err != ERR_ACCESS)
         log_warn(core_logger(stream->js->core), "jetstream",
-                 "stream gets no more messages: its maker may not read their origin stream=%.*s "
-                 "origin=%.*s maker=%.*s",
+                 "stream gets no more messages: its maker may not read their origin or write "
+                 "to the stream stream=%.*s origin=%.*s maker=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data, (int)origin.size,
                  (const char *)origin.data, (int)maker.size, (const char *)maker.data);
     return false;
@@ -274,7 +277,7 @@ static void inlet_run(struct core *core, struct core_task *task)
     if (!inlet->filter || inlet->is_blocked)
         return;
     release(inlet);
-    enum err err = may_read(inlet) ? ERR_OK : ERR_ACCESS;
+    enum err err = may_copy(inlet) ? ERR_OK : ERR_ACCESS;
     if (!err && inlet->next_seq == 0)
         err = begin(inlet);
     for (unsigned i = 1; !err; i++) {

@@ -2,11 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/maker.h"
 
+#include "base/subject.h"
 #include "broker/mandate.h"
+#include "jetstream/account.h"
 
 /* Who does not count is asked about again so often: a token may be valid at some hours alone. All
  * else that changes is told. */
 #define AGAIN_MS 5000
+
+#define ACK_PREFIX      "$JS.ACK."
+#define ACK_LONG_TOKENS 11
 
 bool jetstream_maker_is_old(const struct jetstream *js, const struct jetstream_maker *known)
 {
@@ -46,6 +51,41 @@ bool jetstream_maker_writes(const struct jetstream_stream *stream, struct slice 
            (broker_mandate_writes(stream->js->core, mandate, stream->account->name,
                                   stream->topic->name) &&
             counts(stream, mandate, NULL));
+}
+
+/* Asks the ACLs about a stream of the account by its name. The stream need not exist. */
+static bool allows(const struct jetstream_account *account, struct slice mandate,
+                   enum security_acl_operation operation, struct slice name)
+{
+    struct text topic;
+    if (mandate.size == 0 || !broker_guard_is_on(account->js->core))
+        return true;
+    text_init(&topic);
+    bool is_allowed = jetstream_account_topic(account, name, &topic) && !topic.failed &&
+                      broker_mandate_allows(account->js->core, mandate, account->name, operation,
+                                            text_slice(&topic));
+    text_deinit(&topic);
+    return is_allowed;
+}
+
+bool jetstream_maker_captures(const struct jetstream_stream *stream, struct slice reply)
+{
+    struct slice name = SLICE_NULL;
+    if (reply.size <= strlen(ACK_PREFIX) || memcmp(reply.data, ACK_PREFIX, strlen(ACK_PREFIX)) != 0)
+        return true;
+    /* The long form of the subject has a domain and an account before the stream. */
+    size_t position = subject_token_count(reply) >= ACK_LONG_TOKENS ? 5 : 3;
+    for (size_t i = 0; i < position; i++)
+        if (!subject_token_next(&reply, &name))
+            return false;
+    return allows(stream->account, stream->config->mandate, SECURITY_ACL_READ, name);
+}
+
+bool jetstream_maker_copies(const struct jetstream_request *request,
+                            const struct jetstream_stream_config *config)
+{
+    return config->mirror_count + config->source_count == 0 ||
+           allows(request->account, request->mandate, SECURITY_ACL_WRITE, config->name);
 }
 
 bool jetstream_maker_delivers(const struct jetstream_stream *stream, struct slice subject)

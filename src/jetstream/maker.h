@@ -10,6 +10,12 @@ bool jetstream_maker_reads(const struct jetstream_stream *stream, struct slice m
                            struct slice topic, struct jetstream_maker *known);
 /* The same of writing to the stream. */
 bool jetstream_maker_writes(const struct jetstream_stream *stream, struct slice mandate);
+/* Whether the ACLs let the maker of the stream store a message with this reply subject. A
+ * consumer's delivery needs READ on the consumer's stream. */
+bool jetstream_maker_captures(const struct jetstream_stream *stream, struct slice reply);
+/* Whether the caller of a request may give a stream the mirror or the sources of config. */
+bool jetstream_maker_copies(const struct jetstream_request *request,
+                            const struct jetstream_stream_config *config);
 /* Whether the user who created or restored the stream may have its messages delivered to the
  * subject. A null subject, that of a pull consumer, is always allowed. */
 bool jetstream_maker_delivers(const struct jetstream_stream *stream, struct slice subject);

@@ -14,6 +14,7 @@
 #include "jetstream/fast.h"
 #include "jetstream/inlet.h"
 #include "jetstream/limits.h"
+#include "jetstream/maker.h"
 #include "jetstream/memory.h"
 #include "jetstream/prune.h"
 #include "jetstream/stream.h"
@@ -389,6 +390,9 @@ bool jetstream_publish_receive(struct exchange_service *service, struct exchange
 {
     struct jetstream_stream *stream = ((struct jetstream_subject_service *)service)->stream;
     size_t size = stream->inbox_size + stream->out_size;
+    if (message->reply.size > 0 && message->reply.data[0] == '$' &&
+        !jetstream_maker_captures(stream, message->reply))
+        return false;
     message->is_full = size > JETSTREAM_PUBLISH_FULL_SIZE;
     if (size > JETSTREAM_PUBLISH_SIZE_MAX || !inbox_reserve(stream)) {
         metric_add(&stream->js->dropped, 1);
