@@ -150,6 +150,10 @@ struct exchange_ops {
     /* The same, but wildcards do not count: a client's subscription to all its inboxes says nothing
      * of one of them. */
     bool (*wants_it_alone)(struct exchange *exchange, uint32_t account, struct slice subject);
+    /* The same as wants, but only members of the queue group count; with a null queue, only
+     * subscribers outside of groups. */
+    bool (*wants_as)(struct exchange *exchange, uint32_t account, struct slice subject,
+                     struct slice queue);
     void (*watch)(struct exchange *exchange, struct exchange_watch *watch);
     void (*unwatch)(struct exchange *exchange, struct exchange_watch *watch);
     /* The accounts of now, in no order; start with 0. False: no more. */

@@ -28,6 +28,9 @@ void jetstream_consumer_interest(struct jetstream_consumer *consumer, bool is_th
 {
     if (consumer->push.has_subscriber != is_there)
         consumer->active_ns = now_ns;
+    /* A heartbeat that became due without a subscriber must not precede the waiting messages. */
+    if (is_there && !consumer->push.has_subscriber && consumer->push.heartbeat_ns <= now_ns)
+        consumer->push.heartbeat_ns = now_ns + consumer->config->heartbeat_ns;
     consumer->push.has_subscriber = is_there;
 }
 

@@ -154,8 +154,11 @@ static void send_message(struct jetstream_outlet *outlet, const struct jetstream
         letter.header = header_for(outlet, &found->parts, &header);
     }
     if (letter.reply.data && letter.header.data &&
-        (outlet->is_denied || !js->exchange->ops->publish(js->exchange, &letter)))
+        (outlet->is_denied || !js->exchange->ops->publish(js->exchange, &letter))) {
         jetstream_consumer_undelivered(outlet->consumer, &step->delivery, step->to);
+        outlet->is_refused =
+            jetstream_consumer_config_of(outlet->consumer)->deliver_subject.size > 0;
+    }
     if (has_more)
         text_deinit(&header);
 }
@@ -173,7 +176,8 @@ static void finish(struct jetstream_outlet *outlet)
         bool is_due = stream->config->retention == JETSTREAM_RETENTION_INTEREST ||
                       (jetstream_index_get(stream->index, seq, &message) &&
                        filters_match(config, message.subject));
-        if (is_due && !jetstream_outlet_is_needed(stream, seq))
+        if (is_due && (seq <= stream->release.held_seq ? jetstream_release_is_due(stream, seq)
+                                                       : !jetstream_outlet_is_needed(stream, seq)))
             (void)jetstream_limits_remove(stream, seq);
     }
 }
@@ -234,7 +238,7 @@ static void set_timer(struct jetstream_outlet *outlet)
 {
     struct core *core = outlet->stream->js->core;
     int64_t deadline_ns = jetstream_consumer_deadline(outlet->consumer);
-    if (outlet->is_denied)
+    if (outlet->is_denied || outlet->is_refused)
         deadline_ns = MIN(deadline_ns, jetstream_state_now_ns(outlet->stream->js) + RETRY_NS);
     if (deadline_ns == INT64_MAX) {
         core_timer_cancel(core, &outlet->timer);
@@ -249,9 +253,11 @@ static void set_interest(struct jetstream_outlet *outlet)
 {
     struct jetstream *js = outlet->stream->js;
     struct exchange *exchange = js->exchange;
+    struct slice group = jetstream_consumer_config_of(outlet->consumer)->deliver_group;
     bool is_there =
-        !outlet->is_denied &&
-        exchange->ops->wants(exchange, outlet->stream->account->number, outlet->watch.subject);
+        !outlet->is_denied && exchange->ops->wants_as(exchange, outlet->stream->account->number,
+                                                      outlet->watch.subject, group);
+    outlet->is_refused = false;
     jetstream_consumer_interest(outlet->consumer, is_there, jetstream_state_now_ns(js));
 }
 
@@ -363,7 +369,12 @@ void jetstream_outlet_wake_soon(struct jetstream_outlet *outlet)
 
 static void timer_run(struct core *core, struct core_timer *timer)
 {
-    jetstream_outlet_wake(CONTAINER_OF(timer, struct jetstream_outlet, timer));
+    struct jetstream_outlet *outlet = CONTAINER_OF(timer, struct jetstream_outlet, timer);
+    /* The watch does not report a second subscriber, who may have the right that the first lacks.
+     */
+    if (outlet->is_refused)
+        set_interest(outlet);
+    jetstream_outlet_wake(outlet);
 }
 
 static void message_ready(struct jetstream_wait *wait)

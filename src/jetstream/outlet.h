@@ -18,6 +18,7 @@ struct jetstream_outlet {
     uint64_t guard_generation;   /* of the ACLs that were asked; 0: none yet */
     struct jetstream_maker maker;
     bool is_denied;               /* to a push consumer: who made it may not read the stream */
+    bool is_refused;              /* no subscriber took its last push delivery */
     struct jetstream_wait wait;   /* for the next message */
     struct jetstream_step step;   /* being carried out */
     struct jetstream_found found; /* the message of step */

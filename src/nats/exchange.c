@@ -114,8 +114,9 @@ static bool wants(struct exchange *on, uint32_t account, struct slice subject)
     return nats_reach_wants(exchange_of(on)->home, account, subject);
 }
 
-static bool has_literal(struct nats_core *home, struct interest *interest, struct slice subject)
+static bool has_literal(const void *arg, struct interest *interest, struct slice subject)
 {
+    const struct nats_core *home = arg;
     const struct interest_match *match;
     if (interest_match(interest, subject, &match) != ERR_OK)
         return false;
@@ -130,7 +131,28 @@ static bool has_literal(struct nats_core *home, struct interest *interest, struc
 
 static bool wants_it_alone(struct exchange *on, uint32_t account, struct slice subject)
 {
-    return nats_reach_any(exchange_of(on)->home, account, subject, has_literal);
+    struct nats_core *home = exchange_of(on)->home;
+    return nats_reach_any(home, account, subject, has_literal, home);
+}
+
+static bool has_member(const void *arg, struct interest *interest, struct slice subject)
+{
+    const struct slice *queue = arg;
+    const struct interest_match *match;
+    if (interest_match(interest, subject, &match) != ERR_OK)
+        return interest_wants(interest, subject); /* a wrong "no" would never be corrected */
+    if (queue->size == 0)
+        return match->plain_count > 0 || match->core_count > 0;
+    for (uint32_t i = 0; i < match->group_count; i++)
+        if (slice_equal(match->groups[i].name, *queue))
+            return true;
+    return false;
+}
+
+static bool wants_as(struct exchange *on, uint32_t account, struct slice subject,
+                     struct slice queue)
+{
+    return nats_reach_any(exchange_of(on)->home, account, subject, has_member, &queue);
 }
 
 static void watch(struct exchange *on, struct exchange_watch *take)
@@ -168,6 +190,7 @@ static const struct exchange_ops ops = {
     .counts_until = counts_until,
     .wants = wants,
     .wants_it_alone = wants_it_alone,
+    .wants_as = wants_as,
     .watch = watch,
     .unwatch = unwatch,
     .account_next = account_next,

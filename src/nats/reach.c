@@ -42,16 +42,21 @@ void nats_reach_rename(struct nats_core *home, const struct nats_crossing *cross
     text_deinit(&renamed);
 }
 
+struct question {
+    nats_reach_fn has;
+    const void *arg;
+};
+
 static bool has_here(struct nats_core *home, uint32_t account, struct slice subject,
-                     nats_reach_fn has)
+                     const struct question *question)
 {
     const struct nats_space *space = nats_space_get(home, account);
-    return space && has(home, nats_view_interest(space, subject), subject);
+    return space && question->has(question->arg, nats_view_interest(space, subject), subject);
 }
 
 /* Takes the same ways as a message does in crossing.c. */
 static bool has_behind(struct nats_core *home, const struct nats_crossing *crossings,
-                       struct slice subject, nats_reach_fn has, unsigned depth)
+                       struct slice subject, const struct question *question, unsigned depth)
 {
     bool is_found = false;
     for (const struct nats_crossing *at = crossings; at && !is_found; at = at->next) {
@@ -62,31 +67,32 @@ static bool has_behind(struct nats_core *home, const struct nats_crossing *cross
         nats_reach_rename(home, at, subject, &renamed);
         struct slice there = text_slice(&renamed);
         is_found = !renamed.failed && there.size > 0 &&
-                   (has_here(home, at->to->tenant->number, there, has) ||
+                   (has_here(home, at->to->tenant->number, there, question) ||
                     (at->is_service && depth < NATS_REACH_DEPTH_MAX &&
-                     has_behind(home, at->to->crossings, there, has, depth + 1)));
+                     has_behind(home, at->to->crossings, there, question, depth + 1)));
         text_deinit(&renamed);
     }
     return is_found;
 }
 
 bool nats_reach_any(struct nats_core *home, uint32_t account, struct slice subject,
-                    nats_reach_fn has)
+                    nats_reach_fn has, const void *arg)
 {
+    const struct question question = {has, arg};
     if (account == 0 || nats_crossing_asker(home, &account, &subject))
-        return has_here(home, account, subject, has);
-    return has_here(home, account, subject, has) ||
-           has_behind(home, nats_space_crossings(home, account), subject, has, 0);
+        return has_here(home, account, subject, &question);
+    return has_here(home, account, subject, &question) ||
+           has_behind(home, nats_space_crossings(home, account), subject, &question, 0);
 }
 
-static bool has_subscriber(struct nats_core *home, struct interest *interest, struct slice subject)
+static bool has_subscriber(const void *arg, struct interest *interest, struct slice subject)
 {
     return interest_wants(interest, subject);
 }
 
 bool nats_reach_wants(struct nats_core *home, uint32_t account, struct slice subject)
 {
-    return nats_reach_any(home, account, subject, has_subscriber);
+    return nats_reach_any(home, account, subject, has_subscriber, NULL);
 }
 
 bool nats_reach_concerns(const struct nats_core *home, const struct exchange_watch *watch,

@@ -7,15 +7,14 @@
 #define NATS_REACH_DEPTH_MAX 8 /* accounts that one request may pass */
 
 /* Whether the subject has the kind of subscriber that the caller looks for in this interest. */
-typedef bool (*nats_reach_fn)(struct nats_core *home, struct interest *interest,
-                              struct slice subject);
+typedef bool (*nats_reach_fn)(const void *arg, struct interest *interest, struct slice subject);
 
 /* Adds the subject that a message has after the crossing, whose from_filter matches the subject. */
 void nats_reach_rename(struct nats_core *home, const struct nats_crossing *crossing,
                        struct slice subject, struct text *out);
 /* Whether `has` holds in some account that gets what is published on the literal subject. */
 bool nats_reach_any(struct nats_core *home, uint32_t account, struct slice subject,
-                    nats_reach_fn has);
+                    nats_reach_fn has, const void *arg);
 /* Whether a message on the literal subject has a subscriber in any account, on any core. */
 bool nats_reach_wants(struct nats_core *home, uint32_t account, struct slice subject);
 /* Whether subscriptions to the filter in the account can affect the answer for the watched subject.

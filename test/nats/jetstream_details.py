@@ -36,6 +36,29 @@ class Details(jetstream.StreamCase):
             "stream_name": stream,
             "config": {"durable_name": name, "ack_policy": "explicit", **config}})
 
+    def test_a_push_consumer_waits_for_its_deliver_group(self):
+        self.stream("GROUP")
+        self.js.request("GROUP", "job")
+        for name, (group, queue) in enumerate((("g", "other"), ("g", ""), ("", "g"))):
+            with self.subTest(group=group, queue=queue):
+                stranger = self.js.subscribe(f"group.{name}", queue)
+                self.consumer("GROUP", str(name), deliver_subject=f"group.{name}",
+                              deliver_group=group)
+                info = self.js.must(f"CONSUMER.INFO.GROUP.{name}")
+                self.assertEqual((info.get("push_bound"), info["num_pending"]), (None, 1))
+                self.js.unsubscribe(stranger)
+                self.assertEqual(self.js.next(self.js.subscribe(f"group.{name}", group)).data,
+                                 b"job")
+
+    def test_waiting_messages_precede_the_first_heartbeat(self):
+        self.stream("IDLE")
+        self.js.request("IDLE", "waiting")
+        self.consumer("IDLE", deliver_subject="idle", idle_heartbeat=10**9)
+        self.consumer("IDLE", "clock", deliver_subject="clock", idle_heartbeat=10**9,
+                      deliver_policy="new")
+        self.js.next(self.js.subscribe("clock"))  # The first consumer's heartbeat is due, too.
+        self.assertEqual(self.js.next(self.js.subscribe("idle")).data, b"waiting")
+
     def test_end_of_a_fast_batch_is_answered_on_its_own_subject(self):
         self.stream("FAST", allow_batched=True)
         sid = self.js.subscribe("i.>")

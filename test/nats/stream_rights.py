@@ -324,6 +324,58 @@ class AclsTest(RightsCase):
                     sender.next(sid)
                     self.assertEqual(len(client.settle()), int(readable == copy))
 
+    def test_a_stream_captures_deliveries_only_with_read(self):
+        for admin, user in self.PAIRS:
+            origin, own, sender = self.stream(admin), f"own{next(numbers)}", self.dial(admin)
+            self.grant(admin, user, **{own: OWNER})
+            self.assertNotIn("error", self.create(self.dial(user), own))
+            sender.request(f"{origin}.x", "secret")
+            sender.must(f"CONSUMER.CREATE.{origin}.c", {"stream_name": origin, "config": {
+                "name": "c", "deliver_subject": f"{own}.in", "ack_policy": "none"}})
+            self.assertEqual(sender.next(sender.subscribe(f"{own}.in")).data, b"secret")
+            self.assertEqual(sender.request(f"{own}.x", "first").json()["seq"], 1)
+            self.grant(admin, user, **{own: OWNER, origin: [rights.READ]})
+            sid = sender.subscribe(f"{own}.in")
+            sender.request(f"{origin}.x", "shared")
+            sender.next(sid)
+            self.assertEqual(sender.request(f"{own}.x", "third").json()["seq"], 3)
+
+    def test_a_subscriber_without_read_does_not_stall_a_push_consumer(self):
+        origin, admin, eve = self.stream("admin"), self.dial(), self.dial("eve")
+        self.grant("admin", "eve", other=[rights.READ])
+        eve.subscribe(f"to.{origin}")
+        eve.settle()
+        admin.request(f"{origin}.x", "secret")
+        admin.must(f"CONSUMER.CREATE.{origin}.c", {"stream_name": origin, "config": {
+            "durable_name": "c", "deliver_subject": f"to.{origin}", "ack_policy": "none"}})
+        self.assertTrue(case.eventually(
+            lambda: not admin.must(f"CONSUMER.INFO.{origin}.c").get("push_bound"), TIMEOUT_S))
+        self.assertEqual(admin.next(admin.subscribe(f"to.{origin}")).data, b"secret")
+        self.assertEqual(eve.settle(), [])
+
+    def test_mirrors_and_sources_need_write(self):
+        for admin, user in self.PAIRS:
+            origin, name = self.stream(admin), self.stream(admin)
+            sender, client, mirror = self.dial(admin), self.dial(user), f"m{next(numbers)}"
+            config = {"name": name, "sources": [{"name": origin}]}
+            acls = {origin: [rights.READ], name: OWNER, mirror: OWNER}
+            self.grant(admin, user, **acls)
+            self.assert_refused(client.api(f"STREAM.UPDATE.{name}", config), "WRITE")
+            self.assert_refused(self.create(client, mirror, subjects=[], mirror={"name": origin}),
+                                "WRITE")
+            self.grant(admin, user, **{**acls, name: (*OWNER, rights.WRITE)})
+            client.must(f"STREAM.UPDATE.{name}", config)
+            self.grant(admin, user, **acls)
+            sender.request(f"{origin}.x", "forged")
+
+            def info(sender=sender, name=name):
+                return sender.must(f"STREAM.INFO.{name}")
+
+            self.assertTrue(case.eventually(lambda: "error" in info()["sources"][0], TIMEOUT_S))
+            self.assertEqual(info()["state"]["messages"], 0)
+            self.grant(admin, user, **{**acls, name: (*OWNER, rights.WRITE)})
+            self.assertTrue(case.eventually(lambda: info()["state"]["messages"], TIMEOUT_S))
+
     def test_the_server_writes_to_no_stream_for_a_client_without_write(self):
         for admin, user in self.PAIRS:
             own, target, client = f"own{next(numbers)}", self.stream(admin), self.dial(user)
