@@ -233,6 +233,12 @@ static bool place_read(struct schemas_call *call, const struct schemas_candidate
     return true;
 }
 
+/* -1: there is none. */
+static int32_t number_after(int32_t number)
+{
+    return number < INT32_MAX ? number + 1 : -1;
+}
+
 /* The id of the same schema in the context, or the next one. */
 static int32_t id_choose(struct schemas_call *call, const struct schemas_candidate *candidate)
 {
@@ -240,10 +246,10 @@ static int32_t id_choose(struct schemas_call *call, const struct schemas_candida
     const struct schemas_context *context =
         schemas_state_context(call->state, schemas_state_context_name(candidate->subject));
     if (!context)
-        return 1;
+        return number_after(call->state->lost_count);
     schemas_state_digest(&candidate->content, guid);
     const struct schemas_schema *schema = map_get(&context->guids, slice_make(guid, sizeof(guid)));
-    return schema ? schema->id : context->id_max + 1;
+    return schema ? schema->id : number_after(context->id_max);
 }
 
 static bool id_is_free(struct schemas_call *call, const struct schemas_entry *entry)
@@ -310,13 +316,17 @@ static void version_add(struct schemas_call *call, const struct schemas_candidat
 {
     struct schemas_entry entry = {
         .subject = candidate->subject,
-        .version =
-            subject && subject->count > 0 ? subject->versions[subject->count - 1].number + 1 : 1,
+        .version = number_after(schemas_state_version_max(call->state, subject)),
         .id = id_choose(call, candidate),
         .content = candidate->content,
     };
     if (!place_read(call, candidate, mode, &entry))
         return;
+    if (entry.id < 0 || entry.version < 0) {
+        schemas_call_fail(call, SCHEMAS_CODE_NOT_PERMITTED,
+                          "No higher id or version is left for subject %", entry.subject);
+        return;
+    }
     if (!id_is_free(call, &entry)) {
         schemas_call_fail(call, SCHEMAS_CODE_NOT_PERMITTED,
                           "Another schema has the id that was given for subject %", entry.subject);

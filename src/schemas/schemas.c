@@ -297,6 +297,7 @@ static void read_done(struct broker_call *call)
         log_error(core_logger(schemas->core), "schemas",
                   "skipped damaged schemas first=%lld next=%lld", (long long)schemas->offset,
                   (long long)read->store.offset_next);
+        schemas_state_lose(&schemas->state, read->store.offset_next - schemas->offset);
         schemas->offset = read->store.offset_next;
         follow(schemas);
         return;

@@ -167,6 +167,15 @@ struct schemas_version *schemas_state_latest(const struct schemas_subject *subje
     return NULL;
 }
 
+int32_t schemas_state_version_max(const struct schemas_state *state,
+                                  const struct schemas_subject *subject)
+{
+    if (!subject)
+        return state->lost_count;
+    int32_t last = subject->count > 0 ? subject->versions[subject->count - 1].number : 0;
+    return MAX(last, subject->lost_max);
+}
+
 /* The subjects that hold settings: the subject itself, ":.context:" and "". */
 static const struct schemas_subject *holder(const struct schemas_state *state, struct slice subject,
                                             unsigned step)
@@ -225,6 +234,7 @@ static struct schemas_context *context_make(struct schemas_state *state, struct 
         return NULL;
     memcpy(context->bytes, name.data, name.size);
     context->name = slice_make(context->bytes, name.size);
+    context->id_max = state->lost_count;
     map_init(&context->ids, state->seed + 2);
     map_init(&context->guids, state->seed + 3);
     if (map_put(&state->contexts, context->name, context, NULL))
@@ -246,6 +256,7 @@ static struct schemas_subject *subject_make(struct schemas_state *state, struct 
         memcpy(subject->bytes, name.data, name.size);
     subject->name = slice_make(subject->bytes, name.size);
     subject->context = context;
+    subject->lost_max = state->lost_count;
     if (map_put(&state->subjects, subject->name, subject, NULL)) {
         state->size += sizeof(*subject) + name.size;
         return subject;
@@ -390,6 +401,8 @@ static enum err version_put(struct change *change, int32_t number, int32_t id,
     version->timestamp_ms = change->timestamp_ms;
     version->is_deleted =
         schemas_json_is(schemas_json_get(change->value, "deleted"), SCHEMAS_JSON_TRUE);
+    if (!version->is_deleted && version == &subject->versions[subject->count - 1])
+        subject->lost_max = 0; /* this version was registered after those that are lost */
     if (id > subject->context->id_max)
         subject->context->id_max = id;
     return key_keep(version, change) ? ERR_OK : ERR_NO_MEMORY;
@@ -540,4 +553,22 @@ enum err schemas_state_apply(struct schemas_state *state, struct slice key, stru
     }
     arena_deinit(&arena);
     return err;
+}
+
+static int32_t number_advance(int32_t number, int64_t count)
+{
+    return count < INT32_MAX - number ? (int32_t)(number + count) : INT32_MAX;
+}
+
+void schemas_state_lose(struct schemas_state *state, int64_t count)
+{
+    struct schemas_subject *subject;
+    struct schemas_context *context;
+    size_t position = 0;
+    while ((subject = map_next(&state->subjects, &position)) != NULL)
+        subject->lost_max = number_advance(schemas_state_version_max(state, subject), count);
+    position = 0;
+    while ((context = map_next(&state->contexts, &position)) != NULL)
+        context->id_max = number_advance(context->id_max, count);
+    state->lost_count = number_advance(state->lost_count, count);
 }

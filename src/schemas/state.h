@@ -32,7 +32,7 @@ struct schemas_context {
     struct slice name; /* "." or ".name" */
     struct map ids;    /* struct schemas_schema by id */
     struct map guids;  /* the same by guid; the lowest id */
-    int32_t id_max;    /* the highest one ever read */
+    int32_t id_max;    /* the highest one that was read, or that a lost record may have had */
     uint8_t bytes[];
 };
 
@@ -70,6 +70,7 @@ struct schemas_subject {
     struct schemas_version *versions; /* by number */
     size_t count;
     size_t capacity;
+    int32_t lost_max; /* the highest version that a lost record may have had; 0: none */
     enum schemas_mode mode;
     struct schemas_config config;
     uint8_t bytes[];
@@ -80,6 +81,7 @@ struct schemas_state {
     struct map contexts; /* struct schemas_context by name */
     size_t size;         /* of its memory, about */
     uint64_t seed;
+    int32_t lost_count; /* records that could not be read */
 };
 
 void schemas_state_init(struct schemas_state *state, uint64_t seed);
@@ -89,6 +91,13 @@ void schemas_state_deinit(struct schemas_state *state);
  * what is there; it changes nothing. value null: a tombstone. */
 NODISCARD enum err schemas_state_apply(struct schemas_state *state, struct slice key,
                                        struct slice value, int64_t timestamp_ms);
+
+/* The next count records cannot be read. Each may have registered a schema in any subject, so as
+ * many ids and versions are left out. */
+void schemas_state_lose(struct schemas_state *state, int64_t count);
+/* The highest version that the subject has or may have had; 0: none. subject NULL: a new one. */
+int32_t schemas_state_version_max(const struct schemas_state *state,
+                                  const struct schemas_subject *subject);
 
 /* ":.ctx:subject" has the context ".ctx", others ".". */
 struct slice schemas_state_context_name(struct slice subject);

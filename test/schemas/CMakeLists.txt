@@ -6,3 +6,4 @@ include(${CMAKE_SOURCE_DIR}/test/lib/talk.cmake)
 
 leat_talk(NAME talk_schemas SCRIPT registry.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_schemas_decoding SCRIPT decoding.py LABEL talk TIMEOUT 120)
+leat_talk(NAME talk_schemas_damage SCRIPT damage.py LABEL talk TIMEOUT 120)
