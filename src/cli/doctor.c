@@ -139,20 +139,35 @@ static void check_node(struct checkup *c, const struct cli_cluster_node *node)
     cli_ask_close(ask);
 }
 
-/* Kafka's own words for these: their records cannot be deleted by clients. */
-static bool is_internal(struct slice topic)
-{
-    return slice_equal_text(topic, "__consumer_offsets") ||
-           slice_equal_text(topic, "__transaction_state") ||
-           slice_equal_text(topic, "__share_group_state");
-}
+#define COORDINATOR_REMEDY                                                                         \
+    "restore the data folder from a backup, or go on without what groups and "                     \
+    "transactions had stored there"
+
+/* Topics that hold the server's state. A trim is refused there, or would delete intact state. */
+static const struct {
+    const char *topic;
+    const char *remedy;
+} STATE_REMEDIES[] = {
+    {"__consumer_offsets", COORDINATOR_REMEDY},
+    {"__transaction_state", COORDINATOR_REMEDY},
+    {"__share_group_state", COORDINATOR_REMEDY},
+    {"__jetstream",
+     "JetStream consumers may be missing, so interest and work-queue streams keep all messages; "
+     "the server's log names these streams. For each, create the missing consumers, then run "
+     "nats req '$JS.API.STREAM.CONFIRM.NAME' '' (docs/jetstream.md)"},
+    {"_schemas",
+     "the registry serves the intact schemas and does not reuse the lost ids; register each lost "
+     "schema again with its former id in IMPORT mode (docs/schemas.md), or restore the data "
+     "folder from a backup"},
+    {"__audit_log", "readers skip the lost audit events; a backup may still have them"},
+};
 
 static const char *damage_remedy(struct cli *cli, struct slice topic, int32_t partition,
                                  int64_t next)
 {
-    if (is_internal(topic))
-        return "restore the data folder from a backup, or go on without what groups and "
-               "transactions had stored there";
+    for (size_t i = 0; i < COUNT_OF(STATE_REMEDIES); i++)
+        if (slice_equal_text(topic, STATE_REMEDIES[i].topic))
+            return STATE_REMEDIES[i].remedy;
     return cli_words(
         cli,
         "readers go on behind them; restore the data folder from a backup, or give up "
