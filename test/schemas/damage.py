@@ -5,6 +5,7 @@ import os
 import unittest
 
 import registry as rest
+
 from lib import command
 from lib import damaged
 from lib import leatd
