@@ -18,6 +18,8 @@ NODISCARD enum err catalogue_open(struct core *core, const char *dir, struct cat
 /* Repairs the files that catalogue_open() found damaged, and creates missing copies. Call before
  * the reactor runs. A failure is logged; the next snapshot replaces the files then. */
 void catalogue_repair(struct catalogue *catalogue);
+/* Whether <dir>.end was missing or damaged, so that the load could not detect a lost tail. */
+bool catalogue_end_is_lost(const struct catalogue *catalogue);
 /* Changes not yet done are forgotten, without a call of done. */
 void catalogue_close(struct catalogue *catalogue);
 

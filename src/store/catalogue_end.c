@@ -34,11 +34,11 @@ enum err catalogue_end_check(struct catalogue *catalogue, struct diag *diag)
                  err_text(err_from_errno(-fd)));
         return err_from_errno(-fd);
     }
-    if (fd >= 0) {
-        if (os->ops->pread(os, fd, bytes, sizeof(bytes), 0) == (ssize_t)sizeof(bytes))
-            (void)journal_head_get(bytes, JOURNAL_MAGIC_END, &end);
+    catalogue->is_end_lost =
+        fd < 0 || os->ops->pread(os, fd, bytes, sizeof(bytes), 0) != (ssize_t)sizeof(bytes) ||
+        !journal_head_get(bytes, JOURNAL_MAGIC_END, &end);
+    if (fd >= 0)
         os->ops->close(os, fd);
-    }
     /* An earlier release adds changes without recording them here. */
     bool is_same_file = last->number == end.number && last->run == end.run;
     catalogue->is_end_stale = !is_same_file || last->sequence != end.sequence;
@@ -48,6 +48,11 @@ enum err catalogue_end_check(struct catalogue *catalogue, struct diag *diag)
              (unsigned long long)last->sequence, (unsigned long long)end.number,
              (unsigned long long)end.sequence);
     return ERR_CORRUPT;
+}
+
+bool catalogue_end_is_lost(const struct catalogue *catalogue)
+{
+    return catalogue->is_end_lost;
 }
 
 void catalogue_end_put(struct catalogue *catalogue, const struct journal_head *last)

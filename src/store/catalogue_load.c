@@ -317,8 +317,8 @@ static void flaw_log(const struct catalogue *catalogue, const struct catalogue_f
         unsigned long long number = flaw->name.number;
         if (flaw->is_damaged[i])
             log_warn(logger, "store",
-                     "a catalogue file is damaged and is repaired from its other copy; no entry "
-                     "is lost file=%s/%s-%016llx",
+                     "a catalogue file is damaged and is repaired from its other copy "
+                     "file=%s/%s-%016llx",
                      catalogue->dir, kind, number);
         if (flaw->is_superseded && i == CATALOGUE_ORIGINAL)
             log_error(logger, "store",

@@ -99,6 +99,7 @@ struct catalogue {
     int end_fd;                   /* -1: not open; the helper's while a group is in flight */
     struct journal_head last;     /* of the last group that was loaded */
     bool is_end_stale;            /* the record of the end names another group than last */
+    bool is_end_lost;             /* the load found that record missing or damaged */
     struct catalogue_flaw *flaws; /* found by the load */
     bool is_copy_incomplete;      /* a snapshot is due, which replaces all files */
     uint64_t run;

@@ -17,6 +17,9 @@ struct folder_found {
     bool has_journal;
     bool has_tallies; /* it can be known whether the last stop was clean */
     bool is_rebuilt;  /* the catalogue was lost: no coordinator knows of transactions */
+    /* An earlier release has run on format 3 and was killed. Its changes of the catalogue have no
+     * copy, so the loss of the last ones cannot be detected. */
+    bool is_catalogue_unsure;
     enum err err;
 };
 

@@ -95,6 +95,14 @@ void store_format_upgrade(struct store *store)
     enum err err = ERR_OK;
     if (store->folder.format < DATA_FORMAT_VERSION)
         err = version_write(store->os, store->dir);
+    /* Earlier formats and backups do not have the file, and a backup has no tallies. */
+    if (store->folder.format > 0 && store->folder.has_tallies && !store->folder.is_rebuilt &&
+        catalogue_end_is_lost(store->catalogue))
+        log_warn(store->logger, "store",
+                 "catalogue" CATALOGUE_END_SUFFIX " is missing or damaged, so a loss of the "
+                 "catalogue's last changes cannot be detected: check that all topics and streams "
+                 "are present dir=%s",
+                 store->dir);
     catalogue_repair(store->catalogue);
     if (err == ERR_OK && !store_format_has_sentinel(store))
         err = sentinel_write(store);

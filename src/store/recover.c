@@ -337,6 +337,8 @@ enum err recover_replay(struct store *store, struct journal_replay_result *out, 
     /* The release of format 1 deletes replayed pieces and leaves the tallies that name them. */
     bool is_downgraded = !store->folder.is_rebuilt && !store_format_has_sentinel(store) &&
                          tally_drop_guarded(&store->tallies);
+    bool has_unguarded = tally_has_unguarded(&store->tallies);
+    store->folder.is_catalogue_unsure = has_unguarded && store->folder.format > 0;
     enum err err = journal_replay(&folder, found_entry, store, out);
     if (err == ERR_TRUNCATED)
         missing_diag(store, out, diag);
@@ -349,5 +351,7 @@ enum err recover_replay(struct store *store, struct journal_replay_result *out, 
         settle(log);
     if (err == ERR_OK) /* the replay is the last step that can refuse the folder */
         store_format_upgrade(store);
+    if (err == ERR_OK && has_unguarded && store_format_has_sentinel(store))
+        tally_guard(&store->tallies);
     return err;
 }

@@ -437,12 +437,37 @@ static void checkpoints_forget(struct store *store)
     text_deinit(&list.keys);
 }
 
-/* Nothing says that it was deleted: the journal keeps its records, too. */
-static bool is_unknown(const struct store_log *log)
+/* An empty folder makes later starts keep the log's records in the journal, too. */
+static void unknown_mark(const struct store_log *log)
 {
+    struct store *store = log->store;
+    char path[LOG_PATH_SIZE];
+    (void)snprintf(path, sizeof(path), "%s/logs/%s", store->dir, log_name(&log->key).text);
+    int error = store->os->ops->mkdir(store->os, path);
+    log_warn(store->logger, "store",
+             "the journal has records of an unknown topic, which are kept: the topic was "
+             "deleted, or the catalogue has lost its last changes dir=%s",
+             path);
+    (void)snprintf(path, sizeof(path), "%s/logs", store->dir);
+    if (error >= 0)
+        error = folder_sync(store->os, path);
+    if (error < 0)
+        log_error(store->logger, "store",
+                  "cannot make a folder, so the next start deletes these records: %s dir=%s",
+                  err_text(err_from_errno(-error)), path);
+}
+
+/* A log without a topic. The journal keeps its records unless it is known to be deleted. */
+static void unclaimed_settle(struct store_log *log)
+{
+    const struct folder_found *folder = &log->store->folder;
     uint8_t key[CHECKPOINT_KEY_SIZE];
-    return folder_has(&log->store->folder, &log->key) &&
-           !catalogue_get(log->store->catalogue, checkpoint_key(&log->key, key)).data;
+    bool has_folder = folder_has(folder, &log->key);
+    if (catalogue_get(log->store->catalogue, checkpoint_key(&log->key, key)).data ||
+        (!has_folder && !folder->is_catalogue_unsure))
+        log_pieces_release(log, UINT64_MAX);
+    else if (!has_folder)
+        unknown_mark(log);
 }
 
 void store_logs_claimed(struct store *store)
@@ -451,8 +476,7 @@ void store_logs_claimed(struct store *store)
     struct store_log *log;
     CHECK(!store->is_claimed);
     while ((log = map_next(&store->found, &position))) {
-        if (!is_unknown(log))
-            log_pieces_release(log, UINT64_MAX); /* it was deleted */
+        unclaimed_settle(log);
         log_destroy(log);
     }
     map_deinit(&store->found);

@@ -85,6 +85,30 @@ bool tally_drop_guarded(struct tallies *tallies)
     return tallies->count < before;
 }
 
+bool tally_has_unguarded(const struct tallies *tallies)
+{
+    for (size_t i = 0; i < tallies->count; i++) {
+        if (!tallies->items[i].is_guarded)
+            return true;
+    }
+    return false;
+}
+
+void tally_guard(struct tallies *tallies)
+{
+    struct os *os = tallies->os;
+    uint8_t bytes[TALLY_SLOT_SIZE];
+    struct journal_head head;
+    for (unsigned i = 0; i < CORES_MAX; i++) {
+        if (os->ops->pread(os, tallies->fd, bytes, sizeof(bytes), (uint64_t)i * TALLY_SLOT_SIZE) !=
+            (ssize_t)sizeof(bytes))
+            return;
+        if (journal_head_get(bytes, JOURNAL_MAGIC_TALLY, &head) && head.crc == 0)
+            tally_put(os, tallies->fd, i,
+                      &(struct tally){head.run, head.sequence, head.number, head.body_size, true});
+    }
+}
+
 enum err tally_reset(struct tallies *tallies)
 {
     struct os *os = tallies->os;

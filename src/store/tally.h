@@ -13,7 +13,7 @@ struct tally {
     uint64_t sequence; /* of the last group */
     uint64_t piece;
     uint64_t used;   /* bytes of the piece, that group included */
-    bool is_guarded; /* its server had put the sentinel (format.c) into the catalogue */
+    bool is_guarded; /* written or taken over by a server that has the sentinel (format.c) */
 };
 
 enum tally_stop {
@@ -36,6 +36,11 @@ NODISCARD enum err tally_open(struct tallies *tallies, struct os *os, const char
 /* An earlier release has run since the guarded tallies were written, and may have deleted their
  * pieces. Drops these tallies from memory; false: there were none. */
 bool tally_drop_guarded(struct tallies *tallies);
+/* Whether an earlier release has written one of the tallies. */
+bool tally_has_unguarded(const struct tallies *tallies);
+/* Marks the tallies in the file as guarded, so that an unguarded one at a later start shows that an
+ * earlier release has run since this start. Call before the journals start. */
+void tally_guard(struct tallies *tallies);
 /* Once what is missing has been accepted: it is not asked for again. */
 NODISCARD enum err tally_reset(struct tallies *tallies);
 /* is_clean: nothing in the journal is needed any more. */

@@ -3,6 +3,7 @@
 import os
 import pathlib
 import shutil
+import struct
 import subprocess
 import time
 import unittest
@@ -31,6 +32,16 @@ def flip(path):
 
 def cut(path):
     os.truncate(path, BLOCK)
+
+
+def unguard(path):
+    """Rewrites the file `running` as a release of format 2 writes it."""
+    content = bytearray(path.read_bytes())
+    for at in range(0, len(content), 64):
+        if any(content[at:at + 4]):
+            struct.pack_into("<I", content, at + 4, 0)
+            struct.pack_into("<I", content, at + 60, batch.crc32c(content[at:at + 60]))
+    path.write_bytes(content)
 
 
 class FolderCase(unittest.TestCase):
@@ -176,6 +187,37 @@ class CatalogueTest(FolderCase):
                     server.kill()
                     server.args = []
                     self.assertEqual(self.contents(server), found)
+
+    def test_a_lost_record_of_the_end_is_reported(self):
+        server = self.filled()
+        end = server.data / "catalogue.end"
+        for damage in (end.unlink, lambda: os.truncate(end, 9), lambda: end.write_bytes(bytes(64))):
+            damage()
+            for count in (1, 0):
+                self.assert_whole(server)
+                server.stop()
+                self.assertEqual(server.tail().count("catalogue.end is missing or damaged"), count)
+
+    def test_records_of_a_lost_change_of_an_earlier_release_are_kept(self):
+        server = self.filled()
+        end = (server.data / "catalogue.end").read_bytes()
+        before = set((server.data / "catalogue").iterdir())
+        with raw.Client(server.start().port) as client:
+            self.assertEqual(client.create_topic("later", 1)[0], 0)
+            sent = batch.build([(None, b"later", ())], int(time.time() * 1000))
+            self.assertEqual(client.produce("later", 0, sent)[0], 0)
+        server.kill()
+        (server.data / "catalogue.end").write_bytes(end)
+        unguard(server.data / "running")
+        for path in set((server.data / "catalogue").iterdir()) - before:
+            path.unlink()
+        for words in ("records of an unknown topic", "without an entry in the catalogue are kept"):
+            self.assert_whole(server)
+            server.stop()
+            self.assertIn(words, server.tail())
+        shutil.rmtree(server.data / "catalogue")
+        server.args = ["--recover", "catalogue"]
+        self.assertIn(["later"], self.contents(server).values())
 
     def test_an_older_catalogue_is_refused(self):
         """It would make the server cut the logs back to its checkpoints."""
