@@ -74,7 +74,8 @@ enum err import_batches_next(struct import_batches *batches, bool *is_old)
     struct slice bytes = rest(batches);
     if (bytes.size == 0)
         return ERR_NOT_FOUND;
-    if (bytes.size <= MAGIC_AT)
+    batches->is_torn = bytes.size <= MAGIC_AT;
+    if (batches->is_torn)
         return ERR_CORRUPT;
     uint64_t size = (uint64_t)be32_get(bytes.data + 8) + BATCH_PREFIX_SIZE;
     *is_old = size > MAGIC_AT && bytes.data[MAGIC_AT] < 2 && be32_get(bytes.data + 8) > 0;
@@ -84,7 +85,8 @@ enum err import_batches_next(struct import_batches *batches, bool *is_old)
     if (err != ERR_OK)
         return err;
     bytes = rest(batches);
-    if (bytes.size < size)
+    batches->is_torn = bytes.size < size;
+    if (batches->is_torn)
         return ERR_CORRUPT;
     bytes.size = size;
     if (batch_check(bytes, &batches->header) != ERR_OK)

@@ -15,6 +15,7 @@ struct import_batches {
     uint32_t size;
     struct slice batch; /* the current one, until the next call */
     struct batch_header header;
+    bool is_torn; /* after ERR_CORRUPT: the file ends inside the batch */
 };
 
 /* ERR_NOT_FOUND, ... */

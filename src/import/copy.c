@@ -189,7 +189,7 @@ static void count_rest(struct out *out, const struct import_batches *in, bool is
         out->copy->lost_bytes += stat.size_bytes - in->position;
 }
 
-static enum err segment_copy(struct out *out, int64_t base)
+static enum err segment_copy(struct out *out, int64_t base, bool is_last)
 {
     char path[PATH_SIZE];
     struct import_batches in;
@@ -201,8 +201,10 @@ static enum err segment_copy(struct out *out, int64_t base)
         err = take(out, &in);
         report(out, in.batch.size, false);
     }
-    if (err == ERR_CORRUPT)
+    if (err == ERR_CORRUPT) {
         count_rest(out, &in, is_old);
+        out->copy->is_damaged |= !is_old && !(is_last && in.is_torn);
+    }
     import_batches_close(&in);
     return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? ERR_OK : err;
 }
@@ -221,7 +223,7 @@ static enum err segments_copy(struct out *out, const struct bases *bases)
                 err = segment_end(out);
         }
         if (err == ERR_OK)
-            err = segment_copy(out, bases->items[i]);
+            err = segment_copy(out, bases->items[i], i + 1 == bases->count);
     }
     return err;
 }
@@ -256,6 +258,7 @@ enum err import_copy_run(struct import_copy *copy)
     copy->first = -1;
     copy->end = 0;
     copy->lost_bytes = copy->old_bytes = 0;
+    copy->is_damaged = false;
     if (!out.data)
         err = ERR_NO_MEMORY;
     if (bases.count > 0)

@@ -17,6 +17,7 @@ struct import_copy {
     int64_t first;       /* offset of the first batch */
     int64_t end;         /* behind the last; first == end: there is nothing */
     uint64_t lost_bytes; /* that were no whole batch */
+    bool is_damaged;     /* the lost bytes are not just a batch that a crash cut off at the end */
     uint64_t old_bytes;  /* in formats before Kafka 0.11 */
 };
 

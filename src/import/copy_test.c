@@ -106,8 +106,20 @@ static void what_is_no_batch_is_counted(void **state)
     assert_int_equal(import_copy_run(&k.copy), ERR_OK);
     assert_int_equal(k.copy.first, 3);
     assert_int_equal(k.copy.lost_bytes, 4);
+    assert_true(k.copy.is_damaged);
     assert_int_equal(check_file(&k, 3, 9), 2);
     assert_int_equal(check_file(&k, 9, 12), 1);
+    os_fake_free(k.fake);
+}
+
+static void a_torn_end_of_the_last_segment_is_no_damage(void **state)
+{
+    struct kafka k = kafka_new(0);
+    batch_add(&k, 0, 0, 1);
+    file_add(&k, 0, SLICE_LITERAL("torn"));
+    assert_int_equal(import_copy_run(&k.copy), ERR_OK);
+    assert_int_equal(k.copy.lost_bytes, 4);
+    assert_false(k.copy.is_damaged);
     os_fake_free(k.fake);
 }
 
@@ -140,6 +152,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(gaps_are_filled),
         cmocka_unit_test(what_is_no_batch_is_counted),
+        cmocka_unit_test(a_torn_end_of_the_last_segment_is_no_damage),
         cmocka_unit_test(an_empty_log_keeps_its_place),
         cmocka_unit_test(a_full_disk_is_told),
     };

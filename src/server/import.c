@@ -21,6 +21,7 @@
 
 #define PATH_SIZE   4096
 #define MARKER      "incomplete-import"
+#define DAMAGE_LINE "damaged segments\n" /* in the marker, for a run that resumes */
 #define MEMORY_SIZE ((size_t)256 << 20)
 #define SHOWN_MAX   20
 #define TELL_SIZE   8192
@@ -38,6 +39,7 @@ struct importer {
     uint64_t bytes_all;
     uint64_t told_ns;
     size_t refused_count;
+    bool is_damaged;
 };
 
 /* --- progress and complaints --- */
@@ -139,7 +141,7 @@ static enum err partition_import(struct importer *self, const struct import_topi
     char id[UUID_TEXT_SIZE + 1], line[UUID_TEXT_SIZE + 16], to[PATH_SIZE];
     struct os *os = self->os;
     uuid_to_text(&topic->id, id);
-    (void)snprintf(line, sizeof(line), "%s-%u", id, partition->index);
+    (void)snprintf(line, sizeof(line), "%s-%u\n", id, partition->index);
     if (is_complete(self, line))
         return ERR_OK;
     (void)snprintf(to, sizeof(to), "%s/logs/%s-%u", self->data, id, partition->index);
@@ -165,6 +167,9 @@ static enum err partition_import(struct importer *self, const struct import_topi
              "copy these records with a consumer and a producer",
              (int)topic->name.size, (const char *)topic->name.data, partition->index,
              (unsigned long long)copy.old_bytes);
+    self->is_damaged |= copy.is_damaged;
+    if (err == ERR_OK && copy.is_damaged)
+        err = complete(self, DAMAGE_LINE);
     return err == ERR_OK ? complete(self, line) : err;
 }
 
@@ -368,7 +373,11 @@ static bool run(struct importer *self)
     }
     tell(self, "%zu topics with %zu partitions are in %s. Start the server: leatd --data %s",
          topics, partitions, self->data, self->data);
-    return true;
+    if (!self->is_damaged && !is_complete(self, DAMAGE_LINE))
+        return true;
+    tell(self, "records are missing, because segments of the broker are damaged. Import an intact "
+               "replica or backup into a new folder, or use this folder without these records");
+    return false;
 }
 
 bool server_import(const struct server_import_options *options)

@@ -16,5 +16,6 @@ struct server_import_options {
     void *arg;
 };
 
-/* Blocks, on the caller's thread. False: it is not complete, and why has been said. */
+/* Blocks, on the caller's thread. False: it is not complete or damaged records were skipped, and
+ * why has been said. */
 bool server_import(const struct server_import_options *options);

@@ -58,7 +58,8 @@ class CopiesTest(contexts.ContextCase):
         data[len(data) // 2] ^= 1
         segment.write_bytes(data)
         code, printed = leatd.run(["import", source, "--data", server.data])
-        self.assertEqual(code, 0, printed)
+        self.assertEqual(code, 1, printed)
+        self.assertIn("segments of the broker are damaged", printed)
         self.assertRegex(printed, r"plain-0: \d+ bytes are not complete records and were skipped")
         self.assertEqual(segment.read_bytes(), data)
         with server.start().site() as site:
