@@ -15,7 +15,7 @@ struct nats_answers {
 };
 
 /* Whether the subject is that of a JetStream request or acknowledgement. Clients choose reply and
- * delivery subjects, so no answer or delivery may go there: nobody's rights were checked for it. */
+ * delivery subjects, so an answer or delivery sent there would bypass the permission checks. */
 bool nats_answer_is_barred(struct slice to);
 /* Sends a service's message. False: nobody wants it. */
 bool nats_answer_letter(struct nats_answers *answers, const struct exchange_letter *letter);

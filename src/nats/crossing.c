@@ -63,7 +63,7 @@ struct changes {
     struct slice reply;
     struct slice info;    /* for the header Nats-Request-Info; null: that one stays */
     struct slice mandate; /* for WIRE_NATS_MANDATE, which a schedule stores; null: none */
-    struct slice behind;  /* the mandate for services, behind the client's bytes; null: none */
+    struct slice behind;  /* the mandate for services, after the payload; null: none */
     uint32_t account;
 };
 
@@ -75,7 +75,7 @@ static bool begins_with(struct slice line, const char *name)
            strncasecmp((const char *)line.data, name, strlen(name)) == 0;
 }
 
-/* Adds the lines, except for empty ones and those that only the server writes. */
+/* Adds the lines, except for empty lines and fields reserved for the server. */
 static void add_lines(struct text *out, struct slice rest, const struct nats_message *message,
                       const struct changes *changes)
 {
@@ -91,7 +91,7 @@ static void add_lines(struct text *out, struct slice rest, const struct nats_mes
     }
 }
 
-/* The size of the block up to the first line that is no field, where a reader stops. */
+/* The size of the block up to the first empty or malformed line, where parsing stops. */
 static size_t fields_size(struct slice block)
 {
     struct wire_nats_headers headers;

@@ -264,10 +264,8 @@ bool nats_exchange_receive(const struct nats_sub *sub, struct nats_message *mess
     if (message->source)
         return false; /* a record of the log, which services know already */
     struct slice headers = slice_make(buf_range_slice(message->payload).data, message->header_size);
-    if (message->names_client) {
+    if (message->names_client)
         (void)wire_nats_headers_find(headers, "Nats-Request-Info", &received.client);
-        (void)wire_nats_headers_find(headers, WIRE_NATS_MANDATE, &received.mandate);
-    }
     if (message->mandate_size > 0)
         received.mandate =
             slice_make(headers.data + message->payload.size + 2, message->mandate_size);
