@@ -34,16 +34,12 @@ bool broker_mandate_read(struct slice text, struct broker_mandate *out)
     return true;
 }
 
-bool broker_mandate_allows(const struct core *core, struct slice mandate, struct slice account,
-                           enum security_acl_operation operation, struct slice topic)
+bool broker_mandate_authorize(const struct core *core, struct slice mandate, struct slice account,
+                              enum security_acl_operation operation, struct slice topic)
 {
     struct security_principal principal = {.login = SECURITY_LOGIN_PASSWORD, .account = account};
     struct broker_caller caller = {.principal = &principal};
     if (!mandate.data || !broker_guard_is_on(core))
-        return true;
-    /* other accounts than $G have rules once they have made some */
-    if (!slice_equal_text(account, SECURITY_ACCOUNT_GLOBAL) &&
-        !broker_guard_has_acls(core, &principal))
         return true;
     struct broker_mandate said;
     if (!broker_mandate_read(mandate, &said) || !security_acl_address(said.address, caller.address))
@@ -53,6 +49,18 @@ bool broker_mandate_allows(const struct core *core, struct slice mandate, struct
         return broker_guard_allows(core, &caller, SECURITY_ACL_CLUSTER, operation,
                                    SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
     return broker_guard_allows(core, &caller, SECURITY_ACL_TOPIC, operation, topic);
+}
+
+bool broker_mandate_allows(const struct core *core, struct slice mandate, struct slice account,
+                           enum security_acl_operation operation, struct slice topic)
+{
+    const struct security_principal user = {.login = SECURITY_LOGIN_PASSWORD, .account = account};
+    if (!mandate.data || !broker_guard_is_on(core))
+        return true;
+    /* other accounts than $G have rules once they have made some */
+    if (!slice_equal_text(account, SECURITY_ACCOUNT_GLOBAL) && !broker_guard_has_acls(core, &user))
+        return true;
+    return broker_mandate_authorize(core, mandate, account, operation, topic);
 }
 
 bool broker_mandate_reads(const struct core *core, struct slice mandate, struct slice account,

@@ -29,3 +29,6 @@ bool broker_mandate_writes(const struct core *core, struct slice mandate, struct
 /* The same of any operation. With a null topic, the operation is on the cluster. */
 bool broker_mandate_allows(const struct core *core, struct slice mandate, struct slice account,
                            enum security_acl_operation operation, struct slice topic);
+/* The same, but the authorizer also decides in an account without ACLs, as for Kafka clients. */
+bool broker_mandate_authorize(const struct core *core, struct slice mandate, struct slice account,
+                              enum security_acl_operation operation, struct slice topic);

@@ -47,8 +47,8 @@ static bool may_adopt(const struct jetstream_adopt_options *options)
     struct exchange *exchange = request->js->exchange;
     struct slice account = request->account->name;
     for (size_t i = 0; i < COUNT_OF(needed); i++)
-        if (!broker_mandate_allows(request->js->core, request->mandate, account, needed[i],
-                                   options->topic->name))
+        if (!broker_mandate_authorize(request->js->core, request->mandate, account, needed[i],
+                                      options->topic->name))
             return false;
     return exchange->ops->may_adopt(exchange, account, request->mandate, options->topic->name);
 }
