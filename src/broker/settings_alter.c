@@ -8,6 +8,7 @@
 #include "broker/lead_state.h"
 #include "broker/note.h"
 #include "broker/owner.h"
+#include "broker/topic_name.h"
 
 enum err broker_settings_pairs_apply(struct topic_settings *settings,
                                      const struct broker_setting_pair *pairs, size_t count,
@@ -35,6 +36,30 @@ static enum err alter_note(const struct topic_settings *now,
     return ERR_INVALID;
 }
 
+static bool is_new_limit(int64_t before, int64_t after)
+{
+    return after != before && after >= 0;
+}
+
+/* Internal topics other than the audit log hold state: the newest record of each key must stay. */
+static enum err check_state_topic(const struct broker_topic *topic,
+                                  const struct topic_settings *settings, bool is_replaced,
+                                  struct diag *diag)
+{
+    const struct broker_topic_config *before = topic->config, *after = &settings->config;
+    if (!broker_topic_name_is_internal(topic->name) || slice_equal_text(topic->name, "__audit_log"))
+        return ERR_OK;
+    /* A replacement of all settings resets the limits, which have no effect on compaction. */
+    bool has_limit =
+        !is_replaced && (is_new_limit(before->retention_ms, after->retention_ms) ||
+                         is_new_limit(before->retention_bytes, after->retention_bytes));
+    if (settings->log.compact && !settings->log.retain && !has_limit)
+        return ERR_OK;
+    diag_set(diag, "the topic holds the server's state: its cleanup.policy must be compact, and it "
+                   "cannot have retention limits");
+    return ERR_INVALID;
+}
+
 static enum err alter_topic_settings(struct core *core, const struct broker_topic *topic,
                                      struct broker_settings_alter *alter,
                                      struct topic_settings **out)
@@ -54,6 +79,8 @@ static enum err alter_topic_settings(struct core *core, const struct broker_topi
         broker_topic_config_resolve(settings, base);
         err = broker_topic_config_check(settings, &alter->call.diag);
     }
+    if (!err)
+        err = check_state_topic(topic, settings, alter->replace_all, &alter->call.diag);
     if (err) {
         broker_topic_config_unref(settings);
         return err;

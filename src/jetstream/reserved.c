@@ -23,6 +23,12 @@ bool jetstream_reserved_fits(const struct jetstream_account *account,
                              const struct jetstream_stream_config *config,
                              struct jetstream_fault *fault)
 {
+    if (slice_equal_text(config->name, "_schemas") &&
+        !jetstream_stream_find(account, config->name)) {
+        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                               "stream name _schemas is reserved for the schema registry");
+        return false;
+    }
     bool has_binding = account == account->js->global &&
                        broker_topic_name_judge(config->name) == BROKER_TOPIC_NAME_OK;
     for (size_t i = 0; has_binding && i < config->subject_count; i++) {

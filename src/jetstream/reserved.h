@@ -10,7 +10,8 @@
 
 /* Adds the value of nats.subjects. False: it leaves out reserved subjects. */
 bool jetstream_reserved_bind(const struct jetstream_stream_config *config, struct text *out);
-/* Whether the value of nats.subjects can hold the subjects: a comma would split one in two. */
+/* Whether the stream can be a topic: its name is not that of the schema registry's topic, and the
+ * value of nats.subjects can hold the subjects, which a comma would split. */
 NODISCARD bool jetstream_reserved_fits(const struct jetstream_account *account,
                                        const struct jetstream_stream_config *config,
                                        struct jetstream_fault *fault);
