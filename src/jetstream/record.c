@@ -109,6 +109,8 @@ enum err jetstream_record_make(const struct jetstream_parts *parts, struct slice
     struct record_header *headers = make_headers(parts, arena, out);
     if (!headers)
         return ERR_NO_MEMORY;
+    if (prefix.data) /* permissions on a bucket's keys are permissions on subjects */
+        out->key = key;
     if (!is_plain || !slice_equal(out->key, key))
         headers[out->header_count++] =
             (struct record_header){slice_text(RECORD_SUBJECT_HEADER), subject};

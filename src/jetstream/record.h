@@ -5,7 +5,7 @@
 // key of a key-value bucket's record lacks the prefix "$KV.<bucket>.", and a deleted key has a null
 // value. Header lines that a record could not give back byte for byte lie together in one header
 // Leat-Block; where the message brings a key (Leat-Key), the last header, Leat-Subject, has the
-// subject.
+// subject. In a bucket, Leat-Key is an ordinary header.
 #pragma once
 
 #include "base/text.h"
