@@ -290,6 +290,9 @@ static void take_error(struct consuming *c, const rd_kafka_message_t *message)
 {
     rd_kafka_resp_err_t err = message->err;
     const char *words = message->payload ? rd_kafka_message_errstr(message) : rd_kafka_err2str(err);
+    /* Without -g, librdkafka still looks for the coordinator of a group that is never used. */
+    if (err == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED && !c->group)
+        return;
     if (err == RD_KAFKA_RESP_ERR__TIMED_OUT || err == RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED) {
         complain(c->client, err, words, c);
         return;
