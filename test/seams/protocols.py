@@ -1,12 +1,16 @@
 """Uses JetStream together with the transactions and groups of Kafka clients."""
 # SPDX-License-Identifier: Apache-2.0
+import re
 import time
 import unittest
 
 from lib import batch
+from lib import command
 from lib import transactional
 from seams import capabilities
 from seams import contexts
+
+INVALID_CONFIG = 40
 
 
 class ProtocolsTest(contexts.ContextCase):
@@ -83,6 +87,72 @@ class ProtocolsTest(contexts.ContextCase):
         self.site.nats.must("STREAM.DELETE.grouped")
         self.site.add_stream("grouped")
         self.site.until(lambda: groups.committed(self.site, "readers"), [])
+
+    def test_a_bucket_takes_its_keys_from_subjects(self):
+        self.site.add_stream("KV_b", subjects=["$KV.b.>"], allow_direct=True)
+        self.site.publish("$KV.b.open", "value", ("Leat-Key", "secret"))
+        self.assertEqual(self.site.consume("KV_b"), [(b"open", b"value")])
+        found = self.site.nats.request("$JS.API.DIRECT.GET.KV_b.$KV.b.open")
+        self.assertEqual((found.data, found.header("Leat-Key")), (b"value", "secret"))
+
+    def test_a_stream_cannot_take_the_topic_of_the_registry(self):
+        answer = self.site.nats.api("STREAM.CREATE._schemas", {"name": "_schemas"})
+        self.assertIn("reserved", answer["error"]["description"])
+        self.site.http("POST", "/subjects/a/versions", {"schema": '"int"'})
+
+    def test_topics_with_state_refuse_retention(self):
+        self.site.add_stream("grouped")
+        self.site.nats.must("CONSUMER.CREATE.grouped.c", {
+            "stream_name": "grouped", "config": {"durable_name": "c"}})
+        capabilities.Groups().commit(self.site, "readers", 0)
+        self.producer("writer")
+
+        def alter(request, topic, *configs):
+            return self.site.kafka.ask(request, resources=[{
+                "resource_type": 2, "resource_name": topic,
+                "configs": [{"name": name, "value": value} for name, value in configs]}]
+            )["responses"][0]["error_code"]
+        for topic in ("__jetstream", "__consumer_offsets", "__transaction_state"):
+            for config in (("cleanup.policy", "delete"), ("cleanup.policy", "compact,delete"),
+                           ("retention.ms", "1"), ("retention.bytes", "1")):
+                self.assertEqual(alter("IncrementalAlterConfigs", topic, config), INVALID_CONFIG)
+            self.assertEqual(alter("AlterConfigs", topic), INVALID_CONFIG)
+            self.assertEqual(alter("IncrementalAlterConfigs", topic, ("segment.ms", "60000")), 0)
+
+
+class AuthorizerTest(contexts.ContextCase):
+    def start(self, super_users):
+        server = self.server(has_accounts=True)
+        server.config = re.sub(r"super\.users.*", f'super.users: "{super_users}"', server.config)
+        server.config = server.config.replace(
+            "{ user: ann,", "{ user: boss, password: boss }, { user: ann,")
+        return server.start()
+
+    def test_adoption_needs_rights_in_an_account_without_acls(self):
+        server = self.start("User:boss")
+        with server.site("boss") as boss, server.site("ann") as ann:
+            boss.create("secret")
+            boss.produce("secret", (b"key", b"value"))
+            answer = ann.nats.api("STREAM.CREATE.secret", {"name": "secret"})
+            self.assertIn("may not adopt", answer["error"]["description"])
+            ann.add_stream("own")
+            boss.add_stream("secret")
+            self.assertEqual(boss.messages("secret"), {1: b"value"})
+
+    def test_consume_needs_no_right_on_a_group(self):
+        server = self.start("User:admin")
+
+        def leat(user, *args):
+            login = ("security.protocol=sasl_plaintext", "sasl.mechanism=PLAIN",
+                     f"sasl.username={user}", f"sasl.password={user}")
+            return command.run(server.address, *args, *(f"-X{each}" for each in login))
+        for args in (("produce", "orders", "a"), ("acl", "allow", "bob", "read", "orders")):
+            done = leat("admin", *args)
+            self.assertEqual(done.code, 0, done)
+        for _ in range(4):  # the group's error races with the records
+            done = leat("bob", "consume", "orders", "-e")
+            self.assertEqual((done.code, done.out), (0, "a\n"), done)
+        self.assertIn("authorization failed", leat("bob", "consume", "orders", "-e", "-g", "g").err)
 
 
 if __name__ == "__main__":
