@@ -7,6 +7,7 @@
 #include "base/subject.h"
 #include "jetstream/api.h"
 #include "jetstream/filter.h"
+#include "jetstream/limits.h"
 #include "jetstream/time.h"
 
 #define SUBJECTS_FEW 1000
@@ -100,7 +101,13 @@ enum err jetstream_find_read(struct jetstream_request *request, struct jetstream
     struct jetstream_wait *wait = jetstream_find_wait(request);
     if (!wait)
         return ERR_NO_MEMORY;
-    err = jetstream_read_get(stream, *out_seq, false, wait, out);
+    while (!err &&
+           (err = jetstream_read_get(stream, *out_seq, false, wait, out)) == ERR_NOT_FOUND) {
+        /* The message is damaged. Publishers must not be held to a sequence that nobody can read.
+         */
+        jetstream_limits_lose(stream, *out_seq);
+        err = find_first(stream, asked, out_seq);
+    }
     if (err != ERR_AGAIN)
         jetstream_find_unwait(wait);
     return err;

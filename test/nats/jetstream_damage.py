@@ -148,6 +148,23 @@ class Messages(Case):
         self.assertEqual(numbers, [[seq + (seq > 100), seq] for seq in range(1, 201)])
         self.assertEqual(state(client, "S")["messages"], 10_100)
 
+    def test_a_get_removes_a_damaged_message_from_the_index(self):
+        """Readers and conditional publishers then agree on the last message of its subject."""
+        client = self.client()
+        make_stream(client, "S", allow_direct=True)
+        for subject, body in (("S.two", "older"), ("S.two", "victim-1"), ("S.one", "victim-2")):
+            client.request(subject, body)
+        client.send(b"PUB S.a 5\r\nafter\r\n" * 10_000)
+        client.request("S.a", "after")
+        self.flip(b"victim-1")
+        client = self.flip(b"victim-2")
+        self.assertEqual(state(client, "S")["messages"], 10_004)
+        self.assertEqual(client.request("$JS.API.DIRECT.GET.S.S.two").data, b"older")
+        self.assertIn("error", client.api("STREAM.MSG.GET.S", {"last_by_subj": "S.one"}))
+        for subject, last in (("S.two", "1"), ("S.one", "0")):
+            answer = client.request(subject, "new", [("Nats-Expected-Last-Subject-Sequence", last)])
+            self.assertNotIn("error", answer.json())
+
 
 class Shortage(Case):
     def test_stream_is_online_again_with_descriptors(self):
