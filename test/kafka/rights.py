@@ -330,9 +330,10 @@ class RightsTest(case.ServerCase):
         w.stream, copy = self.make_stream(), f"copy-{next(numbers)}"
         create = rights.cluster(rights.CREATE)
         read = rights.topic(rights.READ, name="stream")
+        w.copy, write = copy, rights.topic(rights.WRITE, name="copy")
         user.send(b"SUB _INBOX.u 1\r\n")
         for is_allowed in (False, True):
-            self.grant(w, [(create, create.operations),
+            self.grant(w, [(create, create.operations), (write, write.operations),
                            (read, read.operations if is_allowed else read.lacking())])
             with self.subTest(is_allowed=is_allowed):
                 body = {"name": copy, "metadata": {"name": "x"}, "mirror": {"name": w.stream}}

@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import datetime
 import json
+import os
 import signal
 import unittest
 
@@ -256,6 +257,33 @@ class Domain(jetstream.StreamCase):
         client.publish("$JS.hub.API.STREAM.DELETE.S")
         self.assertIn(b'Permissions Violation for Publish to "$JS.API.STREAM.DELETE.S"',
                       client.flush())
+
+
+@unittest.skipIf(jetstream.IS_ORIGINAL, "nats-server has no memory budget")
+class FullMemory(jetstream.StreamCase):
+    memory = "32mib"
+
+    def test_a_get_without_memory_for_its_filter_is_an_error(self):
+        client = self.client()
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["S.*"], "allow_direct": True})
+        sid = client.subscribe("answers")
+        body = json.dumps({"seq": 1, "next_by_subj": "x" * 1_000_000})
+
+        def get(request):
+            """Fills the budget first, because buffers that are freed make room again."""
+            answers = []
+            while not any("error" in answer for answer in answers):
+                for _ in range(100):
+                    client.publish(f"S.{os.urandom(1500).hex()}", reply="answers")
+                answers = [client.next(sid).json() for _ in range(100)]
+            client.publish(f"$JS.API.{request}.S", body, reply="answers")
+            return client.next(sid)
+
+        self.assertTrue(case.eventually(
+            lambda: get("STREAM.MSG.GET").json()["error"]["err_code"] == 10023,
+            jetstream.TIMEOUT_S))
+        self.assertTrue(case.eventually(
+            lambda: get("DIRECT.GET").status == "500 insufficient resources", jetstream.TIMEOUT_S))
 
 
 if __name__ == "__main__":
