@@ -184,7 +184,8 @@ static void part_aim(const struct cluster_follower *follower, struct follower_pa
         return;
     }
     part->purpose = FOLLOWER_COPIES;
-    sent->fetch_offset = part->end;
+    bool is_inside = part->inside.epoch == replica->leader_epoch && part->inside.base == part->end;
+    sent->fetch_offset = is_inside ? part->inside.start : part->end;
     sent->last_fetched_epoch = store_log_epoch_last(replica->log);
     sent->partition_max_bytes = PARTITION_SIZE_MAX;
 }

@@ -115,6 +115,18 @@ static void restart(struct cluster_follower *follower, struct cluster_replica *r
     store_log_restart(replica->log, offset, cut_done, replica);
 }
 
+/* The leader's log begins inside this batch. The empty replica moves back to the batch's base
+ * offset, fetches the batch again, and then adopts the leader's log start. */
+static void restart_inside(struct cluster_follower *follower, struct cluster_replica *replica,
+                           int64_t base)
+{
+    struct follower_part *part = cluster_followers_part_due(follower, &replica->key);
+    part->inside.base = base;
+    part->inside.start = store_log_end(replica->log);
+    part->inside.epoch = replica->leader_epoch;
+    restart(follower, replica, base);
+}
+
 /* The logs diverge after the last batch of the newest common epoch (KIP-101, KIP-595). */
 static void diverge(struct cluster_follower *follower, struct cluster_replica *replica,
                     const struct kafka_fetch_response_epoch_end_offset *leader)
@@ -141,7 +153,7 @@ static enum err batch_append(struct cluster_follower *follower, struct cluster_r
         if (replica->under_way > 0)
             return ERR_AGAIN;
         if (store_log_start(replica->log) == end)
-            restart(follower, replica, header->base_offset); /* the leader's log begins inside */
+            restart_inside(follower, replica, header->base_offset);
         else
             cut(follower, replica, header->base_offset);
         return ERR_AGAIN;
@@ -342,8 +354,10 @@ static void partition_take(struct cluster_follower *follower, struct follower_pa
         return;
     }
     replica->is_out_of_range = partition->error_code == CLUSTER_CODE_OFFSET_OUT_OF_RANGE;
-    if (replica->is_out_of_range)
+    if (replica->is_out_of_range) {
+        memset(&part->inside, 0, sizeof(part->inside));
         return;
+    }
     if (partition->error_code != CLUSTER_CODE_NONE) {
         refusal_take(follower, replica, partition->error_code);
         return;

@@ -22,6 +22,11 @@ struct follower_part {
     struct kafka_fetch_request_partition sent; /* the state in the leader's fetch session */
     enum follower_purpose purpose;             /* the purpose of `sent` */
     int64_t end;                               /* the replica's log end offset at that time */
+    struct {
+        int64_t base;  /* of the batch, where the empty replica begins */
+        int64_t start; /* of the leader's log, which refuses a Fetch of an earlier offset */
+        int32_t epoch; /* of that leader */
+    } inside;          /* the leader's log begins inside a batch; all 0: it does not */
     bool is_in_session;
     bool is_outdated; /* an answer was not applied, and the leader repeats it only for a partition
                          that leaves the session and is added again */

@@ -127,9 +127,9 @@ class Case(unittest.TestCase):
     def segments(self):
         return sorted((pathlib.Path(self.member.data) / "logs").glob("*/*.log"))
 
-    def lead(self, isr=(7, 1), epoch=0):
+    def lead(self, isr=(7, 1), epoch=0, offset=0):
         self.controller.assign(7, 1, isr=isr, epoch=epoch)
-        self.until(lambda: self.read()["error_code"] == 0)
+        self.until(lambda: self.read(offset)["error_code"] == 0)
 
     def produce(self, key, value, topic=ASSIGNED, index=0, **fields):
         """With acks=1; returns the offset behind the record."""
@@ -384,6 +384,28 @@ class FollowerTest(Case):
         self.until(lambda: self.copy()["start"] == 4)
         self.stop()
         self.assertEqual([int(path.stem) for path in self.segments()], [4])
+
+    def test_the_leaders_log_begins_inside_a_batch(self):
+        def caught_up(start):
+            self.until(lambda: (self.copy().get("start"), self.copy().get("end"))
+                       == (start, self.leader.end))
+
+        self.leader.write(*[b"first"] * 20)
+        self.leader.start = 11
+        self.controller.assign(1, 7)
+        caught_up(11)  # a new replica
+        self.stop()
+        for value in (b"second", b"third", b"fourth"):
+            self.leader.write(*[value] * 20)
+        self.leader.forget(2)
+        self.leader.start = 51
+        self.start()
+        caught_up(51)  # a replica that ends before the leader's log start
+        self.stop()
+        self.start()
+        self.lead(isr=[7], epoch=1, offset=51)
+        self.assertEqual(self.read(51)["records"], self.leader.data)
+        self.assertEqual(self.read(50)["error_code"], 1)
 
     def has(self, value):
         try:
