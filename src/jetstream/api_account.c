@@ -151,8 +151,9 @@ void jetstream_api_account_purge(struct jetstream_request *request, struct slice
     purge->request = request;
     purge->account = account;
     jetstream_memo_hold(js);
-    log_info(js->options.logger, "jetstream", "all streams of an account are deleted account=%.*s",
-             (int)name.size, (const char *)name.data);
+    log_info(core_logger(js->core), "jetstream",
+             "all streams of an account are deleted account=%.*s", (int)name.size,
+             (const char *)name.data);
     if (account)
         purge_next(purge);
     else

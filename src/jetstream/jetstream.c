@@ -153,6 +153,8 @@ void jetstream_memo_loaded(struct jetstream *js, enum err err)
                   "the state of consumers cannot be read, they begin anew error=%s", err_text(err));
         js->damage = core_random(core) | 1; /* its extent is unknown: no confirmation applies */
     }
+    if (js->options.has_journal_loss)
+        js->damage = core_random(core) | 1; /* a consumer's record may be among the lost ones */
     forget(js);
     begin_end(js);
 }

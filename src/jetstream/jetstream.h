@@ -10,7 +10,6 @@ struct jetstream;
 
 struct jetstream_options {
     struct reactor *reactor;
-    struct logger *logger;
     struct exchange *exchange;   /* outlives the room */
     struct slice server_name;    /* leader in responses; outlives the room */
     struct slice view_prefix;    /* of topics as subjects; null: none; outlives the room */
@@ -21,6 +20,7 @@ struct jetstream_options {
     int64_t payload_size_max;    /* of a message */
     int64_t storage_size_max;    /* of all streams on disk; -1: no limit */
     int64_t memory_size_max;     /* of all memory streams; -1: no limit */
+    bool has_journal_loss;       /* the last records of any topic may be missing */
     struct jetstream_server_limits limits;
 };
 

@@ -28,6 +28,7 @@
 #include "server/staple.h"
 #include "server/system.h"
 #include "server/topics.h"
+#include "store/loss.h"
 
 #define SERVER_DRAIN_MS 10000 /* for connections to finish what is in flight */
 #define SERVER_HELPERS  2
@@ -485,17 +486,16 @@ static enum err open_nats(struct server *server, struct diag *diag)
 
 static enum err open_jetstream(struct server *server, struct diag *diag)
 {
-    const struct server_settings *settings = server->options.settings;
     struct jetstream_options options = {
         .reactor = server->reactor,
-        .logger = server->options.logger,
         .exchange = nats_exchange(server->nats),
         .server_name = slice_text(nats_id(server->nats)),
         .data_dir = server->options.data_dir,
+        .has_journal_loss = store_has_journal_loss(server->store),
     };
-    if (!settings->jetstream.is_on)
+    if (!server->options.settings->jetstream.is_on)
         return ERR_OK;
-    server_settings_jetstream_options(settings, server->options.os, &options);
+    server_settings_jetstream_options(server->options.settings, server->options.os, &options);
     enum err err = jetstream_open(&options, &server->jetstream);
     if (err)
         diag_set(diag, "cannot start JetStream: %s", err_text(err));

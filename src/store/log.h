@@ -215,6 +215,7 @@ struct store {
     struct space_work *space;
     _Atomic bool is_full;
     _Atomic unsigned short_count; /* segments that lack bytes */
+    bool has_journal_loss;        /* loss.h */
     bool is_claimed;
     _Atomic bool is_draining;
     bool is_closing;

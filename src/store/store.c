@@ -12,6 +12,7 @@
 #include "base/endian.h"
 #include "base/text.h"
 #include "store/compact_run.h"
+#include "store/loss.h"
 #include "store/read_span.h"
 
 /* --- a full disk --- */
@@ -284,6 +285,7 @@ static enum err store_fill(struct store *store, struct diag *diag)
         return err;
     }
     core_timer_set(store->cores[0].core, &store->space_timer, 0);
+    store->has_journal_loss = replay.damage_count > 0 || replay.missing_count > 0;
     /* Quiet when all is well: the first line that a start prints says where the server listens. */
     enum log_level level = replay.damage_count > 0 ? LOG_WARN : LOG_DEBUG;
     LOG_AT(store->logger, level, "store", "open dir=%s entries=%llu damaged=%llu", store->dir,
@@ -310,6 +312,11 @@ enum err store_open(const struct store_options *options, struct store **out, str
 }
 
 /* --- damage --- */
+
+bool store_has_journal_loss(const struct store *store)
+{
+    return store->has_journal_loss;
+}
 
 static void damage_log(const struct store_damage *damage)
 {

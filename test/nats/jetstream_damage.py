@@ -121,6 +121,26 @@ class ConsumerRecords(Case):
         client = self.flip(b"auditor")  # no confirmation covers new damage
         self.assertEqual(counts(), [10, 2, 4])
 
+    def test_the_last_group_of_the_journal_had_a_consumer(self):
+        client = self.client()
+        make_stream(client, "I", retention="interest")
+        make_consumer(client, "I", "first", durable_name="first")
+        fill(client, "I.a", 3)
+        self.server.restart()
+        make_consumer(self.client(), "I", "second", durable_name="second")
+        self.server.kill()
+        for path in self.server.data.glob("journal/*.jnl"):
+            path.write_bytes(path.read_bytes().replace(b'"second"', b'"recond"'))
+        self.server.start()
+        client = self.client()
+        self.assertEqual(state(client, "I")["consumer_count"], 1)
+        for message in client.pull("I", "first", 3, WAIT_S)[0]:
+            client.request(message.reply, "+ACK")
+        self.assertEqual(state(client, "I")["messages"], 3)
+        self.assertEqual(self.health("?account=$G&stream=I"), 503)
+        self.assertTrue(client.must("STREAM.CONFIRM.I")["success"])
+        self.assertTrue(case.eventually(lambda: state(client, "I")["messages"] == 0, WAIT_S))
+
     def test_restored_stream_is_not_taken_for_an_unfinished_one(self):
         client = self.client()
         about, packed = jetstream_backup.Backup.recorded("2.15")
