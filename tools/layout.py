@@ -158,7 +158,9 @@ class Tree:
             for target in re.findall(r'#\s*include\s+"([^"]+)"', self.text(path)):
                 includers.setdefault(pathlib.Path("src", target), []).append(path)
         found: set[pathlib.Path] = set()
-        for _ in range(3):
+        count = -1
+        while count != len(found):
+            count = len(found)
             found |= {header for header, users in includers.items()
                       if all(is_test(user) or user in found for user in users)
                       and header.suffix == ".h"}

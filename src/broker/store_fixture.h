@@ -635,10 +635,10 @@ void store_log_punch(struct store_log *log, const int64_t *offsets, size_t count
 /* Only the followers of a cluster call these two; they keep the real store from being linked. */
 void store_log_truncate(struct store_log *log, int64_t offset, store_done_fn done, void *arg)
 {
-    fail_msg("the store fixture does not truncate logs");
+    CHECK(!"the store fixture does not truncate logs");
 }
 
 void store_log_restart(struct store_log *log, int64_t offset, store_done_fn done, void *arg)
 {
-    fail_msg("the store fixture does not restart logs");
+    CHECK(!"the store fixture does not restart logs");
 }
