@@ -451,7 +451,9 @@ static enum err chunk_take(struct read_job *job)
     if (job->is_full)
         read_ahead(job->log->home, job->file, end, MIN(job->size_max, job->scope.limit - end));
     struct store_chunk chunk = {.size = job->size};
-    if (read->want_memory || job->log->holes.count > 0) {
+    uint8_t *data = job->buffer->data;
+    bool is_shortened = read_gap_shorten(job->log, read, slice_make(data, job->size), data);
+    if (is_shortened || read->want_memory || job->log->holes.count > 0) {
         chunk.bytes = (struct buf_range){job->buffer, 0, job->size};
         buf_ref(job->buffer);
     } else {

@@ -18,5 +18,9 @@ void read_ahead(struct log_core *home, struct segment_file *file, uint32_t posit
 /* --- read_tail.c --- */
 /* One more piece of what was read; its reference becomes the read's. False: out of memory. */
 NODISCARD bool read_chunk_add(struct store_read *read, const struct store_chunk *take_chunk);
+/* Whether the bytes begin with a replica's empty batch that starts before the read's offset. If so,
+ * writes an empty batch that starts at that offset to out, which may be the same bytes. */
+bool read_gap_shorten(const struct store_log *log, const struct store_read *read,
+                      struct slice bytes, uint8_t out[BATCH_HEADER_SIZE]);
 /* What of the read's offsets the tail holds. ERR_BUSY: no memory, nothing is read. */
 NODISCARD enum err read_from_tail(struct store_log *log, struct store_read *read);

@@ -215,6 +215,33 @@ class HighWatermarkTest(Case):
         first = next(iter(batch.split(self.read()["records"])))
         self.assertEqual((first.epoch, first.last_delta), (0, 0))
 
+    def assert_no_overlap(self, end):
+        """A follower can continue at each offset of the empty batch that ends before `end`."""
+        for offset in (*range(end), *range(end)):  # the leader remembers the reads of segments
+            first, second, *_ = batch.split(self.fetch(offset)["records"])
+            self.assertEqual((first.offset, first.last_delta, first.count, first.epoch,
+                              first.is_sound(), second.offset),
+                             (offset, end - 1 - offset, 0, 0, True, end))
+
+    def test_a_follower_continues_inside_compacted_offsets(self):
+        self.set({"segment.bytes": 1 << 20, "cleanup.policy": "compact",
+                  "min.cleanable.dirty.ratio": 0.01})
+        self.lead(isr=[7])
+        for value in (b"first", b"second", b"third", b"last"):
+            self.produce(b"k", value)
+        for key in (b"a", b"b", b"c"):
+            self.produce(key, LARGE)
+        self.until(lambda: b"third" not in self.read()["records"])
+        self.assert_no_overlap(3)
+
+    def test_a_follower_continues_inside_a_copied_empty_batch(self):
+        self.leader.take_over(batch.build([], -1, last_delta=2, epoch=0))
+        self.leader.write(b"last")
+        self.controller.assign(1, 7)
+        self.until(lambda: self.copy().get("end") == 4)
+        self.lead(isr=[7], epoch=1)
+        self.assert_no_overlap(3)
+
     def test_retention_stays_below_it(self):
         high = self.write_past_the_high_watermark()
         self.set({"retention.bytes": 1})
@@ -325,6 +352,20 @@ class DamageTest(Case):
         self.assertNotIn("warning", json.loads(self.page("/healthz")))
         self.stop()
         self.assertEqual(b"".join(path.read_bytes() for path in self.segments())[:len(good)], good)
+
+    def test_a_repair_survives_a_kill(self):
+        """The truncated bytes may still be in the segment's file when the node is killed."""
+        good = self.lead_with_damage([7, 1])
+        self.read(4)
+        self.leader.take_over(good)
+        self.hand_over()
+        self.controller.wait(lambda c: c.folder != LOST)
+        self.member.kill()
+        self.start()
+        self.lead(isr=[7], epoch=2)
+        for offset, wanted in enumerate(batch.split(good)):
+            self.assertTrue(self.read(offset)["records"].startswith(wanted.data))
+        self.assertFalse(any(b"walue 4" in path.read_bytes() for path in self.segments()))
 
     def test_nothing_is_truncated_that_the_leader_cannot_supply(self):
         good = self.lead_with_damage([7, 1])
