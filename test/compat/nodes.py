@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import contextlib
+import json
 import os
 import pathlib
 import subprocess
@@ -240,6 +241,14 @@ class Cluster(Kafka):
         return {each["partition"]: (each["leader"], sorted(each["isr"]))
                 for each in report.get("partitions", ()) if each["topic"] in ids}
 
+    def out_of_sync(self):
+        """Describes each partition of any topic that has a replica outside its ISR."""
+        report = self.report()
+        names = {each["id"]: each["name"] for each in report["topics"]}
+        return [f"{names[each['topic']]}-{each['partition']} has the leader {each['leader']}, the "
+                f"replicas {each['replicas']}, the ISR {each['isr']} and the ELR {each['elr']}"
+                for each in report["partitions"] if len(each["isr"]) != len(each["replicas"])]
+
     def wait_in_sync(self, timeout_s=START_S):
         """Until every replica is in sync, and every partition has a leader."""
         everybody = sorted(self.brokers)
@@ -298,8 +307,12 @@ class Cluster(Kafka):
         self.links.close()
 
     def keep_words(self, folder):
-        """What all nodes said, after a fault."""
+        """Saves the logs of all nodes and the report of each running leatd, after a failure."""
         folder.mkdir(parents=True, exist_ok=True)
         for path in (*self.folder.glob("*.log"), *self.folder.glob("*/leatd.log")):
             name = path.name if path.parent == self.folder else f"{path.parent.name}.log"
             subprocess.run(["cp", str(path), str(folder / name)], check=False)
+        for node in self.brokers:
+            with contextlib.suppress(AssertionError):
+                (folder / f"leat-{node}.json").write_text(json.dumps(self.report(node)),
+                                                          encoding="utf-8")

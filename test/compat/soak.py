@@ -200,13 +200,12 @@ class Soak:
     def is_whole(self):
         """Whether all flipped bits are gone, and all replicas are in sync."""
         self.read_damage()
-        return not self.damaged() and all(len(each["isr"]) == len(each["replicas"])
-                                          for each in self.cluster.report()["partitions"])
+        return not self.damaged() and not self.cluster.out_of_sync()
 
     def judge(self):
         self.keyed.stop(nodes.START_S)
         if not case.eventually(self.is_whole, nodes.START_S, 2):
-            return [f"not repaired or not in sync: {self.damaged()} {self.cluster.state()}"]
+            return [f"not repaired: {self.damaged()}; not in sync: {self.cluster.out_of_sync()}"]
         found = self.cluster.judge() + self.keyed.errors[:5]
         for node in self.cluster.brokers:
             found += self.keyed.judge(node, self.cluster.log_folder(node, 0, compacted.TOPIC))
