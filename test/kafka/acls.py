@@ -246,8 +246,8 @@ class AclTest(case.ServerCase):
             self.assertNotIn("error", self.ask("admin", f"STREAM.CREATE.{name}", json.dumps(
                 {"name": name, "subjects": [f"{name}.>"]})))
         rules = [acl("alice", READ, "first"), acl("alice", CREATE, "copy"),
-                 acl("alice", READ, "copy"), acl("alice", WRITE, "second"),
-                 acl("alice", WRITE, "copy")]
+                 acl("alice", READ, "copy"), acl("alice", WRITE, "copy"),
+                 acl("alice", WRITE, "second")]
         self.admin.create_acls(rules)
         config = {"name": "copy", "subjects": ["copy.>"], "sources": [{"name": "first"}],
                   "republish": {"src": "copy.>", "dest": "second.>"}}
