@@ -612,7 +612,7 @@ static uint64_t number_of(const char *name, uint64_t otherwise)
 
 /* One thread: ThreadSanitizer has little to find here. Both sanitizers are slow. */
 #if defined(__SANITIZE_THREAD__)
-#define SEED_COUNT 60
+#define SEED_COUNT 120
 #elif defined(__SANITIZE_ADDRESS__)
 #define SEED_COUNT 100
 #else
