@@ -174,6 +174,14 @@ async function objects() {
   await button('Objects (files)').click()
   await dialog.getByRole('button', { name: 'Create' }).click()
   await see('The store is empty')
+  // The list arrives late, so a download fails if the page still offers the replaced object.
+  const late = async (route) => {
+    const request = route.request()
+    if (/max(\(|%28)_offset/.test(request.url() + request.postData()))
+      await new Promise((done) => setTimeout(done, 1000))
+    await route.continue()
+  }
+  await page.route('**/api/v1/sql*', late)
   for (const verb of ['Upload', 'Replace']) {
     await button('Upload…').click()
     await dialog.getByLabel('File').setInputFiles({
@@ -182,6 +190,7 @@ async function objects() {
     await dialog.waitFor({ state: 'detached' })
   }
   assert.ok(content.equals(await fileOf('year.bin')))
+  await page.unroute('**/api/v1/sql*', late)
   await button('Delete year.bin…').click()
   await dialog.getByRole('button', { name: 'Delete' }).click()
   await see('The store is empty')

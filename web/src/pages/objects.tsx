@@ -13,7 +13,12 @@ import { known, moment, plural, size } from '../words'
 /** More is read only if somebody wants that. */
 const UNASKED_MAX = 1e9
 
-type UploadProps = { bucket: string; list: Stored[]; onDone: () => void; onClose: () => void }
+type UploadProps = {
+  bucket: string
+  list: Stored[]
+  onDone: () => Promise<void>
+  onClose: () => void
+}
 function Upload({ bucket, list, onDone, onClose }: UploadProps) {
   const [file, setFile] = useState<File | null>(null)
   const [name, setName] = useState('')
@@ -35,8 +40,8 @@ function Upload({ bucket, list, onDone, onClose }: UploadProps) {
     } finally {
       setDone(null)
     }
+    await onDone()
     say(`${name} is stored`)
-    onDone()
   }
   return (
     <Form
@@ -90,14 +95,18 @@ export function Objects({ store }: { store: string }) {
   const reads = isWanted || (topic !== undefined && (topic.size ?? 0) <= UNASKED_MAX)
   const mayChange = !about.value.read_only
   const renew = () => setVersion((old) => old + 1)
+  /** A dialog awaits this before it closes, because the old list names parts that it purged. */
+  const reload = useRef(() => Promise.resolve())
   useEffect(() => {
     if (!reads) return
     const stop = new AbortController()
-    setFault(null)
-    objectsOf(store, stop.signal).then(
-      setList,
-      (error) => !stop.signal.aborted && setFault(error),
-    )
+    reload.current = () => {
+      setFault(null)
+      return objectsOf(store, stop.signal).then(setList, (error) => {
+        if (!stop.signal.aborted) setFault(error)
+      })
+    }
+    void reload.current()
     return () => stop.abort()
   }, [store, reads, version])
   const take = async (item: Stored) => {
@@ -188,7 +197,7 @@ export function Objects({ store }: { store: string }) {
         <Upload
           bucket={store}
           list={list ?? []}
-          onDone={renew}
+          onDone={() => reload.current()}
           onClose={() => setUploading(false)}
         />
       )}
@@ -200,8 +209,8 @@ export function Objects({ store }: { store: string }) {
           onClose={() => setLeaving(null)}
           run={async () => {
             await remove(store, leaving)
+            await reload.current()
             say(`${leaving.name} is deleted`)
-            renew()
           }}
         >
           Its {size(leaving.size)} cannot be restored.
