@@ -97,9 +97,10 @@ class ConsumerRecords(Case):
         self.assertEqual(counts(), [12, 3, 0])
         self.assertTrue(case.eventually(lambda: self.said("$JS.API.STREAM.CONFIRM.I"), WAIT_S))
         self.assertEqual((self.health(), self.health("?account=$G&stream=I")), (200, 503))
-        advice = command.run(self.server.address, "doctor").out
-        self.assertIn("STREAM.CONFIRM", advice)
-        self.assertNotIn("topic trim", advice)
+        if command.BINARY:  # The build with ThreadSanitizer has no leat.
+            advice = command.run(self.server.address, "doctor").out
+            self.assertIn("STREAM.CONFIRM", advice)
+            self.assertNotIn("topic trim", advice)
         self.server.restart(kill=True)
         client = self.client()
         self.assertEqual(counts(), [12, 3, 0])

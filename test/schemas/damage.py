@@ -63,6 +63,7 @@ class DamageTest(unittest.TestCase):
         for new, old in zip(self.register(":.other:pay", "age"), lost):
             self.assertGreater(new, old)
 
+    @unittest.skipUnless(command.BINARY, "built without the command leat")
     def test_the_remedy_of_doctor(self):
         self.register("pay", "first")
         self.register("pay", "amount")
