@@ -20,6 +20,7 @@ ENDLESS = ("WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n) SELECT sum((SE
 class BesideTest(sql.SqlCase):
     """Phases with queries and without take turns, so that other load on the machine meets both."""
 
+    kafka = "log.retention.ms: -1"  # The records have old timestamps.
     def ask(self):
         """Starts a query that goes on until its connection is closed."""
         body = json.dumps({"sql": ENDLESS})

@@ -16,6 +16,8 @@ MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs" / "sql.md"
 class QueriesTest(sql.SqlCase):
     """One topic of orders for all tests."""
 
+    kafka = "log.retention.ms: -1"  # The records have old timestamps.
+
     def setUp(self):
         super().setUp()
         if not self.rows("SELECT 1 FROM sys.topics WHERE name = 'orders'"):
