@@ -21,6 +21,7 @@ class BesideTest(sql.SqlCase):
     """Phases with queries and without take turns, so that other load on the machine meets both."""
 
     kafka = "log.retention.ms: -1"  # The records have old timestamps.
+
     def ask(self):
         """Starts a query that goes on until its connection is closed."""
         body = json.dumps({"sql": ENDLESS})
