@@ -1,4 +1,4 @@
-// Gathers events on core 0, counts refusals that repeat, and appends batches to the topic.
+// Collects audit events on core 0, counts repeated denials, and appends batches to the topic.
 // SPDX-License-Identifier: Apache-2.0
 #include "audit/audit.h"
 
@@ -17,22 +17,22 @@ struct audit_event {
     struct list node;
     enum audit_kind kind;
     int64_t time_ms;
-    uint64_t repeats; /* of a refusal, since it was written */
+    uint64_t repeats; /* repetitions of a denial since it was written */
     size_t size;
     uint8_t text[];
 };
 
-/* On core 0, but for lost. */
+/* Only core 0 accesses this state, except for the lost counter. */
 struct audit {
     struct core *core;
-    struct list queue; /* struct audit_event, to be written */
+    struct list queue; /* struct audit_event, not yet written */
     size_t queue_size;
-    struct map refusals; /* struct audit_event by text: those of this minute */
+    struct map refusals; /* this minute's denials: struct audit_event by its JSON */
     size_t refusals_size;
-    uint64_t left_out; /* refusals beyond the limit, in this minute */
+    uint64_t left_out; /* denials over the limit in this minute */
     struct core_timer minute;
-    _Atomic uint64_t lost; /* events for which there was no room */
-    bool is_busy;          /* the topic is being made, or a batch is under way */
+    _Atomic uint64_t lost; /* events dropped for lack of memory or queue space */
+    bool is_busy;          /* the topic creation or an append is in flight */
     struct broker_topic_create create;
     struct broker_append append;
 };
@@ -54,7 +54,7 @@ static void lose(struct core *core)
     atomic_fetch_add_explicit(&audit_of(core)->lost, 1, memory_order_relaxed);
 }
 
-/* NULL: there is no memory, which is noted. */
+/* Returns NULL and counts the event as lost if memory is short. */
 static struct audit_event *event_new(struct core *core, struct slice text)
 {
     struct budget *budget = reactor_budget(core_reactor(core));
@@ -92,7 +92,7 @@ static void queue_clear(struct audit *audit)
 
 static void write_next(struct audit *audit);
 
-/* Whoever reads the log learns that there is a gap. */
+/* Adds a "lost" event, so that readers of the log can see that events were dropped. */
 static void add_lost(struct audit *audit, struct build *build)
 {
     uint64_t lost = atomic_exchange_explicit(&audit->lost, 0, memory_order_relaxed);
@@ -108,7 +108,7 @@ static void add_lost(struct audit *audit, struct build *build)
     text_deinit(&text);
 }
 
-/* Takes events from the queue until the batch is full; the first fits into any. */
+/* Moves queued events into the batch until it is full. The first event always fits. */
 static enum err batch_fill(struct audit *audit, struct build *build)
 {
     size_t size = 0;
@@ -148,10 +148,11 @@ static enum err batch_make(struct audit *audit, struct buf_range *out)
     return err || buf ? err : ERR_NO_MEMORY;
 }
 
-/* What waits cannot be written either. */
+/* Also drops the queued events, which could not be written either. */
 static void write_failed(struct audit *audit, enum err err, const char *words)
 {
-    log_error(core_logger(audit->core), "audit", "events are lost: %s%s%s", err_text(err),
+    log_error(core_logger(audit->core), "audit",
+              "cannot write the audit log; events are lost: %s%s%s", err_text(err),
               words[0] ? ": " : "", words);
     queue_clear(audit);
 }
@@ -196,7 +197,7 @@ static void topic_make(struct audit *audit)
     broker_topic_create(audit->core, &audit->create);
 }
 
-/* One batch at a time: what comes meanwhile is the next. */
+/* Only one batch is in flight; events that arrive meanwhile form the next one. */
 static void write_next(struct audit *audit)
 {
     struct core *core = audit->core;
@@ -228,9 +229,9 @@ static void queue_add(struct audit *audit, struct audit_event *take_event)
     list_push_back(&audit->queue, &take_event->node);
 }
 
-/* --- refusals --------------------------------------------------------------------------------- */
+/* --- denials ---------------------------------------------------------------------------------- */
 
-/* The text with one more field. */
+/* Queues a copy of the JSON object with one counter field added. */
 static void queue_count(struct audit *audit, struct slice text, const char *field, uint64_t count)
 {
     struct text more;
@@ -267,7 +268,7 @@ static void minute_ends(struct core *core, struct core_timer *timer)
     write_next(audit);
 }
 
-/* Whether it is to be written now. */
+/* Returns true if the denial must be written now; otherwise it is only counted. */
 static bool refusal_is_new(struct audit *audit, struct slice text)
 {
     struct audit_event *before = map_get(&audit->refusals, text);
@@ -290,7 +291,7 @@ static bool refusal_is_new(struct audit *audit, struct slice text)
     return true;
 }
 
-/* --- the face --------------------------------------------------------------------------------- */
+/* --- public functions ------------------------------------------------------------------------- */
 
 static void event_arrives(struct core *core, struct core_message *message)
 {

@@ -132,7 +132,8 @@ void group_beat_downgrade(struct group_entry *entry)
         consumer->is_broken = true;
         return;
     }
-    log_info(core_logger(groups->core), "broker", "group becomes classic group=%.*s",
+    log_info(core_logger(groups->core), "broker",
+             "group converted to the classic protocol group=%.*s",
              (int)MIN(entry->group.id.size, (size_t)200), (const char *)entry->group.id.data);
     group_entry_consumer_free(entry);
     membership_rebalance_prepare(&entry->group);
@@ -162,7 +163,8 @@ static enum err upgrade(struct group_entry *entry)
         return err;
     }
     if (!is_empty)
-        log_info(core_logger(groups->core), "broker", "group continues without a leader group=%.*s",
+        log_info(core_logger(groups->core), "broker",
+                 "group converted to the consumer protocol group=%.*s",
                  (int)MIN(entry->group.id.size, (size_t)200), (const char *)entry->group.id.data);
     membership_classic_reset(classic, ERR_REBALANCE);
     return ERR_OK;
@@ -278,7 +280,7 @@ void group_beat(struct core *core, struct group_beat *beat)
     beat->member_epoch_out = beat->member_epoch;
     beat->heartbeat_ms = 0;
     if (is_oversized(beat)) {
-        diag_set(&beat->call.diag, "a name is too long");
+        diag_set(&beat->call.diag, "An id or name in the request is too long.");
         broker_call_fail(core, &beat->call, ERR_INVALID);
         return;
     }

@@ -1,4 +1,4 @@
-// Which topics came, grew or went last: expressions are matched with those alone.
+// Records recent topic changes, so that regex subscriptions need to match only the changed topics.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/changes.h"
 
@@ -14,7 +14,7 @@ static void changes_add(struct group_changes *changes, const struct broker_topic
     change->size = (uint8_t)name.size;
 }
 
-/* At a member of a cluster groups do not see this node's own topics. */
+/* In a cluster, groups do not see this node's local topics. */
 static void own_changed(struct broker_topic_listener *listener, const struct broker_topic *before,
                         const struct broker_topic *after)
 {

@@ -1,4 +1,4 @@
-// Where groups live: on core 0, each in its partition of __consumer_offsets.
+// The group coordinator: holds each group on core 0, in its partition of __consumer_offsets.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/coordinator.h"
 #include "group/settings_state.h"

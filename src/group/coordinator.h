@@ -63,18 +63,18 @@ struct group_value {
     size_t size;
 };
 
-/* The committed offset of one topic partition; value NULL: none yet, a write is in flight. */
+/* The committed offset of one topic partition. value is NULL while the first write is in flight. */
 struct group_slot {
     struct list node; /* in entry.slots */
     struct slice key; /* partition (4 bytes), then the topic's name; its bytes follow */
     struct group_value *value;
     int64_t log_offset;   /* of the record with value */
-    unsigned pending;     /* writes in flight, and promises */
+    unsigned pending;     /* writes in flight, plus pending transactional offsets */
     struct list promises; /* of group_promise.slot_node, including those in flight */
     size_t size;
 };
 
-/* An offset in an open transaction: takes effect if the transaction commits. */
+/* A pending offset of an open transaction; it takes effect if the transaction commits. */
 struct group_promise {
     struct list node; /* in partition.promises, or unlinked */
     struct list slot_node;
@@ -89,7 +89,7 @@ struct group_promise {
 struct group_fact {
     struct list node;   /* in entry.fact_list */
     struct slice key;   /* its bytes follow */
-    struct slice value; /* durable; separately allocated; null: none yet, a write is in flight */
+    struct slice value; /* durable; separately allocated; null while the first write is in flight */
     int64_t log_offset;
     unsigned pending; /* writes in flight */
     size_t size;
@@ -132,11 +132,11 @@ void group_entry_left(struct group_entry *entry, enum err err);
 void group_entry_free(struct group_entry *entry);
 /* Whether a member subscribes to the topic; unreadable subscriptions do not count. */
 bool group_entry_is_subscribed(const struct group_entry *entry, struct slice topic);
-/* The same, cached in topics: a map that is empty at first and whose keys are the topics of the
- * calls. */
+/* Like group_entry_is_subscribed(), but caches the results in topics. That map starts empty, and
+ * its keys point to the topic arguments. */
 bool group_entry_is_subscribed_once(const struct group_entry *entry, struct map *topics,
                                     struct slice topic);
-/* Makes an empty consumer group. NULL: out of memory. */
+/* Creates an empty consumer group. Returns NULL if out of memory. */
 struct group_consumer *group_entry_consumer_new(struct group_entry *entry);
 void group_entry_consumer_free(struct group_entry *entry);
 /* The same for a streams group. */
@@ -152,10 +152,11 @@ struct slice group_slot_topic(const struct group_slot *slot);
 struct group_value *group_slot_value_new(struct group_entry *entry,
                                          const struct offsets_value *value);
 void group_slot_value_free(struct group_entry *entry, struct group_value *value);
-/* Takes the value (NULL: a tombstone); dropped if older than the present one. */
+/* Takes ownership of the value (NULL for a tombstone), and drops it if it is older than the current
+ * one. */
 void group_slot_set(struct group_entry *entry, struct group_slot *slot,
                     struct group_value *take_value, int64_t log_offset);
-/* Whether the offset is void: its topic was deleted, or deleted and re-created. */
+/* Whether the offset is obsolete: its topic was deleted, or deleted and re-created. */
 bool group_slot_is_void(const struct group_entry *entry, const struct group_slot *slot);
 /* Frees a slot without value and without writes in flight. */
 void group_slot_tidy(struct group_entry *entry, struct group_slot *slot);
@@ -163,7 +164,7 @@ void group_slot_free(struct group_entry *entry, struct group_slot *slot);
 
 /* --- write.c: batches of records for the log --- */
 struct group_append;
-/* NULL: out of memory. The entry is kept until the write is done. */
+/* Starts a write, or returns NULL if out of memory. The entry is kept until the write completes. */
 struct group_append *group_write_new(struct group_entry *entry);
 /* For offset commits only: shares a batch with other writes of the partition until the journal
  * takes it. Send it, or drop it while empty, before any other write of the partition; not for
@@ -200,17 +201,19 @@ NODISCARD enum err group_write_machine(struct group_env *env, struct group *grou
                                        const struct group_write *write);
 
 /* --- promise.c --- */
-/* Takes the value; NULL: out of memory or budget, value freed, slot kept. */
+/* Takes ownership of the value. Returns NULL if out of memory or budget; the value is then freed
+ * and the slot is kept. */
 struct group_promise *group_promise_new(struct group_entry *entry, struct group_slot *slot,
                                         struct group_value *take_value, int64_t producer_id);
-/* The promise's record is durable; replaces the producer's older promise for the same slot. */
+/* Call when the pending offset's record is durable. It replaces the producer's older pending offset
+ * for the same slot. */
 void group_promise_written(struct group_promise *promise, int64_t log_offset);
-/* Frees the promise, and its slot if unused. */
+/* Frees the pending offset, and its slot if unused. */
 void group_promise_free(struct group_promise *promise);
 void group_promise_free_all(struct group_partition *partition);
 /* Like group_promise_end(), while the partition loads. */
 void group_promise_settle(struct group_partition *partition, int64_t producer_id, bool commit);
-/* Whether a promise has its record below offset. */
+/* Whether any pending offset has its record below offset. */
 bool group_promise_is_before(const struct group_partition *partition, int64_t offset);
 
 /* --- load.c --- */
@@ -220,18 +223,19 @@ enum err group_load_record(struct statelog_partition *log, const struct batch_he
 void group_load_end(struct statelog_partition *log, enum err err);
 /* statelog_ops.lost */
 void group_load_lost(struct statelog_partition *log);
-/* Of a partition that another node leads: frees the state when no write is under way. */
+/* Frees the state of a partition that another node now leads, once no write is in flight. */
 void group_load_leave(struct group_partition *partition);
 /* Rebuilds the group, which is not in memory, from its durable records. */
 NODISCARD enum err group_load_entry(struct group_entry *entry);
 
 /* --- fact.c --- */
-/* Finds or makes the record's place. NULL: out of memory. */
+/* Finds or creates the entry for a state record. Returns NULL if out of memory. */
 struct group_fact *group_fact_get(struct group_entry *entry, enum consumer_fact kind,
                                   struct slice name);
-/* For kinds without a name; NULL: none. */
+/* Finds a record of a kind that has no name. Returns NULL if there is none. */
 const struct group_fact *group_fact_find(const struct group_entry *entry, enum consumer_fact kind);
-/* Takes the value (null: a tombstone); dropped if older than the present one. */
+/* Takes ownership of the value (null for a tombstone), and drops it if it is older than the current
+ * one. */
 void group_fact_set(struct group_entry *entry, struct group_fact *fact, struct slice take_value,
                     int64_t log_offset);
 void group_fact_tidy(struct group_entry *entry, struct group_fact *fact);
@@ -244,7 +248,7 @@ void group_turn_init(struct group_entry *entry);
 /* The batch being filled; NULL: out of memory. */
 struct group_append *group_turn_write(struct group_entry *entry);
 bool group_turn_is_idle(const struct group_entry *entry);
-/* Nothing more is written; who waits gets err. */
+/* Stops all further writes and fails the waiting calls with err. */
 void group_turn_stop(struct group_entry *entry, enum err err);
 /* consumer_env.record */
 NODISCARD enum err group_turn_record(struct consumer_env *env, void *owner, enum consumer_fact fact,
@@ -253,9 +257,10 @@ NODISCARD enum err group_turn_record(struct consumer_env *env, void *owner, enum
 /* --- beat.c --- */
 /* Shared by coordinator.c and entry.c, for consumer groups. */
 void group_beat_init(struct groups *groups);
-/* After the last member with the consumer protocol has left: makes the group classic if allowed. */
+/* Converts the group to a classic group, if allowed, after the last member with the consumer
+ * protocol has left. */
 void group_beat_downgrade(struct group_entry *entry);
-/* A JoinGroup for a consumer group; true: served here. */
+/* Handles a JoinGroup for a consumer group. Returns true if the call was served here. */
 bool group_beat_join(struct group_entry *entry, struct group_join *join);
 /* Deletes the group and its records. */
 NODISCARD enum err group_beat_delete(struct group_entry *entry);
@@ -271,16 +276,17 @@ struct group_streams_terms group_streams_terms(struct core *core, struct slice g
 NODISCARD enum err group_streams_delete(struct group_entry *entry);
 
 /* --- making.c --- */
-/* Makes what the group's topology lacks; the heartbeat's answer tells of failures. */
+/* Creates the internal topics that the group's topology lacks. The heartbeat response reports
+ * failures. */
 void group_making_ask(struct group_entry *entry, struct streams_beat *beat);
 void group_making_stop(struct groups *groups);
 
 /* --- rewrite.c --- */
 void group_rewrite_init(struct group_partition *partition);
 void group_rewrite_stop(struct group_partition *partition);
-/* Starts a rewrite if the log is much larger than its live records. A log that is shared in a
- * cluster has records that this node does not know: compaction cleans it. */
+/* Starts a rewrite if the log is much larger than its live records. In a cluster the log can hold
+ * records that this node does not understand, so only compaction cleans it. */
 void group_rewrite_consider(struct group_partition *partition);
-/* Keeps the group's newest durable metadata: take_kept is separately allocated; null: deleted.
- * Dropped if older than the present one. */
+/* Stores the group's newest durable metadata, unless it is older than the current one. take_kept is
+ * separately allocated, or null for a deletion. */
 void group_rewrite_keep(struct group_entry *entry, struct slice take_kept, int64_t log_offset);

@@ -23,8 +23,8 @@ struct group_above {
     bool (*is_erasing)(struct core *core, struct slice group_id);
     /* Deletes an existing share group after its state, and answers the call. */
     void (*erase)(struct core *core, struct group_delete *call);
-    /* Share groups at a member of a cluster: begins the state of these partitions, then calls
-     * group_share_begun(). ERR_NO_MEMORY: never. */
+    /* Share groups in a cluster: initialises the share state of these partitions, then calls
+     * group_share_begun(). After ERR_NO_MEMORY that call does not follow. */
     enum err (*begin)(struct core *core, struct slice group_id, int32_t epoch,
                       const struct group_part *parts, size_t count);
 };
@@ -36,7 +36,7 @@ struct group_turn {
     struct list answers;       /* of broker_call.node: answered when next is durable */
     struct list sent;          /* answered when the batch in flight is durable */
     bool is_sent;              /* a batch is in flight */
-    bool is_void;              /* the state in memory is void until it can be rebuilt */
+    bool is_void;              /* the state in memory is invalid until it can be rebuilt */
 };
 
 struct group_entry {
@@ -57,7 +57,7 @@ struct group_entry {
     struct budget_overhead overhead;
     struct list slots;
     unsigned writes;       /* in flight */
-    unsigned group_writes; /* of these, with the group's metadata */
+    unsigned group_writes; /* writes in flight that carry the group's metadata */
     struct list leaving;   /* of broker_call.node: answered when group_writes is 0 */
     bool stored;           /* the group's metadata is in the log */
     struct slice kept;     /* the newest durable metadata, as in the log; separately allocated */
@@ -86,7 +86,7 @@ struct group_entry *group_entry_restore(struct group_partition *partition, struc
 void group_entry_count_overhead(struct group_entry *entry);
 /* Call after every change of an entry: sets its timer, or frees the entry if unused. */
 void group_entry_settle(struct group_entry *entry);
-/* Makes an empty share group. NULL: out of memory. */
+/* Creates an empty share group. Returns NULL if out of memory. */
 struct group_share *group_entry_share_new(struct group_entry *entry);
 void group_entry_share_free(struct group_entry *entry);
 /* Whether the entry has no state of a classic group. */
@@ -99,7 +99,7 @@ void group_turn_answer(struct group_entry *entry, struct broker_call *call, enum
 void group_turn_end(struct group_entry *entry);
 /* Discards all state that is not durable; waiting calls end with err. */
 void group_turn_void(struct group_entry *entry, enum err err);
-/* False: no state in memory now; the calls are served again later. */
+/* Returns false if the state is not in memory now; the calls are served again later. */
 bool group_turn_is_ready(struct group_entry *entry);
 
 /* --- promise.c --- */

@@ -8,12 +8,12 @@
 /* For broker_options.modules: groups. */
 extern const struct broker_module group_module;
 
-/* Calls go to core 0; join and sync are answered when the group's state allows. Slices stay valid
- * until done. Results of join and sync (members, assignment) stay valid until
- * group_result_release(private), which the caller owes for each answer; other results are in the
- * call's arena. Calls wait while the group's state loads, and get ERR_LOADING if that takes too
- * long. Errors of every call, besides those listed: LOADING, NO_MEMORY, BUSY, CLOSED and those of
- * an append. Group ids over GROUP_ID_SIZE_MAX bytes get GROUP_ID. */
+/* Calls are served on core 0; join and sync complete when the group's state allows. Slices must
+ * stay valid until done. The results of join and sync (members, assignment) stay valid until
+ * group_result_release(private), which the caller must call for each response; other results are in
+ * the call's arena. Calls wait while the group's state loads, and get ERR_LOADING if that takes too
+ * long. Besides its listed errors, every call may return LOADING, NO_MEMORY, BUSY, CLOSED or an
+ * append error. Group ids over GROUP_ID_SIZE_MAX bytes get GROUP_ID. */
 void group_result_release(void *private);
 
 void group_join(struct core *core, struct group_join *join);
@@ -30,7 +30,7 @@ void group_leave(struct core *core, struct group_leave *leave);
 
 void group_offset_commit(struct core *core, struct group_offset_commit *commit);
 
-/* Fills the given offsets, or with all makes a list that is valid until done returns. */
+/* Fills in the given offsets or, if all is set, returns a list that is valid until done returns. */
 struct group_fetch {
     struct broker_call call;
     struct slice group_id;

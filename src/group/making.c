@@ -1,25 +1,25 @@
-// Makes the internal topics of Kafka Streams applications, in the name of the member that asks.
+// Creates the internal topics of Kafka Streams applications, on behalf of the requesting member.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A heartbeat does not wait for its topics. While one is being made nobody asks for it again; the
-// reason of a failure is told for two heartbeat intervals, then the next heartbeat asks once more.
+// A heartbeat does not wait for its topics. A topic whose creation is in flight is not requested
+// again. A failure is reported for two heartbeat intervals; then the next heartbeat retries.
 #include <stdlib.h>
 
 #include "base/text.h"
 #include "broker/guard.h"
 #include "group/coordinator.h"
 
-/* Heartbeat interval while topics are being made: they are there in no time. */
+/* Short heartbeat interval while topics are being created, which takes little time. */
 #define MAKING_HEARTBEAT_MS 100
 #define MAKING_SIZE_MAX     ((size_t)1 << 20)
 
 struct group_making {
     struct groups *groups;
     struct broker_topic_create create;
-    struct arena arena; /* what create refers to */
+    struct arena arena; /* holds the data that create points to */
     size_t charged;
     int32_t heartbeat_ms;
-    int64_t until_ms; /* the fault is told; 0: it is being made */
+    int64_t until_ms; /* a failure is reported until this time; 0: creation in flight */
 };
 
 static void making_free(struct group_making *making)
@@ -40,7 +40,7 @@ void group_making_stop(struct groups *groups)
     map_deinit(&groups->makings);
 }
 
-/* Forgets faults that nobody has asked about for long. */
+/* Frees failed creations whose reporting period has passed. */
 static void makings_tidy(struct groups *groups)
 {
     struct group_making *making;
@@ -63,7 +63,7 @@ static void making_done(struct broker_call *call)
     if (!call->diag.text[0])
         diag_set(&call->diag, "%s", err_text(call->err));
     log_warn(core_logger(groups->core), "broker",
-             "cannot make a topic for Kafka Streams: %s topic=%.*s", call->diag.text,
+             "cannot create a topic for Kafka Streams: %s topic=%.*s", call->diag.text,
              (int)making->create.name.size, (const char *)making->create.name.data);
     making->until_ms = groups->env.now_ms + 2 * (int64_t)making->heartbeat_ms;
 }
@@ -85,7 +85,7 @@ static bool settings_copy(struct group_making *making, const struct streams_topi
     return true;
 }
 
-/* NULL: out of memory; the next heartbeat asks again. */
+/* Returns NULL if out of memory; the next heartbeat retries. */
 static struct group_making *making_new(struct groups *groups,
                                        const struct streams_internal *internal)
 {
@@ -128,7 +128,7 @@ static void fault_add(struct text *words, struct slice name, const char *why)
                     (const char *)name.data, why);
 }
 
-/* Faults go to words. */
+/* Starts creating the topic, or appends the reason for a failure to the status message. */
 static void topic_ask(struct groups *groups, const struct streams_internal *internal,
                       const struct streams_beat *beat, struct text *words)
 {

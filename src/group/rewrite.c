@@ -110,7 +110,7 @@ static void rewrite_abort(struct group_rewrite *rewrite, enum err err)
     }
     if (err != ERR_CLOSED)
         log_warn(core_logger(partition->groups->core), "broker",
-                 "group state could not be rewritten, will retry: %s partition=%u",
+                 "cannot rewrite group state, will retry: %s partition=%u",
                  broker_append_internal_text(err), partition->log.index);
     rewrite->is_active = false;
     core_task_cancel(&rewrite->task);
@@ -139,7 +139,7 @@ static void trim_done(struct broker_call *call)
     partition->groups->rewrites++;
     partition->log_bytes -= rewrite->bytes;
     log_info(core_logger(partition->groups->core), "broker",
-             "group state was rewritten partition=%u start=%lld before_bytes=%llu bytes=%llu",
+             "rewrote group state partition=%u start=%lld before_bytes=%llu bytes=%llu",
              partition->log.index, (long long)rewrite->offset, (unsigned long long)rewrite->bytes,
              (unsigned long long)partition->log_bytes);
     group_rewrite_consider(partition);

@@ -100,7 +100,7 @@ static void rule_encode(const struct table_entry *entry, struct text *out)
 const struct broker_table_kind group_settings_table = {
     .id = BROKER_TABLE_GROUP,
     .prefix = "group/",
-    .what = "settings of a group",
+    .what = "group settings",
     .count_max = GROUP_SETTINGS_MAX,
     .decode = rule_decode,
     .encode = rule_encode,

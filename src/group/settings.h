@@ -19,14 +19,16 @@ struct group_settings {
 #undef GROUP_OWN
 };
 
-/* Any core. A change takes effect with the first call after its answer. At a member of a cluster
- * the settings are the cluster's, and only core 0 has them: others get the broker's. */
+/* Any core may call it. A change takes effect with the first call after its response. In a cluster
+ * the settings belong to the cluster and only core 0 has them; other cores get the broker's
+ * defaults. */
 void group_settings_get(struct core *core, struct slice group_id, struct group_settings *out);
 /* Whether the share group reads with isolation level read_committed. */
 bool group_settings_is_read_committed(const struct group_settings *settings);
 /* Describes the group's settings; the defaults if it has none. */
 void group_settings_each(struct core *core, struct slice group_id, config_entry_fn fn, void *arg);
-/* Names of groups with their own settings; start with 0; null: end. Valid for this turn. */
+/* Iterates over the names of groups with their own settings. Start with position 0; null marks the
+ * end. Valid for this turn. */
 struct slice group_settings_next(struct core *core, size_t *position);
 size_t group_settings_count(struct core *core);
 /* Changes the settings of the group alter->name; a group without settings is removed from the

@@ -1,4 +1,4 @@
-// Changes of a group's settings.
+// Validates and applies changes to a group's settings.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/settings_state.h"
 
@@ -24,7 +24,7 @@ static enum err alter_prepare(struct broker_table_change *change, struct broker_
     struct core *core = broker_table_change_core(change);
     const struct group_rule *now = broker_table_change_find(change, alter->name);
     if (alter->name.size == 0 || alter->name.size > GROUP_SETTINGS_NAME_SIZE_MAX) {
-        diag_set(&call->diag, "The name of a group has 1 to %d bytes",
+        diag_set(&call->diag, "A group name must be 1 to %d bytes long",
                  GROUP_SETTINGS_NAME_SIZE_MAX);
         return ERR_INVALID;
     }

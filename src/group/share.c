@@ -75,7 +75,7 @@ static const char *beat_fault(const struct share_beat *beat)
                                   beat->client_host};
     for (size_t i = 0; i < COUNT_OF(names); i++)
         if (names[i].size > GROUP_ID_SIZE_MAX)
-            return "a name is too long";
+            return "An id or name in the request is too long.";
     if (!membership_share_is_member_id(beat->member_id))
         return "Invalid member id in the request.";
     if (beat->group_id.size == 0)

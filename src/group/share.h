@@ -9,7 +9,7 @@
 
 void group_share_beat(struct core *core, struct share_beat *beat);
 
-/* On core 0, after group_above.begin: these partitions have a state. */
+/* Call on core 0 after group_above.begin, with the partitions whose state was initialised. */
 void group_share_begun(struct core *core, struct slice group_id, const struct group_part *parts,
                        size_t count);
 

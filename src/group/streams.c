@@ -1,8 +1,8 @@
 // Members of streams groups: heartbeats, descriptions. KIP-1071.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A streams group lies beside the others in __consumer_offsets: membership/streams.h is its state
-// machine, answers wait for its records as turn.c says.
+// A streams group is stored in __consumer_offsets like any other group. membership/streams.h is its
+// state machine, and responses wait until its records are durable (turn.c).
 #include "group/streams.h"
 
 #include "broker/account.h"
@@ -38,7 +38,7 @@ enum err group_streams_delete(struct group_entry *entry)
 
 /* --- heartbeats --- */
 
-/* A group without members becomes a streams group; its offsets stay. */
+/* Converts a group without members to a streams group; its offsets are kept. */
 static enum err group_begin(struct group_entry *entry)
 {
     const struct group *classic = &entry->group;
@@ -73,7 +73,7 @@ static enum err beat_go(struct core *core, struct group_entry *entry, struct str
     enum err err = membership_streams_beat(entry->streams, beat, &terms);
     if (!err && entry->streams->is_broken)
         err = ERR_NO_MEMORY;
-    if (err && is_begun) /* what was begun for this member alone is not to be */
+    if (err && is_begun) /* undo the group that was created only for this member */
         group_turn_void(entry, ERR_BUSY);
     if (!err && beat->member_epoch >= 0)
         group_making_ask(entry, beat);
@@ -105,7 +105,7 @@ static void beat_serve(struct core *core, struct broker_call *call)
     group_entry_settle(entry);
 }
 
-/* --- names --- */
+/* --- request validation --- */
 
 static bool topic_is_bad(struct streams_beat *beat, struct slice name)
 {
@@ -113,7 +113,7 @@ static bool topic_is_bad(struct streams_beat *beat, struct slice name)
     if (fault == BROKER_TOPIC_NAME_OK && !broker_topic_name_is_internal(name) &&
         broker_account_is_shared(beat->group_id, name))
         return false;
-    diag_set(&beat->call.diag, "The topology names a topic that no application may have: %.*s",
+    diag_set(&beat->call.diag, "The topology uses an invalid or prohibited topic name: %.*s",
              (int)MIN(name.size, (size_t)BROKER_TOPIC_NAME_SIZE_MAX), (const char *)name.data);
     return true;
 }
@@ -141,7 +141,7 @@ static enum err beat_check(struct streams_beat *beat)
                                   beat->client_host, beat->process_id, beat->endpoint.host};
     for (size_t i = 0; i < COUNT_OF(names); i++)
         if (names[i].size > GROUP_ID_SIZE_MAX) {
-            diag_set(&beat->call.diag, "a name is too long");
+            diag_set(&beat->call.diag, "An id or name in the request is too long.");
             return ERR_INVALID;
         }
     enum err err = membership_streams_check(beat);
@@ -188,7 +188,7 @@ static void describe_serve(struct core *core, struct broker_call *call)
     }
     if (!err)
         err = membership_streams_view_all(entry->streams, out);
-    group_turn_answer(entry, call, err); /* of what is durable only */
+    group_turn_answer(entry, call, err); /* respond only once the described state is durable */
 }
 
 void group_streams_describe(struct core *core, struct streams_describe *describe)

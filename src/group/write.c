@@ -384,7 +384,7 @@ static void write_finish(struct group_append *write, enum err err, int64_t base_
     write_apply(write, err, base_offset);
     if (err && err != ERR_CLOSED && err != ERR_MOVED) /* who asked is told */
         log_warn(core_logger(entry->partition->groups->core), "broker",
-                 "a write of group state failed: %s group=%.*s", broker_append_internal_text(err),
+                 "cannot write group state: %s group=%.*s", broker_append_internal_text(err),
                  (int)MIN(entry->group.id.size, (size_t)200), (const char *)entry->group.id.data);
     if (write->is_machine)
         membership_classic_written(&entry->group, &write->machine, err);

@@ -1,4 +1,4 @@
-// Translates the names in requests and answers of an account's clients.
+// Translates the names in the requests and responses of an account's clients.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/account.h"
 
@@ -18,7 +18,8 @@ bool kafka_account_enter(struct kafka_request *request)
     struct broker_account *account = arena_alloc(&request->arena, sizeof(*account));
     struct slice name = kafka_conn_principal(request->conn)->account;
     if (kafka_core(request->core)->kafka->cluster) {
-        kafka_request_reject(request, ERR_UNSUPPORTED, "accounts have no topics in a cluster");
+        kafka_request_reject(request, ERR_UNSUPPORTED,
+                             "Kafka clients of an account are not supported in a cluster");
         return false;
     }
     if (!account || !broker_account_init(account, name, &request->arena)) {
@@ -35,7 +36,8 @@ bool kafka_account_has(const struct kafka_request *request, enum security_acl_re
     switch (resource) {
     case SECURITY_ACL_TOPIC:
         return broker_account_has_topic(request->account, name) || name.size == 0 ||
-               slice_equal_text(name, ".") || slice_equal_text(name, ".."); /* nobody's */
+               /* invalid in every account */
+               slice_equal_text(name, ".") || slice_equal_text(name, "..");
     case SECURITY_ACL_GROUP:
     case SECURITY_ACL_TRANSACTIONAL_ID:
         return broker_account_has_id(request->account, name);
@@ -44,12 +46,12 @@ bool kafka_account_has(const struct kafka_request *request, enum security_acl_re
     }
 }
 
-/* Subjects belong to accounts, too: a binding is one of $G's. */
+/* Subjects also belong to accounts, and a binding always uses the subjects of $G. */
 const char *kafka_account_setting_fault(const struct kafka_request *request, struct slice name,
                                         struct slice value)
 {
     return request->account && value.size > 0 && slice_equal_text(name, BROKER_BINDING_NAME)
-               ? BROKER_BINDING_NAME " is for topics of no account: make the topic a stream"
+               ? BROKER_BINDING_NAME " is not available in an account: make the topic a stream"
                : NULL;
 }
 
@@ -73,7 +75,7 @@ static bool take_name(struct wire_kafka_names_visit *visit, enum kafka_name_kind
         *name = broker_account_topic(to->account, *name, visit->arena);
         break;
     case KAFKA_NAME_ID:
-        if (name->size > 0) /* an empty one is refused, or stands for none */
+        if (name->size > 0) /* an empty id is rejected later, or means "none" */
             *name = broker_account_id(to->account, *name, visit->arena);
         break;
     case KAFKA_NAME_SUBSCRIPTION:
@@ -96,14 +98,15 @@ bool kafka_account_take(struct kafka_request *request, const struct kafka_codec 
     return !to.visit.has_failed;
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
-/* A stored name that is legal where the plain one is not has been made by a NATS client. */
+/* Returns false to omit the topic. If the stored name is valid but the plain name is not, a NATS
+ * client created the topic. */
 static bool give_topic(struct translation *to, struct slice *name)
 {
     enum broker_topic_name_fault fault = broker_topic_name_judge(*name);
     if (!broker_account_has_topic(to->account, *name))
-        return fault != BROKER_TOPIC_NAME_OK; /* repeats what the client said */
+        return fault != BROKER_TOPIC_NAME_OK; /* an invalid name is echoed from the request */
     uint8_t *memory = arena_alloc(to->visit.arena, name->size);
     to->visit.has_failed |= !memory;
     if (!memory)
@@ -118,8 +121,8 @@ static bool is_letter(uint8_t byte)
            (byte >= 'a' && byte <= 'z') || byte == '-' || byte == '_';
 }
 
-/* Words quote stored names: of topics up to the first letter that none has, of others as they are.
- */
+/* Strips the account prefix from stored names quoted in an error message. A topic name is unescaped
+ * up to the first character that it cannot contain; other names are copied unchanged. */
 static struct slice give_words(const struct translation *to, struct slice words)
 {
     const struct slice starts[] = {to->account->topics, to->account->ids};

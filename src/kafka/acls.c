@@ -13,7 +13,7 @@
 
 #define NO_AUTHORIZER SLICE_LITERAL("No Authorizer is configured.")
 
-/* In filters only. */
+/* Values that are valid only in filters. */
 enum filter_word { FILTER_ANY = 1, FILTER_MATCH = 2 };
 
 /* --- filters ---------------------------------------------------------------------------------- */
@@ -23,7 +23,7 @@ struct filter {
     int8_t pattern;
     int8_t operation;
     int8_t permission;
-    struct slice name; /* this and the next two: null: any */
+    struct slice name; /* for name, principal and host, null matches any */
     struct slice principal;
     struct slice host;
 };
@@ -38,7 +38,7 @@ static bool text_passes(struct slice wanted, struct slice found)
     return !wanted.data || slice_equal(wanted, found);
 }
 
-/* MATCH finds what holds for a resource of the name: by its whole name, by a prefix, or for all. */
+/* MATCH selects the ACLs that apply to a resource of this name: literal, prefixed or wildcard. */
 static bool name_passes(const struct filter *filter, const struct security_acl *acl)
 {
     if (filter->pattern != FILTER_MATCH)
@@ -59,7 +59,7 @@ static bool filter_passes(const struct filter *filter, const struct security_acl
            text_passes(filter->principal, acl->principal) && text_passes(filter->host, acl->host);
 }
 
-/* Unknown numbers find nothing, and Kafka's clients never send 0. */
+/* Rejects UNKNOWN (0), which Kafka's clients never send. Other unknown codes match nothing. */
 static const char *filter_fault(const struct filter *filter)
 {
     if (filter->resource <= 0 || filter->pattern <= 0 || filter->operation <= 0 ||
@@ -68,7 +68,8 @@ static const char *filter_fault(const struct filter *filter)
     return NULL;
 }
 
-/* The ACLs that pass, with their texts, as long as the request. False: it has been rejected. */
+/* Copies the matching ACLs and their strings into the request's arena. Returns false if the request
+ * was rejected. */
 static bool filter_collect(struct kafka_request *request, const struct filter *filter,
                            struct security_acl **out, size_t *out_count)
 {
@@ -109,7 +110,7 @@ static int resource_compare(const void *a, const void *b)
     return slice_compare(left->name, right->name);
 }
 
-/* False: the request has been rejected. */
+/* Returns false if the request was rejected. */
 static bool describe_fill(struct kafka_request *request, struct security_acl *acls, size_t count,
                           struct kafka_describe_acls_response *response)
 {
@@ -189,7 +190,8 @@ static void create_done(struct broker_call *call)
     kafka_request_answer(state->request, &kafka_create_acls_response_codec, &state->response);
 }
 
-/* Refused ones have their answer; the others are to be added. False: rejected. */
+/* Sets the error of each invalid ACL and collects the others to be added. Returns false if the
+ * request was rejected. */
 static bool create_prepare(struct create *state, const struct kafka_create_acls_request *asked)
 {
     struct kafka_request *request = state->request;
@@ -261,7 +263,7 @@ static void delete_done(struct broker_call *call)
     kafka_request_answer(state->request, &kafka_delete_acls_response_codec, &state->response);
 }
 
-/* What one filter finds. False: rejected. */
+/* Collects the ACLs that one filter matches. Returns false if the request was rejected. */
 static bool delete_filter(struct delete *state,
                           const struct kafka_delete_acls_request_filter *asked,
                           struct kafka_delete_acls_response_filter_result *out,
@@ -306,7 +308,8 @@ static bool delete_filter(struct delete *state,
     return true;
 }
 
-/* All that the filters find in one list, some perhaps twice. False: rejected. */
+/* Collects the matches of all filters in one list, which may have duplicates. Returns false if the
+ * request was rejected. */
 static bool delete_prepare(struct delete *state, const struct kafka_delete_acls_request *asked)
 {
     struct kafka_request *request = state->request;

@@ -1,4 +1,4 @@
-// AddOffsetsToTxn: the offsets of a group join a transaction. KIP-98.
+// AddOffsetsToTxn: adds the offsets of a group to a transaction. KIP-98.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/error.h"
 #include "kafka/guard.h"

@@ -1,4 +1,4 @@
-// AddPartitionsToTxn: partitions join transactions, or are verified to be in them. KIP-98, KIP-890.
+// AddPartitionsToTxn: adds partitions to transactions, or verifies them. KIP-98, KIP-890.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster.h"
 #include "kafka/account.h"
@@ -14,7 +14,7 @@
 
 /* One transaction. */
 struct add_part {
-    struct transaction_add add; /* with a place for each partition of topics, in their order */
+    struct transaction_add add; /* one place for each partition of topics, in order */
     struct kafka_request *request;
     const struct kafka_add_partitions_to_txn_response_topic *topics;
     size_t topic_count;
@@ -32,9 +32,9 @@ static void add_done(struct broker_call *call)
     kafka_request_call_end(part->request);
 }
 
-/* The code of a partition that no transaction can have; else the one that it gets when another
- * partition is refused. Internal topics are the server's, which adds those of groups itself, or, in
- * a cluster, another broker does. Who may do what brokers do needs no right on the topic. */
+/* Returns the error for a partition that cannot be added, or else OPERATION_NOT_ATTEMPTED, which
+ * applies if another partition is refused. Internal topics are added only by the server itself (for
+ * groups) or, in a cluster, by another broker. A broker's request needs no ACL on the topic. */
 static int16_t add_judge(const struct add_part *part, const struct broker_topic *topic,
                          struct slice name, int32_t index)
 {
@@ -47,7 +47,7 @@ static int16_t add_judge(const struct add_part *part, const struct broker_topic 
                                          : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-/* False: a partition of the topic cannot be in a transaction. */
+/* Returns false if a partition of the topic cannot be added to a transaction. */
 static bool add_topic(struct add_part *part,
                       const struct kafka_add_partitions_to_txn_response_topic *out)
 {
@@ -95,7 +95,8 @@ static void add_one(struct add_part *part, const struct kafka_add_partitions_to_
     add_start(part, &one);
 }
 
-/* Other brokers, who ask for many transactions, need no right on each. */
+/* The batched form comes from other brokers, which need CLUSTER_ACTION but no ACL on each
+ * transactional id. */
 static bool may_ask_for_many(const struct kafka_request *request,
                              const struct kafka_add_partitions_to_txn_request *asked)
 {

@@ -151,7 +151,7 @@ static void logger_alter(struct kafka_request *request, struct alter_one *one)
     struct diag diag = {""};
     if (!kafka_configs_is_node(request->core, one->name)) {
         one_refuse(one, KAFKA_INVALID_REQUEST,
-                   "Unexpected broker id: only the loggers of the node asked can be changed");
+                   "Unexpected broker id: a node can change only its own loggers");
         return;
     }
     if (!state->incremental) {
@@ -170,7 +170,7 @@ static void statics_refuse(struct kafka_request *request, struct alter_one *one)
         struct slice name = one->alter.changes[i].name;
         if (!kafka_configs_is_static(name))
             continue;
-        diag_set(&diag, "%.*s cannot be changed while the server runs", (int)name.size,
+        diag_set(&diag, "%.*s cannot be changed while the server is running", (int)name.size,
                  (const char *)name.data);
         one->code = KAFKA_INVALID_REQUEST;
         one->words = kafka_request_words(request, &diag);
@@ -189,13 +189,13 @@ static void listeners_judge(struct kafka_request *request, struct alter_one *one
     const struct alter *state = request->state;
     if (count < one->alter.change_count)
         one_refuse(one, KAFKA_INVALID_REQUEST,
-                   "Change the settings of listeners and those of the broker one after the other");
+                   "Change listener settings and broker settings in separate requests");
     else if (!state->incremental)
         one_refuse(one, KAFKA_INVALID_REQUEST,
-                   "Settings of listeners can only be changed incrementally");
+                   "Listener settings can only be changed incrementally");
     else if (one->alter.cluster)
         one_refuse(one, KAFKA_INVALID_REQUEST,
-                   "Settings of listeners belong to one broker: name its id");
+                   "Listener settings apply to a single broker: specify its id");
 }
 
 static void one_judge(struct kafka_request *request, struct alter_one *one)
@@ -206,7 +206,7 @@ static void one_judge(struct kafka_request *request, struct alter_one *one)
         one->alter.cluster = one->name.size == 0;
         if (one->name.size > 0 && !kafka_configs_is_node(request->core, one->name))
             one_refuse(one, KAFKA_INVALID_REQUEST,
-                       "Unexpected broker id: only the settings of the node asked can be changed");
+                       "Unexpected broker id: a node can change only its own settings");
         else
             statics_refuse(request, one);
         if (!one->code)
@@ -299,7 +299,7 @@ static void changes_judge(struct alter_one *one, uint64_t seed)
         if (change->op != BROKER_SETTING_DELETE && !change->value.data)
             one_refuse(one, KAFKA_INVALID_REQUEST, "Null value not supported for this operation");
         else if (!map_put(&seen, change->name, one, &before) || before)
-            one_refuse(one, KAFKA_INVALID_REQUEST, "A setting is named more than once");
+            one_refuse(one, KAFKA_INVALID_REQUEST, "A setting appears more than once");
     }
     map_deinit(&seen);
 }

@@ -1,4 +1,4 @@
-// AlterReplicaLogDirs: the one data folder is the only place for a replica.
+// AlterReplicaLogDirs: accepts only the single data directory, so no replica ever moves.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/error.h"
 #include "kafka/guard.h"

@@ -1,4 +1,4 @@
-// Tells the audit log about requests. Each change is described here, so that no secret slips in.
+// Builds audit events for requests. Each change is described explicitly, so no secret can leak.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/audit.h"
 
@@ -26,7 +26,7 @@
 #include "wire/kafka_offset_delete.h"
 #include "wire/kafka_renew_delegation_token.h"
 
-/* Refusals of one request that are written; more are counted. */
+/* Limit on the denials written for one request; further ones are only counted. */
 #define DENIED_MAX 64
 
 struct denied {
@@ -37,11 +37,11 @@ struct denied {
 };
 
 struct kafka_audit {
-    struct arena *arena; /* the request's */
+    struct arena *arena; /* the request's arena */
     struct denied *denied;
     unsigned count;
     unsigned left_out;
-    bool is_refused; /* the answer says so */
+    bool is_refused; /* the response has an authorization error */
 };
 
 /* --- one event -------------------------------------------------------------------------------- */
@@ -95,7 +95,7 @@ static void event_end(const struct kafka_request *request, enum audit_kind kind,
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
-/* A change that the answer confirms. */
+/* The context for logging the changes that a response confirms. */
 struct telling {
     const struct kafka_request *request;
     const void *asked;
@@ -183,7 +183,7 @@ static const char *resource_word(int8_t type)
     }
 }
 
-/* Settings of brokers may be passwords: their values are left out. */
+/* Broker settings may contain passwords, so their values are omitted. */
 static void add_setting(struct telling *telling, int8_t type, struct slice name, struct slice value)
 {
     struct text *event = &telling->event;
@@ -344,7 +344,7 @@ static void tell_create_delegation_token(struct telling *telling)
     change_end(telling);
 }
 
-/* The request names the token by its secret. */
+/* The token is not named, because the request identifies it by its secret. */
 static void tell_renew_delegation_token(struct telling *telling)
 {
     const struct kafka_renew_delegation_token_response *response = telling->response;
@@ -452,7 +452,7 @@ void kafka_audit_changes(struct kafka_request *request, const void *response)
             api = &change_apis[i];
     if (!api || request->refusal)
         return;
-    /* Decoded again: the handler's own may be gone. */
+    /* Decode the request again: the handler's copy may no longer exist. */
     void *asked = arena_alloc(&request->arena, api->request_codec->size);
     struct telling telling = {.request = request, .asked = asked, .response = response};
     if (asked && wire_kafka_codec_decode(api->request_codec, request->frame.body, request->version,
@@ -460,7 +460,7 @@ void kafka_audit_changes(struct kafka_request *request, const void *response)
         api->tell(&telling);
 }
 
-/* --- refusals --------------------------------------------------------------------------------- */
+/* --- denials ---------------------------------------------------------------------------------- */
 
 void kafka_audit_begin(struct kafka_request *request)
 {
@@ -505,7 +505,8 @@ void kafka_audit_code(struct kafka_audit *audit, int16_t code)
                          code == KAFKA_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
 }
 
-/* Where a right on the cluster would do as well, the request was about the other resource. */
+/* If an ACL on the cluster would also have sufficed, only the denial of the specific resource is
+ * logged. */
 static bool has_other_than_cluster(const struct kafka_audit *audit)
 {
     for (const struct denied *one = audit->denied; one; one = one->next)
@@ -518,7 +519,7 @@ void kafka_audit_end(struct kafka_request *request)
 {
     const struct kafka_audit *audit = request->audit;
     struct text event;
-    /* Without an answer (acks=0) the connection closes. */
+    /* With acks=0 there is no response: a denial closes the connection. */
     if (!audit->is_refused && !(request->silent && request->close))
         return;
     bool leaves_cluster = has_other_than_cluster(audit);

@@ -1,28 +1,28 @@
-// What the audit log is told about requests: changes that were made, and refusals.
+// Reports requests to the audit log: completed changes and denials.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "kafka/request.h"
 
-/* What the caller of a request may not do. */
+/* The authorization denials of one request. */
 struct kafka_audit;
 
-/* Notes who calls, for the time of the request. */
+/* Starts collecting denials for the duration of the request. */
 void kafka_audit_begin(struct kafka_request *request);
-/* Only asked for: the refusal counts when the answer says so. */
+/* Records a failed ACL check. It is logged only if the response has an authorization error. */
 void kafka_audit_deny(struct kafka_audit *audit, enum security_acl_resource resource,
                       enum security_acl_operation operation, struct slice name);
-/* The answer has an error code. */
+/* Call for each error code in the response. */
 void kafka_audit_code(struct kafka_audit *audit, int16_t code);
-/* response: what the client is told. */
+/* Logs the changes that the response confirms to the client. */
 void kafka_audit_changes(struct kafka_request *request, const void *response);
-/* The request is over. */
+/* Logs the denials. Call when the request is complete. */
 void kafka_audit_end(struct kafka_request *request);
-/* A login that failed. */
+/* A failed authentication. */
 struct kafka_audit_login {
     struct slice user;
     const char *mechanism;
     struct slice words;
-    const char *why; /* NULL: the words say all */
+    const char *why; /* detail that is not sent to the client, or NULL */
 };
 void kafka_audit_login(const struct kafka_request *request, const struct kafka_audit_login *login);

@@ -192,7 +192,8 @@ static enum err entity_read(struct kafka_request *request,
         if (!request->account)
             continue;
         if (part == QUOTA_ADDRESS) {
-            diag_set(diag, "Quotas of addresses are not for accounts: they hold before a login");
+            diag_set(diag,
+                     "IP quotas are not available in an account: they apply before authentication");
             return ERR_INVALID;
         }
         out->names[part] = broker_account_id(request->account, out->names[part], &request->arena);
@@ -214,7 +215,7 @@ static enum err ops_read(const struct kafka_alter_client_quotas_request_entry *a
             return ERR_INVALID;
         }
         if (seen & 1u << out[i].key) {
-            diag_set(diag, "A key is named more than once");
+            diag_set(diag, "A key appears more than once");
             return ERR_INVALID;
         }
         seen |= 1u << out[i].key;

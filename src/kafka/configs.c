@@ -17,12 +17,13 @@ static const struct {
     const char *doc;
 } statics[STATIC_COUNT] = {
     [BROKER_ID] = {"broker.id", CONFIG_TYPE_INT, "The id of this node in metadata; node.id."},
-    [LISTENERS] = {"listeners", CONFIG_TYPE_LIST, "Where Kafka clients are served."},
+    [LISTENERS] = {"listeners", CONFIG_TYPE_LIST,
+                   "The addresses on which the server listens for Kafka clients."},
     [ADVERTISED] = {"advertised.listeners", CONFIG_TYPE_LIST,
-                    "The addresses that clients are told to dial."},
+                    "The addresses that the server advertises to clients."},
     [PROTOCOLS] = {"listener.security.protocol.map", CONFIG_TYPE_TEXT,
                    "The security protocol of each listener."},
-    [LOG_DIRS] = {"log.dirs", CONFIG_TYPE_LIST, "The folder of all data."},
+    [LOG_DIRS] = {"log.dirs", CONFIG_TYPE_LIST, "The directory that holds all data."},
 };
 
 bool kafka_configs_is_node(struct core *core, struct slice name)

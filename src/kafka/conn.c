@@ -324,11 +324,11 @@ static void log_no_request(struct conn *conn, const uint8_t *bytes, int32_t size
         const char *start;
         const char *what;
     } known[] = {
-        {"GET ", "an HTTP request came to Kafka's port"},
-        {"POST", "an HTTP request came to Kafka's port"},
-        {"HEAD", "an HTTP request came to Kafka's port"},
-        {"CONN", "a NATS client came to Kafka's port"},
-        {"\x16\x03", "a client asks for TLS, which this listener does not speak"},
+        {"GET ", "received an HTTP request on the Kafka port"},
+        {"POST", "received an HTTP request on the Kafka port"},
+        {"HEAD", "received an HTTP request on the Kafka port"},
+        {"CONN", "a NATS client connected to the Kafka port"},
+        {"\x16\x03", "a client started a TLS handshake, but this listener does not use TLS"},
     };
     char peer[KAFKA_ENDPOINT_PEER_SIZE];
     struct logger *logger = core_logger(conn_core(conn));
@@ -444,7 +444,7 @@ static void log_nameless(const struct kafka_conn *conn)
     text_init(&name);
     (void)security_certificate_name(conn_tls(conn->conn), &name);
     log_info(core_logger(conn_core(conn->conn)), "kafka",
-             "connection closed: by ssl.principal.mapping.rules nobody is %.*s",
+             "connection closed: no rule of ssl.principal.mapping.rules matches %.*s",
              (int)MIN(name.size, (size_t)SECURITY_NAME_SIZE_MAX), name.data ? name.data : "");
     text_deinit(&name);
 }

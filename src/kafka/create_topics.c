@@ -162,7 +162,7 @@ static int16_t topic_judge(struct kafka_request *request,
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     }
     if (broker_topic_name_is_internal(asked->name)) {
-        diag_set(diag, "Topics with this name are made by the server alone.");
+        diag_set(diag, "This topic name is reserved for an internal topic.");
         return KAFKA_INVALID_REQUEST;
     }
     if (kafka_topic_find(request, asked->name)) {

@@ -1,4 +1,4 @@
-// Delegation tokens, with which programs log in as their owners: who may do what with them. KIP-48.
+// The delegation token APIs and their authorization. A token authenticates as its owner. KIP-48.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/map.h"
 #include "base/text.h"
@@ -15,7 +15,8 @@
 
 #define USER "User"
 
-/* Who has no name of his own has no tokens, and a token makes no other: it could not end. */
+/* Anonymous clients cannot use these APIs. Nor can clients that authenticated with a token, because
+ * they could extend their access forever. */
 static int16_t admit(const struct kafka_request *request)
 {
     enum security_login login = kafka_conn_principal(request->conn)->login;
@@ -24,7 +25,8 @@ static int16_t admit(const struct kafka_request *request)
     return KAFKA_NONE;
 }
 
-/* Owners and renewers are kept with the account in front, as groups are; null: out of memory. */
+/* Returns the stored name of an owner or renewer, which has the account prefix as group ids do.
+ * Returns null if out of memory. */
 static struct slice stored(struct kafka_request *request, struct slice user)
 {
     return request->account ? broker_account_id(request->account, user, &request->arena)
@@ -36,7 +38,7 @@ static struct slice caller_of(struct kafka_request *request)
     return stored(request, kafka_conn_principal(request->conn)->name);
 }
 
-/* Whether the caller may do it with tokens of another user. */
+/* Whether the caller is allowed this operation on another user's tokens. */
 static bool allows_user(struct kafka_request *request, enum security_acl_operation operation,
                         struct slice user)
 {
@@ -79,7 +81,7 @@ static void create_done(struct broker_call *call)
     create_answer(state, kafka_error_of(call->err));
 }
 
-/* What Kafka says against the request, in its order. */
+/* Validates the request, with the same order of checks as Kafka. */
 static int16_t create_judge(struct create_state *state,
                             const struct kafka_create_delegation_token_request *asked)
 {
@@ -233,7 +235,7 @@ void kafka_expire_delegation_token_handle(struct kafka_request *request)
 
 /* --- describe --------------------------------------------------------------------------------- */
 
-/* False: out of memory. */
+/* Collects the owners that the request filters by. Returns false if out of memory. */
 static bool note_owners(struct kafka_request *request,
                         const struct kafka_describe_delegation_token_request *asked,
                         struct map *owners)
@@ -289,7 +291,7 @@ static bool describe(struct kafka_request *request, const struct users_token *to
     return out->renewers;
 }
 
-/* owners NULL: tokens of all users. False: the request has been rejected. */
+/* owners is NULL for the tokens of all users. Returns false if the request was rejected. */
 static bool describe_all(struct kafka_request *request, const struct map *owners,
                          struct kafka_describe_delegation_token_response *response)
 {

@@ -1,4 +1,4 @@
-// DescribeCluster: this node, as the whole cluster.
+// DescribeCluster: describes this node as a cluster of one broker.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/endpoint.h"
 #include "kafka/error.h"

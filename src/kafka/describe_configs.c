@@ -1,4 +1,4 @@
-// DescribeConfigs: what is set, where it comes from, and what it means.
+// DescribeConfigs: the values, sources and documentation of settings.
 // SPDX-License-Identifier: Apache-2.0
 #include "wire/kafka_describe_configs.h"
 
@@ -21,7 +21,7 @@ struct describe {
     bool failed;
 };
 
-/* Kafka's numbers of types. */
+/* Returns Kafka's code for the config type. */
 static int8_t type_code(enum config_type type)
 {
     static const int8_t codes[] = {
@@ -35,7 +35,7 @@ static int8_t type_code(enum config_type type)
 static bool is_wanted(const struct describe *describe, const struct config_entry *entry)
 {
     const struct kafka_describe_configs_request_resource *resource = describe->resource;
-    if (resource->configuration_keys_count == 0) /* none named: all, as null */
+    if (resource->configuration_keys_count == 0) /* an empty list selects all, like null */
         return true;
     for (size_t i = 0; i < resource->configuration_keys_count; i++)
         if (slice_equal_text(resource->configuration_keys[i], entry->name))
@@ -144,10 +144,10 @@ static void topic_describe(struct describe *describe)
         entries_fill(describe, topic);
 }
 
-/* Names of settings in one resource: each is compared with all that there are. */
+/* Limit on the setting names of one resource, since each is compared with every setting. */
 #define KEYS_MAX 4096
 
-/* Why something that is no topic cannot be described, or NULL. */
+/* Returns why a resource other than a topic cannot be described, or NULL. */
 static const char *resource_fault(struct core *core,
                                   const struct kafka_describe_configs_request_resource *resource)
 {
@@ -158,7 +158,7 @@ static const char *resource_fault(struct core *core,
     case KAFKA_RESOURCE_GROUP:
         return has_name ? NULL : "Group name must not be empty";
     case KAFKA_RESOURCE_BROKER:
-        if (!has_name) /* the default of all */
+        if (!has_name) /* the cluster-wide default */
             return NULL;
         break;
     case KAFKA_RESOURCE_LOGGER:
@@ -168,7 +168,7 @@ static const char *resource_fault(struct core *core,
     }
     return kafka_configs_is_node(core, resource->resource_name)
                ? NULL
-               : "Unexpected broker id: only the settings of the node asked are known";
+               : "Unexpected broker id: a node can describe only its own settings";
 }
 
 static void resource_describe(struct describe *describe)
@@ -184,7 +184,7 @@ static void resource_describe(struct describe *describe)
         return;
     }
     if (resource->configuration_keys_count > KEYS_MAX)
-        fault = "More than 4096 names of settings";
+        fault = "More than 4096 setting names were requested";
     else if (resource->resource_type != KAFKA_RESOURCE_TOPIC)
         fault = resource_fault(describe->request->core, resource);
     if (fault)

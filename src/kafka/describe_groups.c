@@ -40,7 +40,7 @@ static enum err describe_members(struct describe_part *part)
     return ERR_OK;
 }
 
-/* A group that is not there is dead, and from version 6 on an error (KIP-1043). */
+/* An unknown group is reported as Dead, and from version 6 on also with an error (KIP-1043). */
 static void describe_unknown(struct describe_part *part)
 {
     part->out->group_state = slice_text("Dead");
@@ -49,7 +49,7 @@ static void describe_unknown(struct describe_part *part)
     part->out->error_code = KAFKA_GROUP_ID_NOT_FOUND;
     const struct diag *diag = &part->describe.call.diag;
     part->out->error_message =
-        diag->text[0] ? slice_text(diag->text) : SLICE_LITERAL("there is no such group");
+        diag->text[0] ? slice_text(diag->text) : SLICE_LITERAL("The group does not exist.");
 }
 
 static void describe_ask(struct kafka_fanout_part *base)

@@ -118,7 +118,7 @@ static void dirs_ask(struct kafka_request *request)
 {
     if (!dirs_fill(request))
         log_warn(core_logger(request->core), "kafka",
-                 "DescribeLogDirs answered in part: out of memory");
+                 "DescribeLogDirs response is incomplete: out of memory");
     kafka_request_after_calls(request, dirs_answer);
 }
 

@@ -30,7 +30,7 @@ static int place_compare(const void *a, const void *b)
     return (left->partition > right->partition) - (left->partition < right->partition);
 }
 
-/* Places in order become topics with their partitions. */
+/* Sorts the transaction's partitions and groups them by topic. */
 static enum err describe_topics(struct describe_part *part)
 {
     struct transaction_describe *from = &part->describe;

@@ -1,4 +1,4 @@
-// ElectLeaders: an offline partition has no other replica that could lead.
+// ElectLeaders on a single node: no election is needed, or possible for an offline partition.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/error.h"
 #include "kafka/handlers.h"
@@ -33,7 +33,7 @@ void kafka_elect_leaders_handle(struct kafka_request *request)
     size_t count;
     struct kafka_elect_leaders_request asked;
     struct kafka_elect_leaders_response response;
-    /* No partition named, all of them: none needs an election. */
+    /* A request for all partitions gets an empty result: none needs an election. */
     if (!kafka_request_decode(request, &kafka_elect_leaders_request_codec, &asked) ||
         !kafka_request_echo(request, &kafka_elect_leaders_response_codec, &asked, &response,
                             &count))

@@ -1,4 +1,4 @@
-// Describes many names for one request: at most 32 calls of the broker at a time.
+// Fans one request out into a broker call for each name, with at most 32 calls in flight.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/fanout.h"
 

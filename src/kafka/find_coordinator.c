@@ -26,8 +26,8 @@ static struct slice coordinator_words(int8_t type)
     if (type == COORDINATOR_GROUP || type == COORDINATOR_TRANSACTION)
         return SLICE_NULL;
     if (type == COORDINATOR_SHARE)
-        return SLICE_LITERAL("the coordinator of share partitions is not for clients");
-    return SLICE_LITERAL("unknown type of coordinator");
+        return SLICE_LITERAL("Share coordinator lookups are not available to clients.");
+    return SLICE_LITERAL("Unknown coordinator type.");
 }
 
 static void coordinators_fill(struct kafka_request *request,

@@ -1,4 +1,4 @@
-// Asks the broker's guard for the caller of a request, and refuses what may not be.
+// Checks the caller of a request with the broker's authorizer, and responds to denied requests.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/guard.h"
 
@@ -40,7 +40,7 @@ enum guard_row {
 #include "kafka/guard.def"
 };
 #define KAFKA_HANDLER(api, handler, overlap)                                                       \
-    _Static_assert(GUARD_ROW_##api >= 0, "guard.def says what each API asks");
+    _Static_assert(GUARD_ROW_##api >= 0, "every API needs a row in the table of permissions");
 #include "kafka/apis.def"
 #undef KAFKA_HANDLER
 
@@ -61,7 +61,7 @@ static const struct cluster_api cluster_apis[] = {
 #include "kafka/guard.def"
 };
 
-/* --- questions -------------------------------------------------------------------------------- */
+/* --- permission checks ------------------------------------------------------------------------ */
 
 static bool allows(const struct kafka_request *request, enum security_acl_resource resource,
                    enum security_acl_operation operation, struct slice name)
@@ -197,7 +197,7 @@ static const struct cluster_api *cluster_api_of(const struct kafka_request *requ
     return NULL;
 }
 
-/* Markers are written by coordinators of other brokers, too. */
+/* WriteTxnMarkers also accepts CLUSTER_ACTION, because coordinators on other brokers send it. */
 static bool is_allowed(const struct kafka_request *request, const struct cluster_api *api)
 {
     if (api->is_of_server && request->account)

@@ -1,47 +1,47 @@
-// Whether the caller of a request may do what it asks for.
+// Authorizes the caller of a Kafka request.
 // SPDX-License-Identifier: Apache-2.0
 //
-// guard.def says what each API asks. Authorization comes before existence everywhere, so that a
-// stranger cannot tell a missing topic from a hidden one.
+// guard.def lists the permissions that each API requires. Authorization is always checked before
+// existence, so that an unauthorized client cannot distinguish a missing topic from a hidden one.
 #pragma once
 
 #include "broker/guard.h"
 #include "kafka/request.h"
 
-/* Before the handler: notes who calls, and asks for what the whole API needs. False: refused, the
- * request has its answer. */
+/* Call before the handler. Records the caller and checks the ACL that the whole API requires.
+ * Returns false if the request was denied and has been answered. */
 bool kafka_guard_admits(struct kafka_request *request);
-/* With the request. */
+/* Releases the caller's principal. Call when the request is freed. */
 void kafka_guard_release(struct kafka_request *request);
 
 bool kafka_guard_allows(const struct kafka_request *request, enum security_acl_resource resource,
                         enum security_acl_operation operation, struct slice name);
 bool kafka_guard_allows_cluster(const struct kafka_request *request,
                                 enum security_acl_operation operation);
-/* KAFKA_NONE or TOPIC_AUTHORIZATION_FAILED; there need not be such a topic. */
+/* Returns KAFKA_NONE or TOPIC_AUTHORIZATION_FAILED. The topic need not exist. */
 int16_t kafka_guard_topic(const struct kafka_request *request,
                           enum security_acl_operation operation, struct slice name);
-/* The same for a topic named by id; NULL: KAFKA_NONE, since an unknown id has an error of its own.
- */
+/* The same for a topic looked up by id. Returns KAFKA_NONE for NULL, since an unknown id has its
+ * own error. */
 int16_t kafka_guard_found(const struct kafka_request *request,
                           enum security_acl_operation operation, const struct broker_topic *topic);
-/* Another number after each change of ACLs; 0: no authorizer. */
+/* Returns a number that changes whenever the ACLs change, or 0 without an authorizer. */
 uint64_t kafka_guard_generation(const struct kafka_request *request);
 
-/* What the caller may do, as bits by Kafka's codes of operations. */
+/* Returns the authorized operations as a bit set, indexed by Kafka's operation codes. */
 int32_t kafka_guard_topic_operations(const struct kafka_request *request, struct slice name);
 int32_t kafka_guard_group_operations(const struct kafka_request *request, struct slice name);
-/* 0 without DESCRIBE. */
+/* Returns 0 if the caller lacks DESCRIBE on the cluster. */
 int32_t kafka_guard_cluster_operations(const struct kafka_request *request);
 
-/* Something without which the whole request is refused. */
+/* A permission that the whole request requires. */
 struct kafka_guard_need {
     enum security_acl_resource resource;
     enum security_acl_operation operation;
     struct slice name;
 };
-/* True: the caller lacks it, and the request has its answer: the resource's error wherever the
- * response has room for one. asked: the decoded request. */
+/* Returns true if the caller lacks the permission. The request has then been answered, with the
+ * resource's authorization error in every error field. The last argument is the decoded request. */
 bool kafka_guard_refuses(struct kafka_request *request, const struct kafka_guard_need *need,
                          const struct kafka_codec *response_codec, const void *asked);
 bool kafka_guard_refuses_group(struct kafka_request *request, enum security_acl_operation operation,
@@ -49,6 +49,6 @@ bool kafka_guard_refuses_group(struct kafka_request *request, enum security_acl_
                                const void *asked);
 bool kafka_guard_refuses_transaction(struct kafka_request *request, struct slice id,
                                      const struct kafka_codec *response_codec, const void *asked);
-/* Answers with code wherever the response has room for one. */
+/* Sends a response with code in every error field. */
 void kafka_guard_refuse(struct kafka_request *request, int16_t code,
                         const struct kafka_codec *response_codec, const void *asked);

@@ -1,4 +1,4 @@
-// Heartbeat: a member of a classic group is alive.
+// Heartbeat: extends the session of a member of a classic group.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
 #include "kafka/error.h"
@@ -11,7 +11,7 @@ struct heartbeat_state {
     struct kafka_request *request;
 };
 
-/* Members need not worry while their group is being read back. */
+/* A heartbeat succeeds while the group is loading, so that the member does not rejoin. */
 static int16_t heartbeat_code(enum err err)
 {
     return err == ERR_LOADING ? KAFKA_NONE : kafka_error_of_group(err);

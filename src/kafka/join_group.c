@@ -1,4 +1,4 @@
-// JoinGroup: a member enters a classic group, and learns who is in it.
+// JoinGroup: adds a member to a classic group and returns the new generation.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
 #include "kafka/endpoint.h"

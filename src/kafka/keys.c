@@ -1,4 +1,4 @@
-// Fetches key sets on core 0 and hands them to all cores; the last good one stays in use.
+// Fetches key sets on core 0 and distributes them to all cores; the last valid one stays in use.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/keys.h"
 
@@ -10,10 +10,10 @@
 #define NS_PER_MS           UINT64_C(1000000)
 #define SET_MEMORY_SIZE_MAX ((size_t)16 << 20)
 
-/* What a core has. */
+/* The state of one core. */
 struct holder {
-    struct kafka_keys_set *set; /* NULL: none has come */
-    uint64_t set_ns;            /* when it came */
+    struct kafka_keys_set *set; /* NULL until the first set arrives */
+    uint64_t set_ns;            /* arrival time of set */
     struct list waiting;        /* struct kafka_keys_wait */
 };
 
@@ -22,22 +22,22 @@ struct kafka_keys {
     const struct kafka_keys_source *source;
     const struct security_bearer *rules;
     /* core 0 */
-    struct http_request *request; /* under way; NULL: none */
-    struct security_tls *tls;     /* NULL: made before the next fetch */
-    uint64_t tls_ns;              /* when it was made */
-    struct core_work work;        /* makes that, or reads what has come */
+    struct http_request *request; /* the fetch in flight, or NULL */
+    struct security_tls *tls;     /* NULL: created before the next fetch */
+    uint64_t tls_ns;              /* creation time of tls */
+    struct core_work work;        /* creates tls, or parses the fetched set */
     bool is_working;
-    struct kafka_keys_set *made; /* by it */
+    struct kafka_keys_set *made; /* the set that work is parsing */
     struct slice text;
     enum err made_err;
     struct diag why;
-    struct core_timer timer; /* of the next fetch */
-    uint64_t retry_ms;       /* 0: the last fetch went well */
+    struct core_timer timer; /* starts the next fetch */
+    uint64_t retry_ms;       /* 0: the last fetch succeeded */
     bool has_set;
-    struct holder holders[]; /* by core */
+    struct holder holders[]; /* indexed by core */
 };
 
-/* From core 0 to another with a set, or back with a wish for one. */
+/* Carries a key set from core 0 to another core, or a refresh request to core 0. */
 struct letter {
     struct core_message message;
     struct kafka_keys *keys;
@@ -84,7 +84,7 @@ struct kafka_keys_set *kafka_keys_now(struct kafka_keys *keys, const struct core
     return holder->set ? set_ref(holder->set) : NULL;
 }
 
-/* --- logins that wait ------------------------------------------------------------------------- */
+/* --- waiting logins --------------------------------------------------------------------------- */
 
 static void wait_end(struct kafka_keys_wait *wait)
 {
@@ -105,8 +105,8 @@ void kafka_keys_forget(struct kafka_keys_wait *wait)
 
 static void fetch(struct kafka_keys *keys);
 
-/* A token names a key that the set lacks. What is under way answers that, and so does a fetch that
- * waits after a failure. */
+/* A token names a key that the set lacks. No new fetch is needed if one is in flight or a retry is
+ * scheduled. */
 static void wish_arrives(struct core *core, struct core_message *message)
 {
     struct letter *letter = CONTAINER_OF(message, struct letter, message);
@@ -137,7 +137,7 @@ bool kafka_keys_wait(struct kafka_keys *keys, struct core *core, struct kafka_ke
     return true;
 }
 
-/* --- a set reaches all cores ------------------------------------------------------------------ */
+/* --- distribution to all cores ---------------------------------------------------------------- */
 
 static void set_arrives(struct core *core, struct core_message *message)
 {
@@ -187,9 +187,9 @@ static void fetch_failed(struct kafka_keys *keys, const char *why)
     const struct kafka_keys_source *source = keys->source;
     if (keys->retry_ms == 0)
         log_warn(core_logger(home_of(keys)), "kafka",
-                 "the keys that sign tokens cannot be fetched: %s; %s url=%s", why,
-                 keys->has_set ? "those fetched before stay in use"
-                               : "logins by OAUTHBEARER are refused until then",
+                 "cannot fetch the token signing keys: %s; %s url=%s", why,
+                 keys->has_set ? "the previous keys stay in use"
+                               : "OAUTHBEARER logins fail until a fetch succeeds",
                  source->url);
     keys->retry_ms =
         MIN(keys->retry_ms ? keys->retry_ms * 2 : source->retry_ms, source->retry_max_ms);
@@ -201,7 +201,7 @@ static void fetch_failed(struct kafka_keys *keys, const char *why)
     plan_next(keys, keys->retry_ms);
 }
 
-/* Some milliseconds for a large set: on a helper thread. */
+/* Runs on a worker thread, because parsing a large set takes several milliseconds. */
 static void read_run(struct core_work *work)
 {
     struct kafka_keys *keys = CONTAINER_OF(work, struct kafka_keys, work);
@@ -229,7 +229,7 @@ static void read_done(struct core *core, struct core_work *work)
         return;
     }
     if (!keys->has_set || keys->retry_ms > 0)
-        log_info(core_logger(core), "kafka", "%zu keys that sign tokens fetched url=%s", count,
+        log_info(core_logger(core), "kafka", "fetched %zu token signing keys url=%s", count,
                  keys->source->url);
     keys->has_set = true;
     keys->retry_ms = 0;
@@ -308,7 +308,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     fetch(CONTAINER_OF(timer, struct kafka_keys, timer));
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 struct kafka_keys *kafka_keys_open(struct reactor *reactor, const struct kafka_keys_source *source,
                                    const struct security_bearer *rules)
@@ -323,7 +323,7 @@ struct kafka_keys *kafka_keys_open(struct reactor *reactor, const struct kafka_k
     core_timer_init(&keys->timer, timer_run);
     for (unsigned i = 0; i < count; i++)
         list_init(&keys->holders[i].waiting);
-    core_timer_set(home_of(keys), &keys->timer, 0); /* in the first turn */
+    core_timer_set(home_of(keys), &keys->timer, 0); /* fetch in the first turn */
     return keys;
 }
 

@@ -1,4 +1,4 @@
-// Keys that sign the tokens of logins and lie on another server (JWKS): fetched again and again.
+// Fetches and refreshes the keys that sign OAUTHBEARER tokens from a JWKS endpoint.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,25 +7,25 @@
 #include "security/tls.h"
 
 enum kafka_keys_limit {
-    KAFKA_KEYS_HOLD_MS = 5000,   /* a login waits for keys */
-    KAFKA_KEYS_FRESH_MS = 10000, /* a set is not asked for again because of a key that it lacks */
+    KAFKA_KEYS_HOLD_MS = 5000,   /* longest time that a login waits for keys */
+    KAFKA_KEYS_FRESH_MS = 10000, /* a younger set is not refetched for a missing key */
     KAFKA_KEYS_FETCH_MS = 10000,
-    KAFKA_KEYS_TLS_MS = 60000, /* certificates of authorities are read again after a failure */
+    KAFKA_KEYS_TLS_MS = 60000, /* after a failure, CA certificates this old are reloaded */
 };
 
-/* Where the keys lie. Lives as long as the room. */
+/* The JWKS endpoint. It must stay valid until the Kafka front end is closed. */
 struct kafka_keys_source {
     const char *url;
-    /* Makes what outgoing connections need for TLS: on a helper thread, before the first fetch and,
-     * when it is not new, after one that failed. NULL: the address is plain http. */
+    /* Creates the TLS context for outgoing connections. Runs on a worker thread before the first
+     * fetch, and after a failed fetch unless the context is recent. NULL for a plain http URL. */
     enum err (*open_tls)(const struct kafka_keys_source *source, struct security_tls **out,
                          struct diag *diag);
-    uint64_t refresh_ms; /* from one fetch to the next */
-    uint64_t retry_ms;   /* after the first failure; doubled with each more */
+    uint64_t refresh_ms; /* interval between fetches */
+    uint64_t retry_ms;   /* delay after the first failure; doubles with each further one */
     uint64_t retry_max_ms;
 };
 
-/* One set of keys with what tokens must be; does not change, counted across cores. */
+/* A key set with the rules for validating tokens. Immutable, and reference-counted across cores. */
 struct kafka_keys_set {
     _Atomic uint32_t refs;
     struct budget *budget;
@@ -35,27 +35,29 @@ struct kafka_keys_set {
 };
 void kafka_keys_set_unref(struct kafka_keys_set *set); /* NULL is allowed */
 
-struct kafka_keys; /* the newest set on every core */
+struct kafka_keys; /* keeps the newest key set on every core */
 
-/* Core 0, before or while the reactor runs: begins to fetch. rules: what tokens must be, without
- * keys; it lives as long. NULL: out of memory. */
+/* Starts fetching. Call on core 0, before or while the reactor runs. rules has the validation rules
+ * without keys, and must outlive the result. Returns NULL if out of memory. */
 struct kafka_keys *kafka_keys_open(struct reactor *reactor, const struct kafka_keys_source *source,
                                    const struct security_bearer *rules);
-/* After the reactor has stopped. NULL is allowed. */
+/* Call after the reactor has stopped. NULL is allowed. */
 void kafka_keys_close(struct kafka_keys *keys);
-/* A reference to this core's set; NULL: none has come yet. */
+/* Returns a reference to this core's key set, or NULL if none has been fetched yet. */
 struct kafka_keys_set *kafka_keys_now(struct kafka_keys *keys, const struct core *core);
 
-/* A login that waits for another set, in the caller's memory. */
+/* A login that waits for a newer key set. The caller owns the memory. */
 struct kafka_keys_wait {
     struct list node;
     struct core *core;
     struct core_timer timer;
-    /* Once, later than the call: another set is there, or none came in KAFKA_KEYS_HOLD_MS. */
+    /* Called once, never inside the call, when a new set arrives or KAFKA_KEYS_HOLD_MS has
+     * passed. */
     void (*done)(struct kafka_keys_wait *wait);
 };
-/* False: there is nothing to wait for, since this core's set is new. */
+/* Requests a refresh and waits for it. Returns false without waiting if this core's set is still
+ * fresh. */
 NODISCARD bool kafka_keys_wait(struct kafka_keys *keys, struct core *core,
                                struct kafka_keys_wait *wait);
-/* Before done was called: it will not be. */
+/* Cancels a wait that has not completed; done will not be called. */
 void kafka_keys_forget(struct kafka_keys_wait *wait);

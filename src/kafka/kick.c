@@ -1,4 +1,4 @@
-// Looks for a client on one core after the other, and sends it away.
+// Searches each core in turn for a client connection, and closes it.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/kick.h"
 
@@ -11,13 +11,13 @@ struct search {
     struct core_message message;
     uint64_t id;
     bool is_found;
-    unsigned next; /* core */
+    unsigned next; /* next core to visit */
     unsigned count;
     kafka_kick_fn fn;
     void *arg;
 };
 
-/* From core 0 to the last one, and home. */
+/* Visits the cores in order, starting with core 0, and then returns to core 0. */
 static void search_step(struct core *core, struct core_message *message)
 {
     struct search *search = CONTAINER_OF(message, struct search, message);

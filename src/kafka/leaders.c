@@ -1,4 +1,4 @@
-// Looks up leaders in the metadata of the cluster that this node is a member of.
+// Looks up partition leaders in the cluster metadata.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/leaders.h"
 
@@ -22,7 +22,7 @@ static void node_add(struct kafka_leaders *leaders, const struct kafka_metadata_
             leaders->nodes[leaders->node_count++] = &found->brokers[i];
 }
 
-/* Without an answer, or without memory, the client hears the error alone. */
+/* If the lookup failed or memory is short, the client gets the error without a leader hint. */
 static void found(struct cluster_call *call)
 {
     struct kafka_leaders *leaders = CONTAINER_OF(call, struct kafka_leaders, call);
@@ -42,7 +42,7 @@ static void found(struct cluster_call *call)
     leaders->done(leaders->request);
 }
 
-/* Partitions of one topic stand together. */
+/* Partitions of the same topic are adjacent. */
 static bool is_same_topic(const struct kafka_leaders_place *a, const struct kafka_leaders_place *b)
 {
     return uuid_equal(&a->topic_id, &b->topic_id) && slice_equal(a->topic, b->topic);

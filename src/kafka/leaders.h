@@ -1,4 +1,4 @@
-// Which node leads partitions that this one does not lead: clients go there at once (KIP-951).
+// Finds the current leaders of partitions, so that error responses can redirect clients (KIP-951).
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,19 +7,19 @@
 #include "wire/kafka_metadata.h"
 
 struct kafka_leaders_place {
-    struct uuid topic_id; /* zero: the topic has a name */
+    struct uuid topic_id; /* zero if the topic is identified by name */
     struct slice topic;
     int32_t partition;
     int32_t leader; /* out; -1: not known */
     int32_t epoch;
     /* private */
-    size_t at; /* of its topic in the question */
+    size_t at; /* index of its topic in the Metadata request */
 };
 
 struct kafka_leaders {
-    struct kafka_leaders_place *places; /* the caller fills in the first count of them */
+    struct kafka_leaders_place *places; /* the caller fills in the first count entries */
     size_t count;
-    /* out: where those leaders are */
+    /* out: the endpoints of the leaders */
     const struct kafka_metadata_response_broker **nodes;
     size_t node_count;
     /* private */
@@ -29,12 +29,12 @@ struct kafka_leaders {
     struct kafka_metadata_request asked;
 };
 
-/* Whether the error means that another node, or another epoch, leads. */
+/* Whether the error code means that the leader or its epoch has changed. */
 bool kafka_leaders_concern(int16_t code);
-/* With room for count places, in the request's arena. NULL: this node is in no cluster, or out of
- * memory. */
+/* Allocates a lookup for count partitions in the request's arena. Returns NULL if this node is not
+ * in a cluster, or if out of memory. */
 struct kafka_leaders *kafka_leaders_new(struct kafka_request *request, size_t count);
-/* Asks the cluster's metadata, then calls done, once. False: there is nothing to ask, or nobody,
- * and done is not called. */
+/* Looks the leaders up in the cluster metadata, then calls done once. Returns false without calling
+ * done if the list is empty or the client has disconnected. */
 NODISCARD bool kafka_leaders_find(struct kafka_leaders *leaders,
                                   void (*done)(struct kafka_request *request));

@@ -1,4 +1,4 @@
-// LeaveGroup: members leave a classic group.
+// LeaveGroup: removes members from a classic group.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
 #include "kafka/error.h"

@@ -1,4 +1,4 @@
-// ListGroups: all groups, or those of some types and in some states.
+// ListGroups: lists groups, optionally filtered by type and state.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
 #include "kafka/account.h"
@@ -7,7 +7,7 @@
 #include "kafka/handlers.h"
 #include "wire/kafka_list_groups.h"
 
-/* Names of states and of types, twice as many as there are. */
+/* Cache size for state and type names: twice the number that exist. */
 #define FILTER_KNOWN_MAX 32
 
 struct list_state {
@@ -37,7 +37,7 @@ static bool equal_any_case(struct slice a, struct slice b)
     return true;
 }
 
-/* No filter lets all pass. */
+/* An empty filter matches everything. */
 static bool filter_passes(const struct slice *filter, size_t count, struct slice word)
 {
     for (size_t i = 0; i < count; i++)
@@ -46,11 +46,12 @@ static bool filter_passes(const struct slice *filter, size_t count, struct slice
     return count == 0;
 }
 
-/* A filter with its findings: there may be a great many words in it, and there are few to find. */
+/* A filter with cached results: it may list very many names, but only a few distinct ones are
+ * looked up. */
 struct filter {
     const struct slice *words;
     size_t word_count;
-    const char *known[FILTER_KNOWN_MAX]; /* texts that never change */
+    const char *known[FILTER_KNOWN_MAX]; /* static strings, compared by address */
     bool passes[FILTER_KNOWN_MAX];
     size_t known_count;
 };

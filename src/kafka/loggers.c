@@ -23,7 +23,7 @@ void kafka_loggers_each(struct core *core, config_entry_fn fn, void *arg)
         .value = name,
         .source = CONFIG_SOURCE_LOGGER,
         .type = CONFIG_TYPE_TEXT,
-        .doc = "The least important lines that the server logs.",
+        .doc = "The lowest level that the server logs.",
         .synonyms = {{ROOT, name, CONFIG_SOURCE_LOGGER}},
         .synonym_count = 1,
     };
@@ -35,7 +35,7 @@ static int16_t change_judge(const struct broker_setting_change *change, enum log
 {
     int size = (int)MIN(change->value.size, (size_t)32);
     if (!slice_equal_text(change->name, ROOT)) {
-        diag_set(diag, "Logger %.*s does not exist; there is root",
+        diag_set(diag, "Logger %.*s does not exist; the only logger is root",
                  (int)MIN(change->name.size, (size_t)64), (const char *)change->name.data);
         return KAFKA_INVALID_CONFIG;
     }
@@ -49,8 +49,8 @@ static int16_t change_judge(const struct broker_setting_change *change, enum log
     }
     if (log_level_find(change->value, out))
         return KAFKA_NONE;
-    diag_set(diag, "Cannot set the log level to %.*s: it is TRACE, DEBUG, INFO, WARN or ERROR",
-             size, (const char *)change->value.data);
+    diag_set(diag, "Cannot set the log level to %.*s: use TRACE, DEBUG, INFO, WARN or ERROR", size,
+             (const char *)change->value.data);
     return KAFKA_INVALID_CONFIG;
 }
 

@@ -1,4 +1,4 @@
-// Answers for the whole cluster: from its metadata, by a controller, or by the right node.
+// Serves requests in a cluster: from the metadata, through a controller, or by redirecting.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/member.h"
 
@@ -26,7 +26,7 @@ struct member {
     struct cluster_call call;
     struct kafka_request *request;
     void *asked;
-    int16_t code; /* of member.def */
+    int16_t code; /* error code from member.def */
 };
 
 static const struct kafka_codec *codec_of(const struct kafka_request *request, bool is_response)
@@ -35,11 +35,11 @@ static const struct kafka_codec *codec_of(const struct kafka_request *request, b
         if (kafka_codecs[i]->key == request->frame.api->key &&
             kafka_codecs[i]->is_response == is_response)
             return kafka_codecs[i];
-    CHECK(false); /* each API has both */
+    CHECK(false); /* every API has both codecs */
     return NULL;
 }
 
-/* --- who asks --------------------------------------------------------------------------------- */
+/* --- the caller ------------------------------------------------------------------------------- */
 
 static struct slice address_of(struct kafka_request *request)
 {
@@ -52,7 +52,8 @@ static struct slice address_of(struct kafka_request *request)
     return arena_copy(&request->arena, bytes);
 }
 
-/* From who asks for all topics; who asks for one hears that it is refused. */
+/* Omits an unauthorized topic from a listing of all topics. A request that names the topic gets an
+ * authorization error instead. */
 static bool member_hides(const struct cluster_call *call, const struct core *core,
                          struct slice topic)
 {
@@ -62,7 +63,8 @@ static bool member_hides(const struct cluster_call *call, const struct core *cor
                                 topic);
 }
 
-/* NULL: the request has been rejected. The connection may go while the call is on its way. */
+/* Copies the caller's identity, since the connection may close while the call is in flight. Returns
+ * NULL if the request was rejected. */
 static struct member *member_new(struct kafka_request *request)
 {
     const struct security_principal *principal = kafka_conn_principal(request->conn);
@@ -86,7 +88,7 @@ static struct member *member_new(struct kafka_request *request)
     return member;
 }
 
-/* NULL: the request has been rejected. */
+/* Returns NULL if the request was rejected. */
 static struct member *member_decode(struct kafka_request *request)
 {
     struct member *member = member_new(request);
@@ -99,12 +101,12 @@ static struct member *member_decode(struct kafka_request *request)
                : NULL;
 }
 
-/* The client looks for another node. */
+/* Closes the connection, so that the client tries another node. */
 static void member_fail(struct member *member)
 {
     kafka_request_reject(member->request, member->call.err,
-                         member->call.err == ERR_LOADING ? "the cluster's metadata is not known yet"
-                                                         : "no controller has answered");
+                         member->call.err == ERR_LOADING ? "the cluster metadata is not loaded yet"
+                                                         : "no controller responded");
 }
 
 static struct cluster *cluster_of(const struct kafka_request *request)
@@ -112,7 +114,7 @@ static struct cluster *cluster_of(const struct kafka_request *request)
     return kafka_core(request->core)->kafka->cluster;
 }
 
-/* The disk's space is this node's to say. */
+/* Disk space is not in the metadata, so this node fills it in. */
 static void log_dirs_finish(const struct member *member)
 {
     const struct kafka_describe_log_dirs_response *response = member->call.answer;
@@ -124,7 +126,7 @@ static void log_dirs_finish(const struct member *member)
     response->results[0].usable_bytes = (int64_t)MIN(free_bytes, (uint64_t)INT64_MAX);
 }
 
-/* --- by others -------------------------------------------------------------------------------- */
+/* --- served by other nodes -------------------------------------------------------------------- */
 
 static void member_close(struct kafka_request *request, int16_t code)
 {
@@ -139,7 +141,7 @@ static void member_refuse(struct kafka_request *request, int16_t code)
     kafka_guard_refuse(request, code, member->call.response, member->asked);
 }
 
-/* --- by this node as a leader and coordinator ------------------------------------------------- */
+/* --- served by this node as leader or coordinator --------------------------------------------- */
 
 static void member_lead(struct kafka_request *request, int16_t code)
 {
@@ -162,7 +164,7 @@ static void member_offsets(struct kafka_request *request, int16_t code)
         member_close(request, code);
 }
 
-/* --- from the metadata ------------------------------------------------------------------------ */
+/* --- served from the metadata ----------------------------------------------------------------- */
 
 static void metadata_refuse(const struct member *member, struct kafka_metadata_response *response)
 {
@@ -254,7 +256,7 @@ static void coordinator_finish(const struct member *member)
     response->host = slice_text("");
 }
 
-/* The controller was asked in this node's name. */
+/* The controller was queried with this node's identity, so the client is authorized here. */
 static void configs_finish(const struct member *member)
 {
     struct kafka_describe_configs_response *response = member->call.answer;
@@ -327,17 +329,18 @@ static void member_answer(struct kafka_request *request, int16_t code)
     cluster_call_answer(cluster_of(request), request->core, &member->call);
 }
 
-/* --- by the active controller ----------------------------------------------------------------- */
+/* --- served by the active controller ---------------------------------------------------------- */
 
-/* Clients that use a version which the controller lacks ask for versions again when the connection
- * ends. */
+/* If the controller does not support the version, the connection is closed, which makes the client
+ * negotiate versions again. */
 static void forwarded(struct cluster_call *call)
 {
     struct member *member = CONTAINER_OF(call, struct member, call);
     if (call->err)
         member_fail(member);
     else if (!call->output.data)
-        kafka_request_reject(member->request, ERR_UNSUPPORTED, "the controller lacks this version");
+        kafka_request_reject(member->request, ERR_UNSUPPORTED,
+                             "the controller does not support this API version");
     else
         kafka_request_answer_bytes(member->request, call->output);
 }
@@ -351,7 +354,7 @@ static void member_forward(struct kafka_request *request, int16_t code)
     cluster_call_forward(cluster_of(request), request->core, &member->call);
 }
 
-/* Settings of this node alone are no matter of the cluster. */
+/* Counts the resources that are local to this node and the resources that belong to the cluster. */
 struct split {
     size_t here;
     size_t elsewhere;
@@ -389,7 +392,8 @@ static struct split split_of(const struct member *member)
     return split;
 }
 
-/* True: the request is handled. Clients ask each broker for its own settings, alone. */
+/* Returns true if the request was handled here. Clients query each broker's own settings in a
+ * separate request. */
 static bool is_of_node(struct member *member)
 {
     struct split split = split_of(member);
@@ -399,7 +403,7 @@ static bool is_of_node(struct member *member)
         kafka_handlers_find(member->request->frame.api->key)->handle(member->request);
     else
         kafka_request_reject(member->request, ERR_INVALID,
-                             "settings of this node and of the cluster in one request");
+                             "the request mixes settings of this node and of the cluster");
     return true;
 }
 
@@ -423,12 +427,12 @@ static void member_relay(struct kafka_request *request, int16_t code)
 
 static void member_hide(struct kafka_request *request, int16_t code)
 {
-    kafka_request_reject(request, ERR_UNSUPPORTED, "a member of a cluster does not answer this");
+    kafka_request_reject(request, ERR_UNSUPPORTED, "this API is not supported in a cluster");
 }
 
 /* --- features --------------------------------------------------------------------------------- */
 
-/* Versions are told before the metadata is known, too: without features that are in force. */
+/* ApiVersions is answered even before the metadata is loaded, but without finalized features. */
 static void features_known(struct cluster_call *call)
 {
     struct member *member = CONTAINER_OF(call, struct member, call);
@@ -499,16 +503,16 @@ static const struct {
 
 static void way_alone(struct kafka_request *request)
 {
-    kafka_request_reject(request, ERR_UNSUPPORTED, "this node is in no cluster");
+    kafka_request_reject(request, ERR_UNSUPPORTED, "this node is not in a cluster");
 }
 
-/* Until the cluster's ACLs are known nobody may do anything. */
+/* All requests are rejected until the cluster's ACLs are loaded. */
 static void way_closed(struct kafka_request *request)
 {
-    kafka_request_reject(request, ERR_LOADING, "the cluster's ACLs are not known yet");
+    kafka_request_reject(request, ERR_LOADING, "the cluster's ACLs are not loaded yet");
 }
 
-/* What brokers of a cluster ask each other alone. */
+/* Whether the API is used only between the brokers of a cluster. */
 static bool is_between_brokers(int16_t key)
 {
     return key >= KAFKA_API_INITIALIZE_SHARE_GROUP_STATE &&

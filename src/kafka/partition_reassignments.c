@@ -1,4 +1,4 @@
-// AlterPartitionReassignments and ListPartitionReassignments: the one replica stays here.
+// AlterPartitionReassignments and ListPartitionReassignments on a single node: nothing can move.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/error.h"
 #include "kafka/handlers.h"
@@ -23,7 +23,7 @@ reassign_judge(struct kafka_request *request, struct slice topic,
         out->error_code = KAFKA_INVALID_REPLICA_ASSIGNMENT;
         diag_set(&diag, "The manual partition assignment includes an empty replica list.");
     } else if (asked->replicas_count > 1 || asked->replicas[0] != node) {
-        /* The one replica where it is needs no work; anywhere else there is nobody. */
+        /* The current assignment needs no work, and there is no other node to move to. */
         out->error_code = KAFKA_INVALID_REPLICA_ASSIGNMENT;
         diag_set(&diag, "The manual partition assignment can only be node %d.", node);
     }

@@ -1,23 +1,23 @@
-// Replaces the names of topics in subscriptions and assignments of consumers.
+// Replaces the topic names in ConsumerProtocol subscriptions and assignments.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Numbers are big-endian. A subscription is
-//   version i16, topics (count i32, texts with size i16), user data (size i32 or -1, bytes),
-//   from version 1 on what the member owns: count i32, (topic, count i32, partitions i32),
-//   and more that has no names
-// An assignment is version i16, the same as what is owned, and user data.
+// Numbers are big-endian. A subscription is:
+//   version i16, topics (count i32, strings with size i16), user data (size i32 or -1, bytes),
+//   from version 1 on the owned partitions: count i32, (topic, count i32, partitions i32),
+//   then further fields that contain no names.
+// An assignment is version i16, partitions in the same format as the owned ones, and user data.
 #include "kafka/protocol.h"
 
 #include "base/endian.h"
 
 struct rewriting {
     const struct broker_account *account;
-    bool gives; /* plain names instead of stored ones */
+    bool gives; /* convert stored names to plain names */
     struct slice in;
     struct arena *arena;
-    uint8_t *out; /* NULL: only counts */
+    uint8_t *out; /* NULL: only compute the size */
     size_t size;
-    bool is_foreign; /* not such a message */
+    bool is_foreign; /* the bytes are not a ConsumerProtocol message */
     bool has_failed;
 };
 
@@ -38,7 +38,7 @@ static struct slice take(struct rewriting *to, size_t size)
     return bytes;
 }
 
-/* Copies it, too. -1 where the message ends before. */
+/* Reads and copies an i32. Returns -1 if the message is truncated. */
 static int32_t copy_number(struct rewriting *to)
 {
     struct slice bytes = take(to, 4);

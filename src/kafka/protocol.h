@@ -1,15 +1,16 @@
-// The topics that consumers name inside the bytes of their group's protocol.
+// Translates the topic names inside the opaque protocol bytes of classic consumer groups.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Members of a classic group tell each other what they want and get as "ConsumerProtocol". The
-// server reads it where a group changes its kind, so the names in it are stored ones like all
-// others.
+// Members of a classic group exchange subscriptions and assignments as "ConsumerProtocol" messages.
+// The server parses them when it converts a group to another type, so they must contain stored
+// names like everything else.
 #pragma once
 
 #include "broker/account.h"
 
-/* The same bytes with stored names of topics, or with the account's own again. What is no such
- * message (Connect's protocol, say) is returned as it is. Null: out of memory. */
+/* Return the bytes with stored topic names (the first function) or with the names that the client
+ * uses (the second). Other protocols, such as Kafka Connect's, are returned unchanged. Return null
+ * if out of memory. */
 struct slice kafka_protocol_take(const struct broker_account *account, bool is_assignment,
                                  struct slice bytes, struct arena *arena);
 struct slice kafka_protocol_give(const struct broker_account *account, bool is_assignment,

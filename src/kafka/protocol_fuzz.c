@@ -1,10 +1,10 @@
-// Fuzz target: names in a consumer's bytes are replaced and come back, whatever the bytes are.
+// Fuzz target: translating the names in ConsumerProtocol bytes and back restores any input.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/protocol.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The first byte says which of the two messages it is. */
+/* The first byte selects subscription or assignment. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena arena;
@@ -18,7 +18,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct slice stored = kafka_protocol_take(&account, is_assignment, given, &arena);
         struct slice back =
             stored.data ? kafka_protocol_give(&account, is_assignment, stored, &arena) : SLICE_NULL;
-        bool is_foreign = stored.data == given.data; /* it may have names that look stored */
+        /* it may contain names that look like stored ones */
+        bool is_foreign = stored.data == given.data;
         CHECK(!back.data || is_foreign || slice_equal(back, given));
     }
     arena_deinit(&arena);

@@ -5,7 +5,7 @@
 #include "wire/kafka_add_raft_voter.h"
 #include "wire/kafka_remove_raft_voter.h"
 
-/* Who names another cluster is wrong here. */
+/* A request with another cluster's id gets INCONSISTENT_CLUSTER_ID. */
 static int16_t voters_refuse(struct kafka_request *request, struct slice cluster_id,
                              struct slice *out_words)
 {

@@ -35,11 +35,11 @@ static struct sums sums_of(const struct kafka *kafka, int16_t key)
 static void add_family(const struct kafka *kafka, unsigned which, struct text *out)
 {
     static const char *const families[][2] = {
-        {"leat_kafka_requests_total", "Requests of Kafka clients."},
-        {"leat_kafka_request_bytes_total", "Bytes of the requests of Kafka clients."},
-        {"leat_kafka_response_bytes_total", "Bytes of the answers to Kafka clients."},
+        {"leat_kafka_requests_total", "Requests from Kafka clients."},
+        {"leat_kafka_request_bytes_total", "Bytes of requests from Kafka clients."},
+        {"leat_kafka_response_bytes_total", "Bytes of responses to Kafka clients."},
         {"leat_kafka_request_seconds_total",
-         "Time between requests and their answers, in seconds, waiting for records included."},
+         "Time from request to response, in seconds, including the wait for records."},
     };
     const char *name = families[which][0];
     size_t count;
@@ -73,7 +73,7 @@ static void add_errors(const struct kafka *kafka, struct text *out)
     size_t count;
     const struct kafka_handler *handlers = kafka_handlers_all(&count);
     exposition_family(out, "leat_kafka_errors_total", "counter",
-                      "Errors in answers to Kafka clients.");
+                      "Errors in responses to Kafka clients.");
     for (size_t i = 0; i < count; i++) {
         const struct kafka_api *api = kafka_api_find(handlers[i].key);
         for (int code = KAFKA_ERROR_CODE_MIN; api && code <= KAFKA_ERROR_CODE_MAX; code++) {
@@ -118,7 +118,7 @@ void kafka_report_times(const struct kafka *kafka, enum kafka_report_time which,
 void kafka_report_metrics(const struct kafka *kafka, struct text *out)
 {
     exposition_counter(out, "leat_kafka_rejected_total",
-                       "Requests of Kafka clients that closed their connection: malformed ones.",
+                       "Malformed Kafka requests that caused their connection to be closed.",
                        kafka_report_rejected(kafka));
     for (unsigned which = 0; which < 4; which++)
         add_family(kafka, which, out);

@@ -234,7 +234,7 @@ void kafka_request_answer_version(struct kafka_request *request, const struct ka
     arena_note(request);
     if (w.error || !bytes || !gaps) {
         kafka_request_reject(request, w.error ? w.error : ERR_NO_MEMORY,
-                             "cannot encode the answer");
+                             "cannot encode the response");
         return;
     }
     wire_writer_init_fixed(&w, bytes, size);
@@ -243,7 +243,7 @@ void kafka_request_answer_version(struct kafka_request *request, const struct ka
     wire_kafka_frame_response_start(&w, &request->frame, version, body_size);
     codec->encode(response, version, &w);
     if (w.error) {
-        kafka_request_reject(request, w.error, "cannot encode the answer");
+        kafka_request_reject(request, w.error, "cannot encode the response");
         return;
     }
     CHECK(w.size == size);

@@ -1,4 +1,4 @@
-// Leads connections through their logins.
+// The SASL state machine of a connection: SaslHandshake and SaslAuthenticate.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/sasl.h"
 
@@ -18,15 +18,15 @@
 #include "wire/kafka_sasl_handshake.h"
 
 enum stage {
-    STAGE_BEGIN,     /* ApiVersions or SaslHandshake */
-    STAGE_HANDSHAKE, /* SaslHandshake */
-    STAGE_TOKENS,    /* SaslAuthenticate */
-    STAGE_BARE,      /* tokens without a request around them: after SaslHandshake v0 */
-    STAGE_DONE,      /* everything; SaslHandshake begins again where sessions end */
+    STAGE_BEGIN,     /* expects ApiVersions or SaslHandshake */
+    STAGE_HANDSHAKE, /* expects SaslHandshake */
+    STAGE_TOKENS,    /* expects SaslAuthenticate */
+    STAGE_BARE,      /* expects raw tokens, after SaslHandshake v0 */
+    STAGE_DONE,      /* any request; SaslHandshake re-authenticates if sessions expire */
     STAGE_FAILED,
 };
 
-/* How an answer ends the request under way. */
+/* The contents of the response to the current request. */
 struct outcome {
     int16_t code;
     struct slice words;
@@ -34,29 +34,29 @@ struct outcome {
     int64_t session_ms;
 };
 
-/* Freed when the connection has gone and no thread works on it. */
+/* Freed when the connection has closed and no worker thread uses it. */
 struct kafka_sasl {
-    struct list node;        /* of struct kafka_sasl_core.open while a login is under way */
-    struct list waiting;     /* and .waiting */
-    struct kafka_conn *conn; /* NULL: gone */
-    struct core *core;       /* of the login under way */
+    struct list node;        /* in kafka_sasl_core.open during a login */
+    struct list waiting;     /* in kafka_sasl_core.waiting */
+    struct kafka_conn *conn; /* NULL after it has closed */
+    struct core *core;       /* core of the login in progress */
     const struct kafka_sasl_rules *rules;
     enum stage stage;
     enum security_sasl_mechanism mechanism;
-    bool is_again; /* the session before it ends with this login */
-    bool is_other; /* by another mechanism than that */
+    bool is_again; /* re-authentication: this login replaces a session */
+    bool is_other; /* the re-authentication uses a different mechanism */
     bool is_bare;
-    bool is_configured;  /* the user is one of the configuration */
-    uint64_t generation; /* of those users, at the login and when they were last looked at */
+    bool is_configured;  /* the user is defined in the configuration */
+    uint64_t generation; /* of the configured users at login; below: at the last check */
     uint64_t generation_seen;
-    bool is_working;   /* work is on a helper thread, or waits for it */
-    uint64_t ends_ns;  /* of the session; 0: never */
-    uint64_t began_ns; /* the last login */
+    bool is_working;   /* work is queued for or running on a worker thread */
+    uint64_t ends_ns;  /* session expiry; 0: never */
+    uint64_t began_ns; /* time of the last login */
     struct security_sasl *exchange;
-    struct kafka_keys_set *set;  /* the newest that its token was checked with; NULL: none */
-    struct kafka_keys_wait wait; /* for a newer one */
+    struct kafka_keys_set *set;  /* last key set used for the token, or NULL */
+    struct kafka_keys_wait wait; /* wait for a newer key set */
     bool has_waited;
-    struct kafka_request *request; /* under way, while a thread or the timer has it */
+    struct kafka_request *request; /* pending while a worker or the timer holds it */
     struct outcome outcome;
     struct core_timer timer;
     struct core_work work;
@@ -75,7 +75,7 @@ void kafka_sasl_core_init(struct kafka_sasl_core *logins)
     logins->open_max = KAFKA_SASL_OPEN_MAX;
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 static void login_close(struct kafka_sasl *sasl)
 {
@@ -144,7 +144,7 @@ void kafka_sasl_gone(struct kafka_sasl *sasl)
         sasl_free(sasl);
 }
 
-/* --- what may come ---------------------------------------------------------------------------- */
+/* --- allowed requests ------------------------------------------------------------------------- */
 
 bool kafka_sasl_is_open(const struct kafka_sasl *sasl)
 {
@@ -161,8 +161,8 @@ bool kafka_sasl_is_bare(const struct kafka_sasl *sasl)
     return sasl && sasl->stage == STAGE_BARE;
 }
 
-/* A handshake begins another login where the one before it ends some time; elsewhere, and soon
- * after it, its handler refuses it. */
+/* A handshake re-authenticates only if the session expires and the last login is not too recent.
+ * Otherwise the handler refuses it. */
 static bool begins_again(const struct kafka_sasl *sasl)
 {
     uint64_t now_ns = core_now_ns(conn_core(kafka_conn_conn(sasl->conn)));
@@ -189,10 +189,10 @@ bool kafka_sasl_admits(struct kafka_sasl *sasl, const struct wire_kafka_frame *f
                        const char **out_why)
 {
     int16_t key = frame->header.request_api_key;
-    *out_why = "the client must log in first (SASL)";
+    *out_why = "the client must authenticate with SASL first";
     switch (sasl ? sasl->stage : STAGE_DONE) {
     case STAGE_BEGIN:
-        /* who asks in a version of the future asks again */
+        /* a client that used an unsupported version will retry */
         if (key == KAFKA_API_API_VERSIONS && wire_kafka_frame_is_supported(frame))
             sasl->stage = STAGE_HANDSHAKE;
         return key == KAFKA_API_API_VERSIONS || key == KAFKA_API_SASL_HANDSHAKE;
@@ -206,23 +206,23 @@ bool kafka_sasl_admits(struct kafka_sasl *sasl, const struct wire_kafka_frame *f
         break;
     }
     if (sasl && !kafka_sasl_is_known(sasl)) {
-        *out_why = "the configuration has removed the user, or changed the password";
+        *out_why = "the user was removed from the configuration, or its password changed";
         return false;
     }
-    *out_why = "the client's session has ended, and it did not log in again";
+    *out_why = "the session expired and the client did not re-authenticate";
     return !sasl || sasl->ends_ns == 0 ||
            core_now_ns(conn_core(kafka_conn_conn(sasl->conn))) < sasl->ends_ns ||
            (key == KAFKA_API_SASL_HANDSHAKE && begins_again(sasl));
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 static struct kafka_sasl *sasl_of(const struct kafka_request *request)
 {
     return request->conn ? kafka_conn_sasl(request->conn) : NULL;
 }
 
-/* A bare token: its length in front, and nothing for a failure. */
+/* Sends a raw token with a length prefix. A failure sends nothing. */
 static void answer_bare(struct kafka_request *request, const struct outcome *outcome)
 {
     uint8_t length[4];
@@ -286,7 +286,7 @@ static void fail_later(struct core *core, struct core_timer *timer)
     fail_now(CONTAINER_OF(timer, struct kafka_sasl, timer));
 }
 
-/* Nobody waits for the answer any more. */
+/* The connection closed during the failure delay. */
 static void fail_cancelled(struct kafka_request *request)
 {
     struct kafka_sasl *sasl = request->state;
@@ -318,8 +318,8 @@ static void log_failure(const struct kafka_request *request, const struct kafka_
                          .why = why});
 }
 
-/* The answer leaves a while after the request came, whatever the work has taken: the time says
- * nothing about the reason, and guessing is slow. */
+/* The response is sent a fixed time after the request arrived, however long the check took. Timing
+ * then does not reveal the reason, and guessing passwords is slow. */
 static void fail(struct kafka_request *request, struct kafka_sasl *sasl, struct outcome outcome)
 {
     uint64_t until_ns = request->arrived_ns + (uint64_t)sasl->rules->failure_delay_ms * 1000000;
@@ -387,7 +387,7 @@ void kafka_sasl_handshake_handle(struct kafka_request *request)
         return;
     }
     if (!exchange_begin(sasl, request, mechanism)) {
-        kafka_request_reject(request, ERR_NO_MEMORY, "login impossible");
+        kafka_request_reject(request, ERR_NO_MEMORY, "cannot authenticate the client");
         return;
     }
     sasl->is_again = sasl->stage == STAGE_DONE;
@@ -421,7 +421,7 @@ static void finish(struct kafka_request *request, struct kafka_sasl *sasl)
     const struct security_principal *principal = security_principal_new(&options);
     struct outcome outcome = {.bytes = exchange->answer};
     if (!principal) {
-        kafka_request_reject(request, ERR_NO_MEMORY, "login impossible");
+        kafka_request_reject(request, ERR_NO_MEMORY, "cannot authenticate the client");
         return;
     }
     if (sasl->is_again && !security_principal_is_same(before, principal)) {
@@ -454,7 +454,7 @@ static void finish(struct kafka_request *request, struct kafka_sasl *sasl)
 
 static void work_start(struct kafka_sasl *sasl, struct kafka_request *request);
 
-/* Users of the configuration come first; clients cannot make others of the same name. */
+/* Configured users take precedence; clients cannot create SCRAM users with the same name. */
 static void look_up(struct kafka_sasl *sasl, const struct core *core,
                     struct security_credential *out)
 {
@@ -472,13 +472,13 @@ static void look_up(struct kafka_sasl *sasl, const struct core *core,
         out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_512);
 }
 
-/* Where what is looked up lies. */
+/* Storage for the strings of a token's credential. */
 struct token_memory {
     uint8_t password[(USERS_TOKEN_HMAC_SIZE + 2) / 3 * 4]; /* the HMAC in Base64 */
     uint8_t account[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
 };
 
-/* An unknown token fails as an unknown user does. */
+/* An unknown token fails in the same way as an unknown user. */
 static void look_up_token(const struct core *core, struct slice id, struct token_memory *memory,
                           struct security_credential *out)
 {
@@ -486,7 +486,7 @@ static void look_up_token(const struct core *core, struct slice id, struct token
     if (!token)
         return;
     struct slice hmac = slice_make(token->hmac, sizeof(token->hmac));
-    struct slice start = token->owner; /* no account's name is longer */
+    struct slice start = token->owner; /* long enough for any account prefix */
     start.size = MIN(start.size, sizeof(memory->account));
     out->password =
         slice_make(memory->password, base64_write(hmac, BASE64_PADDED, memory->password));
@@ -585,15 +585,16 @@ void kafka_sasl_authenticate_handle(struct kafka_request *request)
         return;
     }
     if (sasl->is_other) {
-        kafka_request_reject(request, ERR_INVALID, "another mechanism for the same session");
+        kafka_request_reject(request, ERR_INVALID,
+                             "the SASL mechanism changed during re-authentication");
         return;
     }
     go_on(sasl, request, security_sasl_take(sasl->exchange, asked.auth_bytes));
 }
 
-/* --- keys that are fetched -------------------------------------------------------------------- */
+/* --- JWKS keys -------------------------------------------------------------------------------- */
 
-/* False: there is none but the set that the token was checked with. */
+/* Switches to the newest key set. Returns false if none is newer than the one already tried. */
 static bool keys_take(struct kafka_sasl *sasl, const struct core *core)
 {
     struct kafka_keys_set *set = kafka_keys_now(keys_of(sasl), core);
@@ -628,7 +629,7 @@ static void keys_cancelled(struct kafka_request *request)
     kafka_request_answer_none(request);
 }
 
-/* Once a login. False: there is nothing to wait for. */
+/* Waits for a newer key set, at most once per login. Returns false if it does not wait. */
 static bool keys_wait(struct kafka_sasl *sasl, struct kafka_request *request)
 {
     struct kafka_keys *keys = keys_of(sasl);
@@ -642,7 +643,7 @@ static bool keys_wait(struct kafka_sasl *sasl, struct kafka_request *request)
     return true;
 }
 
-/* The token is checked as soon as there are keys. */
+/* Validates the token as soon as a key set is available. */
 static void keys_find(struct kafka_sasl *sasl, struct kafka_request *request)
 {
     if (sasl->set || keys_take(sasl, request->core))
@@ -651,10 +652,10 @@ static void keys_find(struct kafka_sasl *sasl, struct kafka_request *request)
         fail(request, sasl,
              (struct outcome){.code = KAFKA_SASL_AUTHENTICATION_FAILED,
                               .words = SLICE_LITERAL("Authentication failed: the server has not "
-                                                     "got the keys that sign tokens yet")});
+                                                     "fetched the token signing keys yet")});
 }
 
-/* --- work on a helper thread ------------------------------------------------------------------ */
+/* --- work on a worker thread ------------------------------------------------------------------ */
 
 static void work_run(struct core_work *work)
 {
@@ -695,7 +696,7 @@ static void work_next(struct core *core)
     core_work_submit(core, CORE_LANE_BULK, &sasl->work);
 }
 
-/* It has not begun yet. */
+/* Cancels work that is still queued. */
 static void work_cancelled(struct kafka_request *request)
 {
     struct kafka_sasl *sasl = request->state;

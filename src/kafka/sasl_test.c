@@ -1,4 +1,4 @@
-// Tests of logins: what may come when, every mechanism, failures, sessions that end.
+// Tests of SASL: the requests allowed in each stage, every mechanism, failures, session expiry.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/kafka_fixture.h"
 
@@ -146,7 +146,7 @@ static void plain_lets_in(void **state)
     peer_recv(door->p, &kafka_api_versions_response_codec, 0, door->p->correlation_id, &versions);
     assert_int_equal(plain(door, SLICE_LITERAL("\0alice\0secret")).error_code, KAFKA_NONE);
     assert_true(is_in(door));
-    /* Nothing ends this session: no second login. */
+    /* This session never expires, so re-authentication is refused. */
     assert_int_equal(handshake(door, "PLAIN", 1).error_code, KAFKA_ILLEGAL_SASL_STATE);
     assert_int_equal(say(door, SLICE_LITERAL("\0alice\0secret")).error_code,
                      KAFKA_ILLEGAL_SASL_STATE);
@@ -214,7 +214,7 @@ static void bare_tokens_follow_the_old_handshake(void **state)
     door_free(door);
 }
 
-/* The last answer of a SCRAM login with that password. */
+/* Returns the last response of a SCRAM login with this password. */
 static struct kafka_sasl_authenticate_response scram(struct door *door, const char *mechanism,
                                                      const char *name, const char *password)
 {
@@ -258,7 +258,8 @@ static void scram_lets_in(void **state)
     door_free(door);
 }
 
-/* Who exists is not told: an unknown user fails as late as a known one, in the same words. */
+/* User names do not leak: an unknown user fails at the same step and with the same message as a
+ * known one. */
 static void scram_keeps_out(void **state)
 {
     static const char *const names[] = {"alice", "zoe", "carol"};
@@ -317,14 +318,14 @@ static void a_failure_is_told_late(void **state)
     uint64_t begin_ns = core_now_ns(door->p->core);
     assert_int_equal(plain(door, request.auth_bytes).error_code, KAFKA_SASL_AUTHENTICATION_FAILED);
     assert_true(core_now_ns(door->p->core) - begin_ns >= 50000000);
-    /* The peer goes meanwhile. */
+    /* The peer disconnects during the delay. */
     door->rules.failure_delay_ms = 1000000;
     again(door);
     assert_int_equal(handshake(door, "PLAIN", 1).error_code, KAFKA_NONE);
     peer_send(door->p, &kafka_sasl_authenticate_request_codec, 2, &request);
     assert_true(peer_is_silent(door->p));
     again(door);
-    /* While a thread works, too. */
+    /* The peer disconnects while a worker thread checks the password. */
     request.auth_bytes = SLICE_LITERAL("\0carol\0U*U");
     assert_int_equal(handshake(door, "PLAIN", 1).error_code, KAFKA_NONE);
     peer_send(door->p, &kafka_sasl_authenticate_request_codec, 2, &request);
@@ -352,7 +353,7 @@ static void the_oldest_login_makes_room(void **state)
     door_free(door);
 }
 
-/* Turns until the clock has moved on by so much. */
+/* Runs the reactor until time_ms has passed. */
 static void pass(struct door *door, unsigned time_ms)
 {
     uint64_t until_ns = core_now_ns(door->p->core) + (uint64_t)time_ms * 1000000;

@@ -83,7 +83,7 @@ static bool share_begin(struct share_state *state, struct kafka_request *request
     state->request = request;
     struct share_gone *gone = request->conn ? kafka_conn_share(request->conn) : NULL;
     if (!gone) {
-        kafka_request_reject(request, ERR_NO_MEMORY, "no memory for a share session");
+        kafka_request_reject(request, ERR_NO_MEMORY, "out of memory for a share session");
         return false;
     }
     state->call.client = gone->client;
@@ -298,7 +298,7 @@ void kafka_share_fetch_handle(struct kafka_request *request)
         struct kafka_share_fetch_response response;
         kafka_share_fetch_response_init(&response);
         response.error_code = KAFKA_INVALID_REQUEST;
-        response.error_message = slice_text("a new session has nothing to acknowledge");
+        response.error_message = slice_text("A new share session cannot acknowledge records.");
         kafka_request_answer(request, &kafka_share_fetch_response_codec, &response);
         return;
     }

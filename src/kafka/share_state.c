@@ -1,4 +1,4 @@
-// The state of share groups, begun, read, written and deleted by the other brokers of a cluster.
+// The inter-broker APIs that initialise, read, write and delete share group state.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/shares.h"
 #include "kafka/error.h"
@@ -15,7 +15,7 @@ struct state_part {
     struct kafka_fanout_part base;
     struct share_keep keep;
     struct cluster_share share;
-    void *out; /* of the response */
+    void *out; /* the partition's entry in the response */
 };
 
 static int16_t state_code(enum err err)
@@ -46,7 +46,7 @@ static void state_ask(struct kafka_fanout_part *base)
     queue_keeper_ask(base->request->core, &part->keep);
 }
 
-/* --- what differs ----------------------------------------------------------------------------- */
+/* --- conversions for each API ----------------------------------------------------------------- */
 
 static void initialize_in(struct kafka_request *request, struct cluster_share *share,
                           const struct kafka_initialize_share_group_state_request_partition *from)
@@ -134,9 +134,9 @@ static void summary_out(struct state_part *part,
     to->delivery_complete_count = part->share.over;
 }
 
-/* --- what is the same ------------------------------------------------------------------------- */
+/* --- the common handler ----------------------------------------------------------------------- */
 
-/* A request that allocates in vain has been rejected. */
+/* A failed allocation has already rejected the request. */
 #define HANDLER(verb, api)                                                                         \
     static void verb##_done(struct broker_call *call)                                              \
     {                                                                                              \

@@ -23,7 +23,7 @@ static void beat_release(struct kafka_request *request)
     arena_deinit(&state->beat.arena);
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct kafka_streams_group_heartbeat_response_task_ids *
 beat_tasks(struct arena *arena, const struct streams_parts_list *from, size_t *out_count)
 {
@@ -118,9 +118,9 @@ static void beat_done(struct broker_call *call)
     kafka_request_answer(state->request, &kafka_streams_group_heartbeat_response_codec, &response);
 }
 
-/* --- its request --- */
+/* --- decoding the request --- */
 
-/* NULL: rejected; also the others. */
+/* These functions return NULL or false if the request was rejected. */
 static struct streams_topic *
 ask_topics(struct kafka_request *request,
            const struct kafka_streams_group_heartbeat_request_topic_info *from, size_t count)
@@ -234,7 +234,7 @@ static bool ask_tags(struct kafka_request *request, struct streams_beat *beat,
     return tags != NULL;
 }
 
-/* One topic that the caller may not see refuses the whole heartbeat. */
+/* The whole heartbeat is denied if the caller lacks DESCRIBE on any of its topics. */
 static bool topology_is_refused(struct kafka_request *request,
                                 const struct kafka_streams_group_heartbeat_request *asked)
 {
@@ -376,7 +376,7 @@ static bool describe_member(struct arena *arena, const struct streams_member_vie
            describe_assignment(arena, from->target, &out->target_assignment);
 }
 
-/* Also whether the caller may see them. */
+/* Returns ERR_ACCESS if the caller lacks DESCRIBE on any topic. */
 static enum err describe_topics(struct streams_describe_part *part,
                                 const struct streams_topic *from, size_t count,
                                 struct kafka_streams_group_describe_response_topic_info **out)

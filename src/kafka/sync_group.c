@@ -1,4 +1,4 @@
-// SyncGroup: the members of a classic group get their assignments.
+// SyncGroup: distributes the assignments to the members of a classic group.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
 #include "kafka/error.h"
@@ -63,7 +63,7 @@ void kafka_sync_group_handle(struct kafka_request *request)
                                       .generation = asked.generation_id,
                                       .assignments = assignments,
                                       .assignment_count = asked.assignments_count};
-    /* From version 5 on the protocol must be said (KIP-559). */
+    /* From version 5 on the protocol type and name are required (KIP-559). */
     if (request->version >= 5 && (!asked.protocol_type.data || !asked.protocol_name.data)) {
         sync_answer(request, &state->sync, KAFKA_INCONSISTENT_GROUP_PROTOCOL);
         return;

@@ -135,8 +135,9 @@ static bool subscription_make(struct kafka_request *request, const struct uuid *
         metrics_add(request, out, rule->metrics);
     }
     if (who.client.steps == 0)
-        log_warn(core_logger(request->core), "kafka",
-                 "too much to match: a client is told of some subscriptions to metrics only");
+        log_warn(
+            core_logger(request->core), "kafka",
+            "pattern matching limit reached: a client gets only some of its metrics subscriptions");
     if (!out->interval_ms)
         out->interval_ms = TELEMETRY_INTERVAL_MS;
     out->id = subscription_id(id, out);

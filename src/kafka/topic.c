@@ -15,8 +15,8 @@ const char *kafka_topic_name_fault(struct slice name)
         return "Topic name is invalid: '.' and '..' are not allowed";
     case BROKER_TOPIC_NAME_TOO_LONG:
         if (broker_topic_name_is_hidden(name))
-            return "Topic name is invalid: in an account, it has 249 characters at most together "
-                   "with 10 more and the account's name, and '.' and '_' count as three";
+            return "Topic name is invalid: in an account, the topic name, the account name and 10 "
+                   "more characters must fit in 249; '.' and '_' count as three";
         return "Topic name is invalid: the length is longer than the max allowed length 249";
     case BROKER_TOPIC_NAME_CHARACTER:
         return "Topic name is invalid: it contains one or more characters other than ASCII "

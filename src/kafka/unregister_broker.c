@@ -1,4 +1,4 @@
-// UnregisterBroker: the only node stays.
+// UnregisterBroker: always fails, because the only node cannot be unregistered.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/error.h"
 #include "kafka/handlers.h"

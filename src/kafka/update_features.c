@@ -36,7 +36,8 @@ static int16_t update_judge(const struct kafka_update_features_request_update *a
             continue;
         if (asked->max_version_level == feature->level)
             return KAFKA_NONE;
-        diag_set(diag, "Invalid update version %d for feature %.*s. It stays at level %d.",
+        diag_set(diag,
+                 "Invalid update version %d for feature %.*s. The feature is fixed at level %d.",
                  asked->max_version_level, name_size, name, feature->level);
         return KAFKA_INVALID_UPDATE_VERSION;
     }

@@ -1,4 +1,4 @@
-// Counts by connection, and goes from core to core to tell.
+// Counts the traffic of each connection, and collects the counters from all cores.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/usage.h"
 
@@ -56,11 +56,11 @@ void kafka_usage_add_records(const struct kafka_request *request, int64_t in, in
     usage->records_out += (uint64_t)out;
 }
 
-/* --- the list --------------------------------------------------------------------------------- */
+/* --- the report ------------------------------------------------------------------------------- */
 
 struct walk {
     struct core_message message;
-    unsigned next; /* core */
+    unsigned next; /* next core to visit */
     unsigned count;
     struct text text;
     kafka_usage_fn fn;
@@ -88,7 +88,7 @@ static void add_usage(struct text *out, const struct kafka_usage *usage)
                     usage->bytes_out);
 }
 
-/* From core 0 to the last one, and home. */
+/* Visits the cores in order, starting with core 0, and then returns to core 0. */
 static void walk_step(struct core *core, struct core_message *message)
 {
     struct walk *walk = CONTAINER_OF(message, struct walk, message);

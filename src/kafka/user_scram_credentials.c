@@ -1,4 +1,4 @@
-// DescribeUserScramCredentials and AlterUserScramCredentials: users who log in by SCRAM. KIP-554.
+// DescribeUserScramCredentials and AlterUserScramCredentials: manage SCRAM users. KIP-554.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/map.h"
 #include "kafka/account.h"
@@ -10,11 +10,11 @@
 #include "wire/kafka_alter_user_scram_credentials.h"
 #include "wire/kafka_describe_user_scram_credentials.h"
 
-#define TAKEN "This username is taken: it must be the only one on the server"
+#define TAKEN "This username is taken: usernames must be unique on the server"
 
 /* --- describing ------------------------------------------------------------------------------- */
 
-/* NULL: the caller's account has no such user. */
+/* Returns NULL if the caller's account has no such user. */
 static const struct security_scram_keys *keys_of(const struct kafka_request *request,
                                                  struct slice name, enum security_scram_hash hash)
 {
@@ -23,7 +23,7 @@ static const struct security_scram_keys *keys_of(const struct kafka_request *req
                : NULL;
 }
 
-/* Which hashes the user has keys of, never the keys. False: the request has been rejected. */
+/* Lists the user's mechanisms, but never the keys. Returns false if the request was rejected. */
 static bool user_describe(struct kafka_request *request,
                           struct kafka_describe_user_scram_credentials_response_result *out)
 {
@@ -59,7 +59,7 @@ static bool describe_all(struct kafka_request *request,
         if (!slice_equal(user.account, kafka_account_name(request)) ||
             (user.keys->hash == SECURITY_SCRAM_SHA_512 &&
              users_scram_find(request->core, user.name, SECURITY_SCRAM_SHA_256)))
-            continue; /* it comes with the other hash */
+            continue; /* listed with its SHA-256 entry */
         response->results[response->results_count].user = user.name;
         if (!user_describe(request, &response->results[response->results_count++]))
             return false;
@@ -81,7 +81,7 @@ static bool describe_named(struct kafka_request *request,
     for (size_t i = 0; i < asked->users_count && is_fine; i++) {
         struct kafka_describe_user_scram_credentials_response_result *out =
             map_get(&users, asked->users[i].name);
-        if (out) { /* its one answer */
+        if (out) { /* a duplicate gets a single result */
             out->credential_infos_count = 0;
             out->error_code = KAFKA_DUPLICATE_RESOURCE;
             out->error_message = SLICE_LITERAL(
@@ -119,7 +119,7 @@ void kafka_describe_user_scram_credentials_handle(struct kafka_request *request)
 struct alter_user {
     struct kafka_alter_user_scram_credentials_response_result *result;
     enum err err;
-    unsigned hashes; /* bits: each may change once */
+    unsigned hashes; /* bit set: each mechanism may change only once */
 };
 
 struct alter_state {
@@ -131,7 +131,7 @@ struct alter_state {
     struct map by_name;
 };
 
-/* NULL: out of memory. */
+/* Finds or adds the user's result. Returns NULL if out of memory. */
 static struct alter_user *user_of(struct alter_state *state, struct slice name)
 {
     struct alter_user *user = map_get(&state->by_name, name);
@@ -155,7 +155,7 @@ static void refuse(struct alter_user *user, int16_t code, const char *words)
     user->result->error_message = slice_text(words);
 }
 
-/* What Kafka says against a change before it looks for the user. */
+/* The checks that Kafka applies to a change before it looks up the user. */
 static void judge(struct alter_user *user, int8_t mechanism, int32_t iterations)
 {
     if (user->result->user.size == 0)
@@ -192,14 +192,15 @@ static void upsert(struct alter_state *state, struct alter_user *user,
 {
     judge(user, asked->mechanism, asked->iterations);
     if (!user->err && !security_principal_name_is_valid(user->result->user))
-        refuse(user, KAFKA_UNACCEPTABLE_CREDENTIAL, "Nobody can have this username");
+        refuse(user, KAFKA_UNACCEPTABLE_CREDENTIAL, "The username is invalid");
     if (!user->err && kafka_sasl_is_configured(state->request->core, user->result->user))
-        refuse(user, KAFKA_UNACCEPTABLE_CREDENTIAL,
-               state->request->account
-                   ? TAKEN
-                   : "The server's configuration has this user: change the password there");
+        refuse(
+            user, KAFKA_UNACCEPTABLE_CREDENTIAL,
+            state->request->account
+                ? TAKEN
+                : "This user is defined in the server's configuration: change the password there");
     if (!user->err && (asked->salt.size == 0 || asked->salt.size > SECURITY_SCRAM_SALT_MAX))
-        refuse(user, KAFKA_UNACCEPTABLE_CREDENTIAL, "The salt must have 1 to 128 bytes");
+        refuse(user, KAFKA_UNACCEPTABLE_CREDENTIAL, "The salt must be 1 to 128 bytes long");
     if (user->err)
         return;
     *keys = (struct security_scram_keys){.hash = (enum security_scram_hash)asked->mechanism,

@@ -1,4 +1,4 @@
-// Hands new users of the configuration to all cores.
+// Distributes a new set of configured users to all cores.
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/users.h"
 
@@ -9,7 +9,7 @@
 #include "kafka/kafka.h"
 #include "kafka/state.h"
 
-/* From core 0 to another. */
+/* Carries a user set from core 0 to another core. */
 struct letter {
     struct core_message message;
     struct kafka_listener *listener;
@@ -61,7 +61,7 @@ uint64_t kafka_users_generation(const struct kafka_listener *listener, const str
     return now ? now->generation : 0;
 }
 
-/* A user who keeps the password keeps the generation since which it holds. */
+/* A user whose password is unchanged keeps the generation that introduced it. */
 static bool add_user(const struct kafka_listener *listener, struct core *core,
                      struct kafka_users *users, const struct kafka_sasl_user *user)
 {
@@ -90,7 +90,7 @@ static void users_arrive(struct core *core, struct core_message *message)
     free(letter);
 }
 
-/* All cores, or none. */
+/* Sends the set to all cores or, if out of memory, to none. */
 static bool users_send(struct kafka_listener *listener, struct core *core,
                        struct kafka_users *users)
 {

@@ -1,4 +1,4 @@
-// The users of the configuration at a listener, which may change while it listens.
+// The configured users of a listener, which a reload can replace while it is running.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,24 +8,25 @@
 struct kafka;
 struct kafka_listener;
 
-/* Never changes once made. Any core may hold it. */
+/* An immutable set of users. Any core may hold a reference. */
 struct kafka_users {
     _Atomic uint32_t refs;
-    uint64_t generation; /* one more than that of the set before */
+    uint64_t generation; /* one higher than that of the previous set */
     struct map map;      /* struct kafka_sasl_user by name */
     struct arena arena;
 };
 
-/* On this core; NULL: there is none. */
+/* Looks the user up in this core's set. Returns NULL if not found. */
 const struct kafka_sasl_user *kafka_users_find(const struct kafka_listener *listener,
                                                const struct core *core, struct slice name);
-/* 0: those with which the listener was opened. */
+/* Returns 0 for the set with which the listener was opened. */
 uint64_t kafka_users_generation(const struct kafka_listener *listener, const struct core *core);
-/* For a request that has waited, before records are its answer. True: the configuration has removed
- * the user meanwhile, and the connection ends instead. */
+/* Call before sending records for a request that has waited. Returns true if the user was removed
+ * from the configuration meanwhile; the connection is then closed instead. */
 bool kafka_users_take_back(struct kafka_request *request);
-/* Those of all listeners, each once, but for users of accounts, who come from NATS's settings. */
+/* Calls fn once for each user of any listener, except for users of accounts, which come from the
+ * NATS configuration. */
 void kafka_users_each(const struct kafka *kafka, const struct core *core,
                       void (*fn)(void *arg, struct slice name), void *arg);
-/* After the reactor has stopped. */
+/* Call after the reactor has stopped. */
 void kafka_users_close(struct kafka_listener *listener);

@@ -177,7 +177,8 @@ void membership_rebalance_demand(struct group *group);
 void membership_rebalance_check(struct group *group);
 bool membership_rebalance_all_joined(const struct group *group);
 void membership_rebalance_complete(struct group *group);
-/* The protocol preferred by most members among those that all offer; null: out of memory. */
+/* Of the protocols that all members offer, returns the one that most prefer; null if out of
+ * memory. */
 struct slice membership_rebalance_vote(struct group *group);
 /* Lowers the group's next deadline to deadline_ms. */
 void membership_rebalance_due(struct group *group, int64_t deadline_ms);

@@ -1,4 +1,4 @@
-// A consumer group (KIP-848) as a pure state machine: the server makes the assignment.
+// A consumer group (KIP-848) as a pure state machine: the server computes the assignment.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Time, topics and records are passed in.
@@ -24,7 +24,7 @@
 #include "record/codec.h"
 
 #define CONSUMER_NEVER_MS INT64_MAX
-/* Epochs of a heartbeat that leaves: for good, or temporarily as a static member. */
+/* Epochs of a heartbeat that leaves: permanently, or temporarily as a static member. */
 #define CONSUMER_EPOCH_LEAVE        (-1)
 #define CONSUMER_EPOCH_LEAVE_STATIC (-2)
 /* Minimum interval between matches of regular expressions after topics changed. */
@@ -37,7 +37,7 @@
 /* Limit on the steps of matching one expression with all topics: a base, plus a number per byte of
  * their names. */
 #define CONSUMER_REGEX_STEPS_MAX      10000000
-#define CONSUMER_WORD_SIZE_MAX        256 /* of what stands for a topic in expressions */
+#define CONSUMER_WORD_SIZE_MAX        256 /* limit on the name that topic_word() returns */
 #define CONSUMER_REGEX_BYTE_STEPS_MAX 32
 
 /* Kinds of records, as in their keys. */
@@ -93,16 +93,18 @@ struct consumer_env {
                           struct consumer_topic *out);
     /* The next topic in name order; a null name: the first. */
     bool (*topic_after)(struct consumer_env *env, struct slice name, struct consumer_topic *out);
-    /* What a group's expressions are held against for a topic, which may lie in memory; null: the
-     * group does not see the topic. NULL: the names of all topics. */
+    /* Returns the name against which the group's expressions are matched, possibly stored in
+     * memory, or null if the group cannot see the topic. If this callback is NULL, every topic is
+     * matched by its own name. */
     struct slice (*topic_word)(struct slice group_id, struct slice topic,
                                uint8_t memory[CONSUMER_WORD_SIZE_MAX]);
     /* Adds a record that must become durable together with all others of this call; value null: a
      * tombstone. Copies the bytes. */
     enum err (*record)(struct consumer_env *env, void *owner, enum consumer_fact fact,
                        struct slice name, struct slice value);
-    /* Begins the state of partitions that a share group is to read; membership_share_begun() says
-     * when. ERR_UNSUPPORTED, and NULL: it begins by itself. */
+    /* Initialises the state of partitions that a share group will read; membership_share_begun()
+     * reports completion. If the callback is NULL or returns ERR_UNSUPPORTED, the group initialises
+     * them itself. */
     enum err (*share_begin)(struct consumer_env *env, void *owner, const struct group_part *parts,
                             size_t count);
 };
@@ -153,7 +155,7 @@ struct group_consumer {
     struct slice id; /* borrowed */
     int32_t epoch;
     int32_t assignment_epoch;
-    uint64_t hash;        /* of the subscribed topics */
+    uint64_t hash;        /* hash of the subscribed topics */
     uint64_t hash_of;     /* inputs of the last hash: see consumer_target.c */
     uint64_t topics_seen; /* topics generation at the last hash; 0: never */
     int64_t match_ms;     /* earliest time of the next match of expressions */
@@ -165,7 +167,7 @@ struct group_consumer {
     struct map regex_by_text;
     uint64_t regex_version;
     struct topic_lists lists;
-    struct owners owners; /* of partitions: struct consumer_member */
+    struct owners owners; /* owner of each partition: struct consumer_member */
     int64_t deadline_ms;  /* nothing expires earlier */
     bool is_broken;
     struct codec_output scratch;

@@ -1,4 +1,4 @@
-// One member of a consumer group goes towards the target assignment. KIP-848.
+// Reconciles one member of a consumer group with the target assignment. KIP-848.
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/consumer.h"
 
@@ -11,7 +11,7 @@ static bool is_free(void *arg, const struct group_part *part)
 {
     const struct mover *mover = arg;
     const struct consumer_member *owner = membership_consumer_member_owner(mover->group, part);
-    /* What it has just let go itself is free for it again. */
+    /* A partition that the member has just revoked itself is free for it again. */
     return !owner || (owner == mover->member && owner->state == CONSUMER_UNREVOKED);
 }
 

@@ -99,7 +99,9 @@ static enum err matches_find(const struct group_consumer *group, struct regex *c
         if (topic_matches(group, compiled, topic.name))
             err = matches_add(matches, topic.name);
         if (!err && regex_is_spent(compiled)) {
-            diag_set(diag, "SubscribedTopicRegex takes too long with so many topics.");
+            diag_set(
+                diag,
+                "SubscribedTopicRegex is too expensive to match against this number of topics.");
             err = ERR_REGEX;
         }
     }
@@ -183,11 +185,13 @@ enum err membership_consumer_target_regex(struct group_consumer *group, struct s
     struct consumer_regex *regex = regex_find(group, text);
     bool is_new = !regex;
     if (regex && regex->is_refused)
-        diag_set(diag, "SubscribedTopicRegex takes too long with so many topics.");
+        diag_set(diag,
+                 "SubscribedTopicRegex is too expensive to match against this number of topics.");
     if (regex && regex->is_matched)
         return regex->is_refused ? ERR_REGEX : ERR_OK;
     if (is_new && group->regex_by_text.count >= CONSUMER_REGEXES_MAX) {
-        diag_set(diag, "The group has %d expressions already.", CONSUMER_REGEXES_MAX);
+        diag_set(diag, "The group has reached its limit of %d regular expressions.",
+                 CONSUMER_REGEXES_MAX);
         return ERR_REGEX;
     }
     regex = membership_consumer_target_regex_new(group, text);

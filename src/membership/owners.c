@@ -1,4 +1,4 @@
-// Who holds which part of a group, in charged memory.
+// Maps each partition or task of a group to its owner, in memory charged to the budget.
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/owners.h"
 

@@ -1,4 +1,4 @@
-// Who holds which part of a group: one holder for each.
+// Maps each partition or task of a group to its single owner.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,7 +8,7 @@
 struct owner {
     struct group_part part;
     void *holder;
-    int32_t epoch; /* the holder's when it got the part: KIP-1251 */
+    int32_t epoch; /* the owner's epoch when it got the partition: KIP-1251 */
 };
 
 struct owners {
@@ -17,13 +17,14 @@ struct owners {
 };
 
 void membership_owners_init(struct owners *owners, struct budget *budget, uint64_t seed);
-/* Also frees what is held yet. */
+/* Also frees the remaining entries. */
 void membership_owners_deinit(struct owners *owners);
-/* NULL: nobody holds it. Valid until the next change. */
+/* Returns NULL if the partition has no owner. Valid until the next change. */
 struct owner *membership_owners_get(const struct owners *owners, const struct group_part *part);
-/* No effect if the holder has the part already; CHECKs that nobody else has it. ERR_NO_MEMORY. */
+/* Has no effect if holder already owns the partition; CHECKs that no other member owns it.
+ * ERR_NO_MEMORY. */
 NODISCARD enum err membership_owners_put(struct owners *owners, const struct group_part *part,
                                          void *holder, int32_t epoch);
-/* No effect if the holder does not have the part. */
+/* Has no effect if holder does not own the partition. */
 void membership_owners_drop(struct owners *owners, const struct group_part *part,
                             const void *holder);

@@ -61,7 +61,7 @@ bool membership_parts_names_have(const struct group_names *names, struct slice n
 /* Replaces *own by a separately allocated copy; null stays null. */
 NODISCARD enum err membership_parts_text(struct budget *budget, struct slice *own,
                                          struct slice bytes);
-/* The same if bytes are given and differ; *changed is set then. */
+/* Like membership_parts_text(), but only if bytes are given and differ; then sets *changed. */
 NODISCARD enum err membership_parts_text_update(struct budget *budget, struct slice *own,
                                                 struct slice bytes, bool *changed);
 void membership_parts_text_free(struct budget *budget, struct slice *own);

@@ -1,4 +1,4 @@
-// How Kafka's records of internal topics write sets of partitions and of names.
+// Encodes and decodes partition and name sets as in the records of Kafka's internal topics.
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/parts_form.h"
 
@@ -56,7 +56,7 @@ enum err membership_parts_form_take_names(struct form_in *r, struct budget *budg
     return err;
 }
 
-/* How many parts there are, then the parts. */
+/* Returns the number of partitions, and stores them in out unless it is NULL. */
 static size_t parts_walk(struct form_in *r, struct group_parts *out)
 {
     size_t total = 0;

@@ -11,7 +11,7 @@ void membership_parts_form_put_indexes(struct form_out *w, const struct group_pa
                                        size_t first, size_t end);
 /* Writes an array of topic id and partitions. */
 void membership_parts_form_put_parts(struct form_out *w, const struct group_parts *parts);
-/* End of the parts that have the topic of first. */
+/* Returns the index after the last partition that has the same topic as the one at first. */
 size_t membership_parts_form_topic_end(const struct group_parts *parts, size_t first);
 
 /* Both replace *own. */

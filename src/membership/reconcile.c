@@ -1,4 +1,4 @@
-// One member goes towards the target assignment, by one step.
+// Moves one member one step towards the target assignment.
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/reconcile.h"
 
@@ -18,7 +18,7 @@ static enum err next_make(struct reconcile *step)
     return err;
 }
 
-/* Adds what of the target is free; true: somebody still holds the rest. */
+/* Adds the free partitions of the target. Returns true if other members still own some. */
 static bool next_add(struct reconcile *step)
 {
     size_t kept = step->next_assigned.count;
@@ -37,7 +37,7 @@ static bool next_add(struct reconcile *step)
     return is_unreleased;
 }
 
-/* Nothing that it waits for has become free, and nothing new is wanted of it. */
+/* Whether the target is unchanged and none of the awaited partitions has been released. */
 static bool unreleased_is_same(const struct reconcile *step)
 {
     bool is_waiting = false;
@@ -68,7 +68,7 @@ enum err membership_reconcile_begin(struct reconcile *step, bool *out_moves)
     case CONSUMER_UNREVOKED:
         if (!step->owned || membership_parts_intersect(step->owned, step->revoking))
             return ERR_OK;
-        /* It has let go: on to the next epoch, towards the newest target. */
+        /* The member has revoked its partitions: advance one epoch towards the newest target. */
         epoch = step->epoch + 1;
         break;
     case CONSUMER_UNRELEASED:

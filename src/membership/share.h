@@ -48,8 +48,8 @@ struct group_share_member {
     struct group_parts target;
     bool has_target; /* present in the log, even if empty */
     int64_t session_deadline_ms;
-    struct group_parts making; /* during the computation of a target */
-    size_t wanted_count;       /* the same: number of parts to assign */
+    struct group_parts making; /* the new target while it is being computed */
+    size_t wanted_count;       /* number of partitions in that target */
 };
 
 struct group_share {
@@ -58,7 +58,7 @@ struct group_share {
     struct slice id; /* borrowed */
     int32_t epoch;
     int32_t assignment_epoch;
-    uint64_t hash;        /* of the subscribed topics */
+    uint64_t hash;        /* hash of the subscribed topics */
     uint64_t topics_seen; /* topics generation at the last hash; 0: never */
     uint64_t hash_of;     /* inputs of the last hash: see share_target.c */
     uint64_t begun_of;    /* subscriptions whose partitions are all in parts; 0: unknown */
@@ -67,7 +67,7 @@ struct group_share {
     struct topic_lists lists;
     struct group_parts parts; /* initialised partitions */
     bool is_pending;          /* some of parts are unassigned */
-    bool is_beginning;        /* until membership_share_begun() */
+    bool is_beginning;        /* initialisation in flight, until membership_share_begun() */
     uint8_t *marks;           /* scratch for computing is_pending */
     int64_t target_ms;        /* time of the last target; CONSUMER_NEVER_MS: unknown */
     int64_t deadline_ms;      /* nothing expires earlier */
@@ -76,7 +76,7 @@ struct group_share {
 };
 
 /* --- share.c --- */
-/* Kafka's rule: at most as long as a UUID as text. */
+/* Kafka's rule: a member id is at most as long as a UUID string. */
 bool membership_share_is_member_id(struct slice id);
 void membership_share_init(struct group_share *group, struct consumer_env *env, struct slice id,
                            void *owner);
@@ -99,7 +99,8 @@ bool membership_share_has(const struct group_share *group, const struct uuid *to
 /* Adds initialised partitions. */
 NODISCARD enum err membership_share_begin(struct group_share *group, const struct group_part *parts,
                                           size_t count);
-/* After consumer_env.share_begin: count of them have a state; the others are tried again. */
+/* Completes consumer_env.share_begin. The given partitions were initialised; the others will be
+ * retried. */
 NODISCARD enum err membership_share_begun(struct group_share *group, const struct group_part *parts,
                                           size_t count);
 /* Whether any partition of the topic is initialised. */

@@ -1,21 +1,22 @@
-// What the members of a share group are to read.
+// Computes the target assignment of a share group.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Where all members read the same topics, all partitions together are spread over them: each goes
-// to one member, or to as many as are needed for everybody to have one. Members keep what they have
-// as far as that is even. Where members differ, each topic is spread over its own readers.
+// If all members subscribe to the same topics, all partitions are spread over them together: each
+// goes to one member, or to as many as are needed for every member to have one. Members keep their
+// previous partitions as far as balance allows. If subscriptions differ, each topic is spread over
+// its own subscribers.
 #include <stdlib.h>
 
 #include "base/endian.h"
 #include "base/hash.h"
 #include "membership/share.h"
 
-/* Partitions of all members together. */
+/* Limit on the partitions assigned to all members together. */
 #define PARTS_MAX ((size_t)1 << 22)
 
-/* --- the topics that members read --- */
+/* --- subscribed topics --- */
 
-/* Of each list of names once. out NULL: only counted. */
+/* Collects the names of each distinct subscription once. If out is NULL, only counts them. */
 static size_t names_gather(struct group_share *group, struct slice *out)
 {
     size_t count = 0;
@@ -37,7 +38,7 @@ static int name_order(const void *a, const void *b)
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-/* Calls fn for each topic that somebody reads and that is there, in order of name. */
+/* Calls fn for each subscribed topic that exists, in name order. */
 static enum err topics_each(struct group_share *group,
                             void (*fn)(void *arg, const struct consumer_topic *topic), void *arg)
 {
@@ -59,8 +60,8 @@ static enum err topics_each(struct group_share *group,
     return ERR_OK;
 }
 
-/* Tells whether the topics that members read are those of before, without a look at them: a number
- * for which there are and which lists of names members have. Never 0. */
+/* Returns a nonzero fingerprint of the topics generation and the members' subscriptions. It shows
+ * whether the subscribed topics may have changed, without looking them up. */
 static uint64_t topics_number(struct group_share *group)
 {
     uint64_t sum = 0;
@@ -113,7 +114,7 @@ static void begin_topic(void *arg, const struct consumer_topic *topic)
         parts->items[parts->count++] = (struct group_part){.topic = topic->id, .index = (int32_t)i};
 }
 
-/* Parts that have no state yet get one, now or soon. */
+/* Initialises the partitions that have no share state yet, at once or asynchronously. */
 static enum err parts_begin(struct group_share *group, struct group_parts *parts)
 {
     struct consumer_env *env = group->env;
@@ -154,7 +155,7 @@ enum err membership_share_target_begin(struct group_share *group)
     return err;
 }
 
-/* --- all read the same --- */
+/* --- homogeneous subscriptions --- */
 
 static bool is_homogeneous(const struct group_share *group)
 {
@@ -168,7 +169,8 @@ static bool is_homogeneous(const struct group_share *group)
     return true;
 }
 
-/* The begun partitions from first on that are of its topic; the index behind them. */
+/* Returns the index after the last initialised partition that has the same topic as the one at
+ * first. */
 static size_t topic_end(const struct group_parts *parts, size_t first)
 {
     size_t end = first + 1;
@@ -177,18 +179,18 @@ static size_t topic_end(const struct group_parts *parts, size_t first)
     return end;
 }
 
-/* Members that want more, in a ring: who comes after whom. */
+/* The state of a round-robin assignment. */
 struct spread {
-    struct group_parts parts;             /* to be read */
-    uint32_t *sharing;                    /* by part: members that have it */
-    struct group_share_member **unfilled; /* the ring, without those that have enough */
+    struct group_parts parts;             /* partitions to assign */
+    uint32_t *sharing;                    /* number of members assigned to each partition */
+    struct group_share_member **unfilled; /* ring of the members that need more partitions */
     size_t unfilled_count;
     size_t turn;
     size_t sharing_max;
 };
 
-/* What each keeps of what it had. The wanted counts grow by one member after the other so that
- * their sum is right. */
+/* Lets each member keep its previous partitions, up to its quota. The quotas are rounded
+ * cumulatively, so that their sum is exact. */
 static void spread_keep(struct group_share *group, struct spread *spread, struct group_part *room)
 {
     size_t places = spread->parts.count * spread->sharing_max, members = group->members.count;
@@ -221,12 +223,12 @@ static bool has_part(const struct group_parts *parts, const struct group_part *p
     return false;
 }
 
-/* One after the other gets what is left, so that a topic is spread. */
+/* Assigns the remaining partitions round-robin, so that each topic is spread over the members. */
 static void spread_fill(struct spread *spread)
 {
     for (size_t p = 0; p < spread->parts.count; p++) {
         const struct group_part *part = &spread->parts.items[p];
-        size_t passed = 0; /* no more than have the partition already */
+        size_t passed = 0; /* members skipped because they already have the partition */
         while (spread->sharing[p] < spread->sharing_max && passed < spread->unfilled_count) {
             spread->turn = spread->turn < spread->unfilled_count ? spread->turn : 0;
             struct group_share_member *member = spread->unfilled[spread->turn];
@@ -258,7 +260,7 @@ static enum err member_take(struct group_share *group, struct group_share_member
     return err;
 }
 
-/* What was begun and is still read. */
+/* Collects the initialised partitions of the topics that are still subscribed. */
 static void spread_parts(struct group_share *group, struct group_parts *out)
 {
     const struct group_parts *parts = &group->parts;
@@ -306,19 +308,19 @@ static enum err spread_make(struct group_share *group)
     return err;
 }
 
-/* --- they differ: topic by topic --- */
+/* --- heterogeneous subscriptions: one topic at a time --- */
 
-/* A member that reads a topic. */
+/* A member that subscribes to a topic. */
 struct reader {
-    struct slice topic; /* its name; the member's */
+    struct slice topic; /* topic name, owned by the member */
     struct group_share_member *member;
-    size_t order; /* of arrival */
+    size_t order; /* position in the join order */
 };
 
 struct readers {
-    struct reader *items; /* by topic, then in order of arrival */
+    struct reader *items; /* sorted by topic, then by join order */
     size_t count;
-    size_t size; /* of the block */
+    size_t size; /* size of the allocation */
 };
 
 static int reader_order(const void *a, const void *b)
@@ -349,7 +351,7 @@ static enum err readers_make(const struct group_share *group, struct readers *ou
     return ERR_OK;
 }
 
-/* Those of the topic of first, up to the index returned. */
+/* Returns the index after the last subscriber that has the same topic as the one at first. */
 static size_t readers_end(const struct readers *readers, size_t first)
 {
     size_t end = first + 1;
@@ -359,7 +361,8 @@ static size_t readers_end(const struct readers *readers, size_t first)
     return end;
 }
 
-/* Gives what was begun of one topic to its readers, or (is_counting) says how many each gets. */
+/* Assigns a topic's initialised partitions to its subscribers. With is_counting, only counts how
+ * many each would get. */
 static void topic_share(const struct group_share *group, const struct reader *readers, size_t count,
                         const struct uuid *topic_id, bool is_counting)
 {
@@ -419,7 +422,7 @@ static enum err mixed_make(struct group_share *group)
     return err;
 }
 
-/* --- all of them --- */
+/* --- the whole group --- */
 
 enum err membership_share_target_make(struct group_share *group)
 {
@@ -435,7 +438,7 @@ enum err membership_share_target_make(struct group_share *group)
     return ERR_OK;
 }
 
-/* Marks which of the begun partitions somebody is to read. */
+/* Marks the initialised partitions that are in some member's target. */
 static void marks_set(const struct group_share *group, uint8_t *marks)
 {
     memset(marks, 0, group->parts.count);
@@ -464,7 +467,7 @@ void membership_share_target_check(struct group_share *group)
 {
     size_t size = group->parts.count;
     group->marks = membership_parts_take(group->env->budget, size);
-    group->is_pending = !group->marks; /* who does not know looks again */
+    group->is_pending = !group->marks; /* out of memory: assume that some are unassigned */
     if (!group->marks)
         return;
     marks_set(group, group->marks);

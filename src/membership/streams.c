@@ -1,4 +1,4 @@
-// Members of a streams group join, tell what they have, leave, and fall silent. KIP-1071.
+// Heartbeats of streams group members: joining, reporting tasks, leaving and expiring. KIP-1071.
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/streams.h"
 
@@ -52,7 +52,7 @@ void membership_streams_deinit(struct group_streams *group)
     codec_output_deinit(&group->scratch);
 }
 
-/* --- what does not fit together --- */
+/* --- request validation --- */
 
 static const char *join_fault(const struct streams_beat *beat)
 {
@@ -152,7 +152,7 @@ enum err membership_streams_refresh(struct group_streams *group, struct diag *di
     return ERR_OK;
 }
 
-/* The first topology stays; a member with an older one is told so. */
+/* The group keeps its first topology. A member with an older one gets the STALE_TOPOLOGY status. */
 static enum err topology_admit(struct group_streams *group, struct streams_beat *beat)
 {
     group->scratch.size = 0;
@@ -169,9 +169,9 @@ static enum err topology_admit(struct group_streams *group, struct streams_beat 
     return ERR_INVALID;
 }
 
-/* --- who is in --- */
+/* --- membership --- */
 
-/* Writes the group's epoch, which grows if members, topics or settings are others than before. */
+/* Increments and writes the group epoch if members, topics or settings have changed. */
 static void group_bump(struct group_streams *group, bool is_bumped)
 {
     const struct streams_plan *plan = &group->plan;
@@ -216,7 +216,7 @@ static enum err leave(struct group_streams *group, struct streams_beat *beat)
 
 /* --- targets --- */
 
-/* Milliseconds until the next target may be made. */
+/* Milliseconds until the next target may be computed. */
 static int32_t target_wait_ms(const struct group_streams *group)
 {
     int64_t now_ms = group->env->now_ms, due_ms = now_ms;
@@ -236,13 +236,14 @@ static enum err group_advance(struct group_streams *group, bool is_bumped)
     return membership_streams_target_make(group);
 }
 
-/* Members that came meanwhile share the first target, which nobody has to ask for. */
+/* Computes the first target for all members that joined during the initial delay, without waiting
+ * for a heartbeat. */
 static void delay_end(struct group_streams *group)
 {
     enum err err = membership_streams_refresh(group, NULL);
     group->delay_ms = CONSUMER_NEVER_MS;
     if (err == ERR_TOPOLOGY)
-        return; /* the next heartbeat tells of it */
+        return; /* the next heartbeat reports the error */
     if (err || group_advance(group, false))
         group->is_broken = true;
 }
@@ -269,7 +270,7 @@ void membership_streams_expire(struct group_streams *group)
     group->deadline_ms = MIN(group->deadline_ms, group->delay_ms);
 }
 
-/* --- what a member says of itself --- */
+/* --- member metadata --- */
 
 static enum err tags_update(struct group_streams *group, struct group_streams_member *member,
                             const struct streams_beat *beat, bool *changed)
@@ -303,7 +304,7 @@ static enum err endpoint_update(struct group_streams *group, struct group_stream
     return err;
 }
 
-/* *out_bump: the target may be another for it. */
+/* Sets *out_bump if the change may affect the target assignment. */
 static enum err member_update(struct group_streams *group, struct group_streams_member *member,
                               const struct streams_beat *beat, bool *out_bump)
 {
@@ -342,15 +343,16 @@ static enum err member_update(struct group_streams *group, struct group_streams_
     return ERR_OK;
 }
 
-/* --- the tasks that it reports --- */
+/* --- reported tasks --- */
 
 struct owned {
-    const struct group_streams_member *member; /* NULL: a new one */
+    const struct group_streams_member *member; /* NULL for a new member */
     struct group_parts tasks;
     size_t room;
 };
 
-/* What it was given counts, although its topics may have shrunk since. */
+/* A task that was assigned to the member stays valid even if its topics now have fewer
+ * partitions. */
 static bool is_own(const struct group_streams_member *member, const struct group_part *task)
 {
     return member && (membership_parts_has(&member->assigned, task) ||
@@ -412,7 +414,7 @@ static enum err epoch_check(const struct group_streams_member *member, struct st
 {
     if (beat->member_epoch == 0 || beat->member_epoch == member->epoch)
         return ERR_OK;
-    /* The answer that told it of a newer epoch may have been lost. */
+    /* The response with the newer epoch may have been lost. */
     if (beat->member_epoch < member->epoch && beat->member_epoch == member->previous_epoch &&
         beat->owned[0].items && membership_parts_within(owned, &member->assigned))
         return ERR_OK;
@@ -467,7 +469,7 @@ static enum err answer(struct group_streams *group, const struct group_streams_m
     statuses_tell(group, member, beat);
     beat->member_epoch_out = member->epoch;
     beat->heartbeat_ms = group->terms.heartbeat_ms;
-    if (group->epoch > group->assignment_epoch) /* there may be more for it then */
+    if (group->epoch > group->assignment_epoch) /* return when the next target is due */
         beat->heartbeat_ms = MIN(beat->heartbeat_ms, MAX(target_wait_ms(group), 1));
     beat->endpoint_epoch_out = group->endpoint_epoch;
     beat->has_endpoints = beat->endpoint_epoch != group->endpoint_epoch;
@@ -493,7 +495,7 @@ static enum err member_serve(struct group_streams *group, struct group_streams_m
         err = membership_streams_member_move(group, member, owned);
     if (!err && beat->shuts_down && !group->shutdown_by.data)
         err = membership_parts_text(budget, &group->shutdown_by, member->id);
-    /* A member that has something else may have missed an answer. */
+    /* A member that reports other tasks may have missed a response. */
     beat->has_tasks = beat->member_epoch == 0 || is_late ||
                       !membership_parts_equal(&before, &member->assigned) ||
                       (owned && !membership_parts_equal(owned, &member->assigned));
@@ -507,7 +509,8 @@ static enum err member_serve(struct group_streams *group, struct group_streams_m
     return err;
 }
 
-/* The member may speak, and the group has a plan for the topics there are. */
+/* Validates the reported tasks and epoch, and adds a new member. The group's plan must be up to
+ * date. */
 static enum err member_enter(struct group_streams *group, struct group_streams_member *member,
                              struct streams_beat *beat, bool is_first)
 {

@@ -1,16 +1,16 @@
-// A group of Kafka Streams (KIP-1071) as a pure state machine: the server assigns tasks.
+// A Kafka Streams group (KIP-1071) as a pure state machine: the server assigns the tasks.
 // SPDX-License-Identifier: Apache-2.0
 //
-// It is the machine of consumer.h with tasks in the place of partitions: epochs, targets and the
-// steps towards them are the same. In addition the group has a topology, which its first member
-// gives and which stays, and from which the server works out the tasks and the topics to be made.
+// This is the state machine of consumer.h with tasks instead of partitions: epochs, targets and
+// reconciliation are the same. The group also has a topology, which its first member supplies and
+// which never changes. The server derives the tasks and the internal topics from it.
 //
-// A task is a group_part: its topic is the role and the subtopology's index, its index the
-// partition (membership_streams_task). A task is active at one member at most, and a process has it
-// once at most, in any role.
+// A task is a group_part: its topic encodes the role and the subtopology's index, and its index is
+// the partition (membership_streams_task). A task is active on at most one member, and a process
+// runs it at most once, in any role.
 //
-// Time, topics and records go through consumer_env, as in consumer.h: no answer is sent before the
-// records of its call are durable; is_broken means that the state is inconsistent.
+// Time, topics and records go through consumer_env, as in consumer.h: no response is sent before
+// the records of its call are durable; is_broken means that the state is inconsistent.
 #pragma once
 
 #include "membership/streams_topology.h"
@@ -24,7 +24,7 @@ struct group_streams_terms {
     int32_t heartbeat_ms;
     int32_t interval_ms;      /* minimum between two targets */
     int32_t initial_delay_ms; /* before the first target of a group that was empty */
-    int32_t standby_count;    /* copies of each stateful task */
+    int32_t standby_count;    /* standby replicas of each stateful task */
     int32_t size_max;
 };
 
@@ -65,24 +65,24 @@ struct group_streams {
     struct slice id; /* borrowed */
     int32_t epoch;
     int32_t assignment_epoch;
-    int32_t validated_epoch; /* of the topology, once its topics are there; -1: not yet */
-    int32_t standby_count;   /* of the last target */
-    uint64_t hash;           /* of the topology's topics */
+    int32_t validated_epoch; /* topology epoch, once all its topics exist; else -1 */
+    int32_t standby_count;   /* value used for the last target */
+    uint64_t hash;           /* hash of the topology's topics */
     uint64_t topics_seen;    /* topics generation of the plan; 0: none */
-    struct slice record;     /* the topology's, separately allocated; null: none yet */
-    struct arena arena;      /* has the topology */
+    struct slice record;     /* encoded topology, separately allocated; or null */
+    struct arena arena;      /* holds the decoded topology */
     size_t arena_charged;
     struct streams_topology topology;
     struct streams_plan plan;
     struct map members;
     struct map processes;
-    uint32_t process_last; /* number */
+    uint32_t process_last; /* last process number issued */
     struct list order;
-    struct owners active;             /* of active tasks: struct group_streams_member */
-    struct owners held;               /* of tasks in any role, for each process */
-    struct slice shutdown_by;         /* member who asked for the application's end; null: none */
-    int32_t endpoint_epoch;           /* changes with what endpoints have */
-    struct group_streams_terms terms; /* of the last heartbeat */
+    struct owners active;             /* owners of active tasks: struct group_streams_member */
+    struct owners held;               /* owners of tasks in any role, per process */
+    struct slice shutdown_by;         /* member that requested a shutdown, or null */
+    int32_t endpoint_epoch;           /* grows when an endpoint or its tasks change */
+    struct group_streams_terms terms; /* settings at the last heartbeat */
     int64_t target_ms;                /* time of the last target; CONSUMER_NEVER_MS: unknown */
     int64_t delay_ms;                 /* end of the initial delay; CONSUMER_NEVER_MS: none */
     int64_t deadline_ms;              /* nothing is due earlier */
@@ -103,11 +103,11 @@ NODISCARD enum err membership_streams_beat(struct group_streams *group, struct s
 void membership_streams_expire(struct group_streams *group);
 /* Kafka's name of the state. */
 const char *membership_streams_state(const struct group_streams *group);
-/* Works out the plan again if topics have changed since. ERR_TOPOLOGY (diag), ERR_NO_MEMORY: the
- * old one stays. */
+/* Recomputes the plan if topics have changed. On ERR_TOPOLOGY (diag) or ERR_NO_MEMORY the old plan
+ * is kept. */
 NODISCARD enum err membership_streams_refresh(struct group_streams *group, struct diag *diag);
 
-/* --- streams_member.c: members, and who has which task --- */
+/* --- streams_member.c: members and task ownership --- */
 struct group_part membership_streams_task(enum streams_role role, size_t subtopology,
                                           int32_t partition);
 enum streams_role membership_streams_task_role(const struct group_part *task);
@@ -119,11 +119,11 @@ struct group_streams_member *membership_streams_member_new(struct group_streams 
                                                            struct slice id);
 void membership_streams_member_free(struct group_streams *group,
                                     struct group_streams_member *member);
-/* Another process has none of the member's tasks. */
+/* Sets the member's process. A member that moves to another process loses all its tasks. */
 NODISCARD enum err membership_streams_member_process(struct group_streams *group,
                                                      struct group_streams_member *member,
                                                      struct slice process_id);
-/* Sets the member's tasks, which no other member may hold. */
+/* Sets the member's tasks, which no other member may own. */
 NODISCARD enum err membership_streams_member_hold(struct group_streams *group,
                                                   struct group_streams_member *member,
                                                   const struct group_parts *assigned,
@@ -140,13 +140,13 @@ NODISCARD enum err membership_streams_member_move(struct group_streams *group,
 void membership_streams_member_touch(struct group_streams *group,
                                      struct group_streams_member *member);
 
-/* --- streams_view.c: what is told about the group --- */
-/* The tasks of one role, by subtopology. False: out of memory. */
+/* --- streams_view.c: read-only views of the group --- */
+/* Lists the tasks of one role by subtopology. Returns false if out of memory. */
 NODISCARD bool membership_streams_view_tasks(const struct group_streams *group,
                                              const struct group_parts *tasks,
                                              enum streams_role role, struct arena *arena,
                                              struct streams_parts_list *out);
-/* Which partitions the members at each endpoint have. */
+/* Lists the partitions assigned to the members at each endpoint. */
 NODISCARD bool membership_streams_view_endpoints(const struct group_streams *group,
                                                  struct streams_beat *beat);
 /* ERR_NO_MEMORY. */
@@ -157,7 +157,7 @@ NODISCARD enum err membership_streams_view_all(const struct group_streams *group
 NODISCARD enum err membership_streams_view_commit(const struct group_streams *group,
                                                   struct slice member_id, int32_t epoch,
                                                   bool *out_each);
-/* Whether the member has had the partition's task since that epoch. */
+/* Whether the member has owned the partition's task since that epoch. */
 NODISCARD enum err membership_streams_view_commit_part(const struct group_streams *group,
                                                        struct slice member_id, int32_t epoch,
                                                        const struct streams_parts *part);
@@ -165,7 +165,8 @@ NODISCARD enum err membership_streams_view_commit_part(const struct group_stream
 bool membership_streams_view_reads(const struct group_streams *group, struct slice topic);
 
 /* --- streams_target.c --- */
-/* Computes the target for the group's epoch; without tasks while topics are missing or wrong. */
+/* Computes the target for the group's epoch. It is empty while topics are missing or have wrong
+ * partition counts. */
 NODISCARD enum err membership_streams_target_make(struct group_streams *group);
 
 /* --- streams_record.c: records in Kafka's format --- */
@@ -179,13 +180,13 @@ void membership_streams_record_target(struct group_streams *group,
                                       const struct group_streams_member *member);
 void membership_streams_record_current(struct group_streams *group,
                                        const struct group_streams_member *member);
-/* Tombstones of the member's records, in the order that Kafka's brokers demand. */
+/* Writes tombstones for the member's records, in the order that Kafka brokers require. */
 void membership_streams_record_member_gone(struct group_streams *group,
                                            const struct group_streams_member *member);
 /* The same for the whole group. */
 void membership_streams_record_none(struct group_streams *group);
-/* Applies one loaded record: the topology's first, then those of members, then the others; call
- * _restored() after the last. What belongs to an unknown member is ignored. ERR_CORRUPT,
+/* Applies one loaded record. Pass the topology first, then the members, then the other records, and
+ * call _restored() after the last. Records of unknown members are ignored. ERR_CORRUPT,
  * ERR_TRUNCATED, ERR_UNSUPPORTED, ERR_NO_MEMORY. */
 NODISCARD enum err membership_streams_record_restore(struct group_streams *group,
                                                      enum consumer_fact fact, struct slice name,
@@ -193,11 +194,12 @@ NODISCARD enum err membership_streams_record_restore(struct group_streams *group
 /* Restarts sessions. */
 void membership_streams_record_restored(struct group_streams *group,
                                         const struct group_streams_terms *terms);
-/* Makes the record's topology the group's. */
+/* Decodes the record and installs it as the group's topology. */
 NODISCARD enum err membership_streams_record_take_topology(struct group_streams *group,
                                                            struct slice record);
-/* The next pair of an array, of which count are left. False: none, or, with some left, damaged. */
+/* Reads the next of the *count remaining pairs. Returns false at the end, or for corrupt data,
+ * which leaves *count above 0. */
 NODISCARD bool membership_streams_record_tag_next(struct slice *rest, size_t *count,
                                                   struct streams_pair *out);
-/* The count of the pairs; advances *rest. Damaged: 1, and _next finds none. */
+/* Reads the number of pairs and advances *rest. Returns 1 for corrupt data, so that _next fails. */
 size_t membership_streams_record_tag_count(struct slice *rest);

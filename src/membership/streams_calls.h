@@ -7,7 +7,7 @@
 
 struct broker_caller;
 
-/* What a member does with a task. */
+/* The role in which a member runs a task. */
 enum streams_role { STREAMS_ACTIVE, STREAMS_STANDBY, STREAMS_WARMUP, STREAMS_ROLES };
 
 struct streams_pair {
@@ -15,16 +15,16 @@ struct streams_pair {
     struct slice value;
 };
 
-/* A topic that the server makes for the application. */
+/* An internal topic, which the server creates for the application. */
 struct streams_topic {
     struct slice name;
-    int32_t partition_count;    /* 0: follows from the topics that are there */
+    int32_t partition_count;    /* 0: derived from the existing topics */
     int16_t replication_factor; /* 0, -1: the default */
     struct streams_pair *settings;
     size_t setting_count;
 };
 
-/* Topics of a subtopology with equal numbers of partitions, by their indexes there. */
+/* Topics of a subtopology that need equal partition counts, as indexes into its arrays. */
 struct streams_copartition {
     int16_t *sources;
     size_t source_count;
@@ -35,13 +35,13 @@ struct streams_copartition {
 /* A part of the application. Its task N reads partition N of each of its topics. */
 struct streams_subtopology {
     struct slice id;
-    struct slice *sources; /* topics of others that it reads */
+    struct slice *sources; /* external source topics */
     size_t source_count;
     struct slice *sinks; /* repartition topics that it writes */
     size_t sink_count;
     struct streams_topic *repartitions; /* repartition topics that it reads */
     size_t repartition_count;
-    struct streams_topic *changelogs; /* of its state stores; none: it has no state */
+    struct streams_topic *changelogs; /* one per state store; none if it is stateless */
     size_t changelog_count;
     struct streams_copartition *copartitions;
     size_t copartition_count;
@@ -65,7 +65,7 @@ struct streams_parts_list {
     size_t count;
 };
 
-/* Where a member answers queries; host null: nowhere. */
+/* A member's endpoint for interactive queries; host is null if it has none. */
 struct streams_endpoint {
     struct slice host;
     uint16_t port;
@@ -74,7 +74,7 @@ struct streams_endpoint {
 enum streams_status_code {
     STREAMS_STATUS_STALE_TOPOLOGY = 0,
     STREAMS_STATUS_MISSING_SOURCES = 1,
-    STREAMS_STATUS_PARTITIONS = 2, /* topics with wrong numbers of them */
+    STREAMS_STATUS_PARTITIONS = 2, /* topics have wrong partition counts */
     STREAMS_STATUS_MISSING_INTERNALS = 3,
     STREAMS_STATUS_SHUTDOWN = 4,
     STREAMS_STATUS_DELAYED = 5,
@@ -87,7 +87,7 @@ struct streams_status {
     struct slice words;
 };
 
-/* The partitions that members at an endpoint have. */
+/* The partitions assigned to the members at an endpoint. */
 struct streams_endpoint_view {
     struct streams_endpoint endpoint;
     struct streams_parts_list active;
@@ -100,23 +100,23 @@ struct streams_beat {
     struct slice group_id;
     struct slice member_id;
     struct slice instance_id; /* null: none; static members are refused */
-    struct slice rack_id;     /* null: unchanged; also the following */
+    struct slice rack_id;     /* this and the next fields: null means unchanged */
     struct slice process_id;
     struct slice client_id;
     struct slice client_host;
     int32_t member_epoch;         /* 0: join; -1: leave */
-    int32_t endpoint_epoch;       /* of the endpoints that the member knows */
+    int32_t endpoint_epoch;       /* endpoint epoch that the member last saw */
     int32_t rebalance_timeout_ms; /* -1: unchanged */
     const struct streams_topology *topology;
-    bool has_regex; /* sources by expression, and the following: refused */
+    bool has_regex; /* regex sources; unsupported, like the next two fields */
     bool has_offsets;
     bool has_end_offsets;
     struct streams_parts_list owned[STREAMS_ROLES];
     struct streams_endpoint endpoint;
     const struct streams_pair *tags; /* NULL: unchanged */
     size_t tag_count;
-    bool shuts_down;                    /* the whole application shall stop */
-    const struct broker_caller *caller; /* in whose name topics are made */
+    bool shuts_down;                    /* requests a shutdown of the whole application */
+    const struct broker_caller *caller; /* the identity used to create topics */
     struct arena arena;                 /* for the result; owned by the caller */
     /* out */
     int32_t member_epoch_out;

@@ -1,10 +1,11 @@
-// Members of a streams group, and who has which task.
+// Members of a streams group, their processes, and the ownership of tasks.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
 #include "membership/streams.h"
 
-/* Bytes of a task's topic: its role, the subtopology, the process in keys of `held`. */
+/* Byte offsets in a task's topic id: the role, the subtopology and, in keys of `held`, the
+ * process. */
 #define TASK_ROLE        0
 #define TASK_SUBTOPOLOGY 1
 #define TASK_PROCESS     5
@@ -128,7 +129,7 @@ struct group_streams_member *membership_streams_member_new(struct group_streams 
     return member;
 }
 
-/* --- who has what --- */
+/* --- task ownership --- */
 
 static void tasks_drop(struct group_streams *group, const struct group_streams_member *member,
                        const struct group_parts *tasks, const struct group_parts *kept,
@@ -167,7 +168,8 @@ enum err membership_streams_member_hold(struct group_streams *group,
 {
     struct budget *budget = group->env->budget;
     tasks_drop(group, member, &member->assigned, assigned, revoking);
-    tasks_drop(group, member, &member->revoking, revoking, NULL); /* assigned again: anew */
+    /* resets the epoch if reassigned */
+    tasks_drop(group, member, &member->revoking, revoking, NULL);
     enum err err = membership_parts_set(budget, &member->assigned, assigned);
     if (!err)
         err = membership_parts_set(budget, &member->revoking, revoking);
@@ -194,7 +196,7 @@ void membership_streams_member_free(struct group_streams *group,
 
 static bool is_free_for(const struct group_streams_member *member, const struct owner *owner)
 {
-    /* What it has just let go itself is free for it again. */
+    /* A task that the member has just revoked itself is free for it again. */
     return !owner || (owner->holder == member && member->state == CONSUMER_UNREVOKED);
 }
 
@@ -208,7 +210,7 @@ bool membership_streams_member_may_have(const struct group_streams *group,
             is_free_for(member, membership_owners_get(&group->active, task)));
 }
 
-/* --- on the way to the target --- */
+/* --- reconciliation --- */
 
 struct mover {
     const struct group_streams *group;

@@ -1,22 +1,22 @@
 // The records of a streams group, as Kafka writes them to __consumer_offsets. KIP-1071.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Keys and values as told in consumer_record.c; a value begins with its version 0.
-//   key 17: group           value: epoch i32, hash of the topics i64; tag 0: epoch of the topology
-//                           i32 once its topics are there; tag 1: settings of the last target
+// Keys and notation are as in consumer_record.c; a value begins with its version, 0.
+//   key 17: group           value: epoch i32, hash of the topics i64; tag 0: topology epoch i32,
+//                           once its topics exist; tag 1: settings of the last target
 //                           []{key, value string}: num.standby.replicas
 //   key 19: group, member   value: instance id string? (null), rack string?, client id string,
 //                           client host string, rebalance timeout i32, topology epoch i32, process
 //                           id string, endpoint {host string, port u16}?, tags []{key, value
 //                           string}
-//   key 20: group           value: assignment epoch i32; tag 0: when it was made i64 (ms)
+//   key 20: group           value: assignment epoch i32; tag 0: time of computation i64 (ms)
 //   key 21: group, member   value: its target: active, standby and warm-up tasks, each
 //                           []{subtopology string, partitions []i32}
-//   key 22: group, member   value: epoch i32, previous epoch i32, state i8 (1 stable, 2 revokes,
-//                           3 waits), assigned tasks as in 21, the same for those it revokes; tag 0
-//                           of active ones: epochs []i32 since when it has each
+//   key 22: group, member   value: epoch i32, previous epoch i32, state i8 (1 stable, 2 unrevoked,
+//                           3 unreleased), assigned tasks as in 21, then the tasks being revoked;
+//                           tag 0 of active tasks: the epoch of each one's assignment []i32
 //   key 23: group           value: the topology (streams_topology.c)
-// A broker of Kafka refuses to load tombstones in another order than _member_gone and _none write.
+// Kafka brokers load tombstones only in the order that _member_gone and _none write them.
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -130,7 +130,7 @@ static void put_epochs(struct form_out *w, const struct group_streams *group,
     }
 }
 
-/* The tasks of each role; with the epochs of active ones. */
+/* Writes the tasks of each role. With has_epochs, adds the assignment epochs of active tasks. */
 static void put_tasks(struct form_out *w, const struct group_streams *group,
                       const struct group_parts *tasks, bool has_epochs)
 {
@@ -209,7 +209,7 @@ void membership_streams_record_none(struct group_streams *group)
     record_gone(group, STREAMS_FACT_TOPOLOGY, SLICE_NULL);
 }
 
-/* --- back from the log --- */
+/* --- loading --- */
 
 enum err membership_streams_record_take_topology(struct group_streams *group, struct slice record)
 {
@@ -241,7 +241,7 @@ size_t membership_streams_record_tag_count(struct slice *rest)
     struct form_in r = {.rest = *rest};
     size_t count = form_take_count(&r, 3);
     *rest = r.err ? SLICE_NULL : r.rest;
-    return r.err ? 1 : count; /* one that _next does not find */
+    return r.err ? 1 : count; /* a count of 1 makes _next fail */
 }
 
 bool membership_streams_record_tag_next(struct slice *rest, size_t *count, struct streams_pair *out)
@@ -261,7 +261,7 @@ static enum err member_read(struct group_streams *group, struct slice id, struct
 {
     struct budget *budget = group->env->budget;
     if (membership_streams_member_find(group, id))
-        return ERR_CORRUPT; /* it has one such record */
+        return ERR_CORRUPT; /* a member has only one such record */
     form_take_text(r, true);
     struct slice rack_id = form_take_text(r, true);
     struct slice client_id = form_take_text(r, false);
@@ -326,7 +326,8 @@ static size_t subtopology_find(const struct group_streams *group, struct slice i
     return at;
 }
 
-/* Tasks in all roles: how many, then into out, then since when. */
+/* Reads the tasks of all roles. Depending on walk, it counts them, stores them in out, or restores
+ * their epochs. */
 static size_t tasks_walk(struct form_in *r, struct group_streams *group, enum walk walk,
                          struct group_parts *out)
 {
@@ -354,7 +355,7 @@ static size_t tasks_walk(struct form_in *r, struct group_streams *group, enum wa
     return total;
 }
 
-/* In a block of known room. */
+/* Reads the tasks into a new allocation, whose capacity is returned in *out_room. */
 static enum err tasks_take(struct form_in *r, struct group_streams *group, struct group_parts *out,
                            size_t *out_room)
 {
@@ -400,7 +401,7 @@ static void epochs_take(struct group_streams *group, struct form_in *again, size
 {
     struct group_parts tasks;
     if (membership_parts_room(group->env->budget, room, &tasks))
-        return; /* the member's own epoch holds: commits of older ones are refused */
+        return; /* the member's epoch applies, so commits with older epochs are refused */
     tasks_walk(again, group, WALK_EPOCHS, &tasks);
     tasks.count = 0;
     tasks_walk(again, group, WALK_EPOCHS, &tasks);
@@ -421,7 +422,7 @@ static enum err current_read(struct group_streams *group, struct group_streams_m
     if (!err)
         err = tasks_take(r, group, &revoking, &revoking_room);
     if (!err && (!are_free(group, member, &assigned) || !are_free(group, member, &revoking)))
-        err = ERR_CORRUPT; /* two hold it: the log lies */
+        err = ERR_CORRUPT; /* a task has two owners */
     if (!err) {
         member->epoch = epoch;
         member->previous_epoch = previous_epoch;
@@ -504,6 +505,6 @@ void membership_streams_record_restored(struct group_streams *group,
         member->rebalance_deadline_ms = group->env->now_ms + MAX(member->rebalance_timeout_ms, 0);
         group->deadline_ms = MIN(group->deadline_ms, member->rebalance_deadline_ms);
     }
-    /* An error comes again with the next heartbeat, which can tell of it. */
+    /* An error recurs with the next heartbeat, which can report it. */
     (void)!membership_streams_refresh(group, NULL);
 }

@@ -1,4 +1,4 @@
-// Fuzz target of the records of streams groups: what is read can be written, and read again.
+// Fuzz target for streams group records: a decoded record can be encoded and decoded again.
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/streams.h"
 

@@ -1,55 +1,55 @@
-// Which member gets which task: evenly, and where its state is already. KIP-1071.
+// Assigns tasks to members evenly, preferring members that already have the state. KIP-1071.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Each process gets active tasks by its number of threads, each of these as many as the others. A
-// task stays where it was, else in its process, else goes to a member that kept a copy of its
-// state, else to the next process in turn. Copies (standby tasks) go to processes that do not have
-// the task: first to one that had its state before.
+// Each process gets active tasks in proportion to its threads, spread evenly over them. In order of
+// preference, a task stays with its member, stays in its process, goes to a member that had it as a
+// standby task, or goes to the next process round-robin. Standby tasks go to processes that do not
+// run the task, preferably to a process that had its state before.
 #include <stdlib.h>
 
 #include "membership/streams.h"
 
 #define NOBODY UINT32_MAX
 
-/* A member that takes tasks. */
+/* A member during the assignment. */
 struct taker {
     struct group_streams_member *member;
-    size_t order;  /* of joining */
-    uint32_t crew; /* index */
+    size_t order;  /* position in the join order */
+    uint32_t crew; /* index of its process */
     size_t active;
     size_t load; /* active and standby tasks */
 };
 
 /* The members of a process. */
 struct crew {
-    size_t first; /* taker */
+    size_t first; /* index of its first member */
     size_t count;
-    size_t before; /* active tasks that it had */
-    size_t quota;  /* active tasks that it gets */
+    size_t before; /* active tasks in the previous target */
+    size_t quota;  /* active tasks in the new target */
     size_t active;
 };
 
 struct assign_task {
     int32_t partition;
-    uint32_t number; /* subtopology by subtopology */
+    uint32_t number; /* tasks are numbered in subtopology order */
 };
 
 struct assign {
     struct group_streams *group;
-    size_t *firsts; /* number of the first task, by subtopology and one more */
+    size_t *firsts; /* first task number of each subtopology, then the total */
     size_t task_count;
-    size_t row_count;          /* one active and the standby tasks */
-    struct taker *takers;      /* by process, then in order of joining */
-    struct crew *crews;        /* room for one a member */
-    struct assign_task *tasks; /* by partition, so that a subtopology is spread */
-    uint32_t *before;          /* by task: who had it active, or NOBODY */
-    uint32_t *rows;            /* by row and task: who gets it, or NOBODY */
+    size_t row_count;          /* 1 (active) plus the number of standby replicas */
+    struct taker *takers;      /* sorted by process, then by join order */
+    struct crew *crews;        /* capacity: one per member */
+    struct assign_task *tasks; /* sorted by partition, to spread each subtopology */
+    uint32_t *before;          /* by task: previous active owner, or NOBODY */
+    uint32_t *rows;            /* by row and task: new owner, or NOBODY */
     size_t taker_count;
     size_t crew_count;
-    size_t turn; /* crew */
+    size_t turn; /* next process in the round-robin */
 };
 
-/* --- who there is, and what there is to do --- */
+/* --- members and tasks --- */
 
 static int taker_order(const void *a, const void *b)
 {
@@ -95,7 +95,7 @@ static void tasks_make(struct assign *a)
         a->rows[t] = NOBODY;
 }
 
-/* Number of a task of the last target; NOBODY: there is no such task any more. */
+/* Returns the number of a task of the previous target, or NOBODY if the task no longer exists. */
 static uint32_t task_number(const struct assign *a, const struct group_part *task)
 {
     size_t s = membership_streams_task_subtopology(task);
@@ -120,7 +120,8 @@ static void before_find(struct assign *a)
     }
 }
 
-/* By the number of threads; what is left over goes to those that had more. */
+/* Quotas are proportional to the thread count. The remainder goes first to processes that had more
+ * tasks before. */
 static void quotas_set(struct assign *a)
 {
     size_t rest = a->task_count;
@@ -141,7 +142,7 @@ static void quotas_set(struct assign *a)
 
 /* --- active tasks --- */
 
-/* Whether the member may have one more: members of a process differ by one at most. */
+/* Whether the member may take one more task. The members of a process differ by at most one. */
 static bool has_room(const struct assign *a, const struct taker *taker)
 {
     const struct crew *crew = &a->crews[taker->crew];
@@ -153,7 +154,7 @@ static bool has_room(const struct assign *a, const struct taker *taker)
     return taker->active == base && above < crew->quota % crew->count;
 }
 
-/* Somebody of the process who may have one more; NOBODY: nobody. */
+/* Returns the least loaded member of the process, or NOBODY if its quota is full. */
 static uint32_t crew_pick(const struct assign *a, uint32_t crew)
 {
     const struct crew *of = &a->crews[crew];
@@ -191,7 +192,7 @@ static void active_keep(struct assign *a)
     }
 }
 
-/* To those who have a copy of the state. */
+/* Assigns active tasks to the members that had them as standby tasks. */
 static void active_follow(struct assign *a)
 {
     for (size_t i = 0; i < a->taker_count; i++) {
@@ -224,7 +225,8 @@ static void active_spread(struct assign *a)
 
 /* --- standby tasks --- */
 
-/* The row for one more copy in the process; 0: it has the task, or there are enough. */
+/* Returns the row for one more standby task in the process, or 0 if the process already has the
+ * task or there are enough replicas. */
 static size_t copy_row(const struct assign *a, uint32_t number, uint32_t crew)
 {
     for (size_t row = 0; row < a->row_count; row++) {
@@ -246,7 +248,7 @@ static void copy_give(struct assign *a, uint32_t number, uint32_t taker)
     a->takers[taker].load++;
 }
 
-/* Whose state is of use: members that had the task, in any role. */
+/* Prefers members that had the task in any role, because they have its state. */
 static void copies_keep(struct assign *a, size_t load_max)
 {
     for (unsigned role = 0; role < STREAMS_ROLES; role++)
@@ -263,7 +265,7 @@ static void copies_keep(struct assign *a, size_t load_max)
         }
 }
 
-/* The next process in turn with room, else the member with the least to do. */
+/* Picks the next process with spare capacity, round-robin, or else the least loaded member. */
 static uint32_t copy_pick(struct assign *a, uint32_t number, size_t load_max)
 {
     uint32_t best = NOBODY;
@@ -348,7 +350,7 @@ static enum err targets_set(struct assign *a)
     return err;
 }
 
-/* --- memory: one block for all --- */
+/* --- memory: a single allocation --- */
 
 static size_t place(size_t *size, size_t count, size_t item_size)
 {
@@ -402,7 +404,7 @@ enum err membership_streams_target_make(struct group_streams *group)
     for (size_t s = 0; s < subtopologies; s++)
         a.firsts[s + 1] = a.firsts[s] + (is_ready ? group->plan.task_counts[s] : 0);
     a.task_count = a.firsts[subtopologies];
-    /* No more copies than processes, of which each has the task once. */
+    /* A process runs a task at most once, which limits the number of replicas. */
     a.row_count = 1 + MIN((size_t)MAX(group->terms.standby_count, 0),
                           group->processes.count > 0 ? group->processes.count - 1 : 0);
     enum err err = members > 0 ? tasks_assign(&a, members) : ERR_OK;

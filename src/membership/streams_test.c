@@ -1,4 +1,4 @@
-// Members of streams groups under random clients, topics and restarts; bytes of Kafka's records.
+// Tests of streams groups with random clients, topics and restarts, and of Kafka's record bytes.
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/consumer_fixture.h"
 #include "membership/streams.h"
@@ -11,7 +11,7 @@
 #define SUBS       3
 #define SESSION_MS 45000
 
-/* Topics of the world. */
+/* The topics of the test. */
 enum { LINES, RATES, WORDS, COUNTS, SUMS };
 
 static const struct group_streams_terms terms = {
@@ -24,7 +24,7 @@ struct client {
     int32_t endpoint_epoch;
     struct group_part held[HELD_MAX];
     size_t held_count;
-    bool tells; /* what it has, with the next heartbeat */
+    bool tells; /* reports its tasks with the next heartbeat */
 };
 
 struct model {
@@ -32,16 +32,16 @@ struct model {
     struct group_streams streams;
     struct group_streams_terms terms;
     struct client clients[CLIENTS];
-    size_t statuses; /* of the last answer, as bits */
+    size_t statuses; /* bit set from the last response */
     int32_t heartbeat_ms;
 };
 
-/* --- an application: lines are regrouped to words, which are counted; rates are summed --- */
+/* --- an application that repartitions lines into words, counts them, and sums rates --- */
 
 struct application {
     struct slice sources[2];
     struct slice sink;
-    struct streams_topic words, counts, sums;
+    struct streams_topic regrouped, counts, sums;
     struct streams_subtopology subs[SUBS];
     struct streams_topology topology;
 };
@@ -52,7 +52,7 @@ static void application_init(struct application *app, const struct world *world)
     *app = (struct application){
         .sources = {slice_text(topics[LINES].name), slice_text(topics[RATES].name)},
         .sink = slice_text(topics[WORDS].name),
-        .words = {.name = slice_text(topics[WORDS].name), .replication_factor = -1},
+        .regrouped = {.name = slice_text(topics[WORDS].name), .replication_factor = -1},
         .counts = {.name = slice_text(topics[COUNTS].name), .replication_factor = -1},
         .sums = {.name = slice_text(topics[SUMS].name), .replication_factor = -1}};
     app->subs[0] = (struct streams_subtopology){.id = SLICE_LITERAL("0"),
@@ -61,7 +61,7 @@ static void application_init(struct application *app, const struct world *world)
                                                 .sinks = &app->sink,
                                                 .sink_count = 1};
     app->subs[1] = (struct streams_subtopology){.id = SLICE_LITERAL("1"),
-                                                .repartitions = &app->words,
+                                                .repartitions = &app->regrouped,
                                                 .repartition_count = 1,
                                                 .changelogs = &app->counts,
                                                 .changelog_count = 1};
@@ -73,7 +73,7 @@ static void application_init(struct application *app, const struct world *world)
     app->topology = (struct streams_topology){.items = app->subs, .count = SUBS};
 }
 
-/* --- the log: tombstones come in the order without which Kafka refuses to load --- */
+/* --- the log: checks the tombstone order that Kafka requires for loading --- */
 
 static bool has_fact(const struct world *world, enum consumer_fact kind, struct slice name)
 {
@@ -169,7 +169,7 @@ static void client_take(struct client *client, const struct streams_beat *beat)
         }
 }
 
-/* One item for each task: in any order, and not gathered. */
+/* Reports one item per task, unsorted and not grouped by subtopology. */
 static void client_tell(const struct client *client, struct streams_beat *beat,
                         struct streams_parts *items, int32_t *indexes)
 {
@@ -233,7 +233,8 @@ static enum err speak(struct model *model, struct client *client, int32_t epoch,
     return err;
 }
 
-/* Topics are made as the group's room does it; those with wrong partitions are deleted. */
+/* Creates missing topics as the group coordinator does, and deletes topics with wrong partition
+ * counts. */
 static void topics_make(struct model *model)
 {
     const struct streams_plan *plan = &model->streams.plan;
@@ -248,14 +249,14 @@ static void topics_make(struct model *model)
         world_topic_set(&model->world, t, 0);
 }
 
-/* --- what must hold --- */
+/* --- invariants --- */
 
 static struct client *client_of(struct model *model, struct slice id)
 {
     return &model->clients[id.data[id.size - 1] - '0'];
 }
 
-/* Nobody works on a task that another one has, and no process has a task twice. */
+/* No task is active at two members, and no process has a task twice. */
 static void tasks_are_alone(struct model *model)
 {
     unsigned active[SUBS][64] = {{0}}, held[PROCESSES][SUBS][64] = {{{0}}};
@@ -296,7 +297,7 @@ static void targets_hold(const struct model *model)
     size_t least = SIZE_MAX, most = 0;
     if (streams->assignment_epoch != streams->epoch || streams->members.count == 0 ||
         streams->topics_seen != model->world.generation || streams->hash != streams->plan.hash)
-        return; /* the next heartbeat makes another one */
+        return; /* the next heartbeat computes a new target */
     bool is_ready = streams->plan.status == STREAMS_STATUS_NONE;
     list_for_each (node, &streams->order) {
         const struct group_streams_member *member =
@@ -348,7 +349,7 @@ static void step(struct model *model)
             client->epoch = 0;
         return;
     case 4:
-        client->epoch = 0; /* it starts again under its old name */
+        client->epoch = 0; /* the client restarts with the same member id */
         break;
     default:
         break;
@@ -357,7 +358,7 @@ static void step(struct model *model)
     topics_make(model);
 }
 
-/* Left alone, everybody gets what is meant for it. */
+/* Without further changes, every member reaches its target. */
 static void all_settle(struct model *model)
 {
     world_topic_set(&model->world, LINES, 5);
@@ -397,7 +398,7 @@ static void random_members(void **state)
     }
 }
 
-/* --- as between Kafka 4.3 and its clients --- */
+/* --- exchanges observed between Kafka 4.3 and its clients --- */
 
 static void two_instances(void **state)
 {
@@ -428,7 +429,7 @@ static void two_instances(void **state)
     assert_int_equal(one->epoch, 3);
     assert_int_equal(one->held_count, 6);
     assert_int_equal(speak(&model, two, 4, false), ERR_OK);
-    assert_int_equal(two->held_count, 0); /* the first has not said that it let go */
+    assert_int_equal(two->held_count, 0); /* the first member has not confirmed revoking */
     assert_int_equal(speak(&model, one, 3, false), ERR_OK);
     assert_int_equal(one->epoch, 4);
     assert_int_equal(speak(&model, two, 4, false), ERR_OK);
@@ -442,7 +443,7 @@ static void two_instances(void **state)
     model_deinit(&model);
 }
 
-/* --- the bytes of Kafka: a member revokes tasks, another one waits for them --- */
+/* --- Kafka's record bytes: one member revokes tasks, another waits for them --- */
 
 struct golden {
     enum consumer_fact kind;
@@ -588,15 +589,14 @@ static void plans_follow_the_topics(void **state)
     world_topic_set(&model.world, COUNTS, 0);
     assert_int_equal(plan_of(&model, &app, &plan, &diag), ERR_OK);
     assert_int_equal(plan.status, STREAMS_STATUS_MISSING_INTERNALS);
-    assert_int_equal(plan.task_counts[1],
-                     2); /* as many words as rates, with which they are joined */
+    assert_int_equal(plan.task_counts[1], 2); /* words is co-partitioned with rates */
     membership_streams_topology_plan_free(budget, &plan);
-    app.words.partition_count = 7;
+    app.regrouped.partition_count = 7;
     assert_int_equal(plan_of(&model, &app, &plan, &diag), ERR_OK);
     assert_int_equal(plan.status, STREAMS_STATUS_PARTITIONS);
     membership_streams_topology_plan_free(budget, &plan);
 
-    app.words.partition_count = 0;
+    app.regrouped.partition_count = 0;
     app.subs[1].source_count = app.subs[1].copartition_count = 0;
     app.subs[0].sink_count = 0;
     assert_int_equal(plan_of(&model, &app, &plan, &diag), ERR_TOPOLOGY);
@@ -614,7 +614,7 @@ static void all_speak(struct model *model, size_t count)
             client_step(model, &model->clients[i], false);
 }
 
-/* Members keep of their tasks what is fair, when another one comes. */
+/* Members keep a fair share of their tasks when another member joins. */
 static void tasks_stay(void **state)
 {
     struct model model;

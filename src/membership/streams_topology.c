@@ -1,4 +1,4 @@
-// Topologies of Kafka Streams applications in Kafka's record. KIP-1071.
+// Encodes and decodes Kafka's topology record of a streams group. KIP-1071.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Notation as in consumer_record.c; every structure ends with a section of tags, which is empty.
@@ -79,7 +79,7 @@ enum err membership_streams_topology_write(const struct streams_topology *topolo
 {
     size_t before = out->size;
     if (topology->count > STREAMS_SUBTOPOLOGIES_MAX || topic_count(topology) > STREAMS_TOPICS_MAX) {
-        diag_set(diag, "A topology has at most %d subtopologies, which name %d topics.",
+        diag_set(diag, "A topology may have at most %d subtopologies and %d topics.",
                  STREAMS_SUBTOPOLOGIES_MAX, STREAMS_TOPICS_MAX);
         return ERR_TOPOLOGY;
     }
@@ -91,7 +91,7 @@ enum err membership_streams_topology_write(const struct streams_topology *topolo
         put_subtopology(&w, &topology->items[i]);
     form_put_count(&w, 0);
     if (!w.err && out->size - before > STREAMS_TOPOLOGY_SIZE_MAX) {
-        diag_set(diag, "A topology takes at most %zu bytes.", STREAMS_TOPOLOGY_SIZE_MAX);
+        diag_set(diag, "A topology may be at most %zu bytes in size.", STREAMS_TOPOLOGY_SIZE_MAX);
         return ERR_TOPOLOGY;
     }
     return w.err;
@@ -104,7 +104,8 @@ struct reader {
     struct arena *arena;
 };
 
-/* Room for an array whose count is next; each item has at least so many bytes. */
+/* Reads an array's count and allocates the array. Each encoded item has at least item_bytes_min
+ * bytes. */
 static void *take_array(struct reader *r, size_t item_bytes_min, size_t size, size_t *out_count)
 {
     *out_count = form_take_count(&r->in, item_bytes_min);

@@ -1,17 +1,17 @@
-// The topology of a Kafka Streams application, and what follows for it from the topics there are.
+// The topology of a Kafka Streams application, and the plan derived from the existing topics.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "membership/consumer.h"
 #include "membership/streams_calls.h"
 
-/* Limits on a topology: its record, its subtopologies, all topics that these name, its tasks. */
+/* Limits on a topology: record size, subtopologies, topics named, and tasks. */
 #define STREAMS_TOPOLOGY_SIZE_MAX ((size_t)900 << 10)
 #define STREAMS_SUBTOPOLOGIES_MAX 1000
 #define STREAMS_TOPICS_MAX        5000
 #define STREAMS_TASKS_MAX         ((size_t)1 << 18)
 
-/* Appends the topology as in its record. TOPOLOGY (diag): over a limit; NO_MEMORY. */
+/* Appends the topology's record. ERR_TOPOLOGY (diag) if it exceeds a limit; ERR_NO_MEMORY. */
 NODISCARD enum err membership_streams_topology_write(const struct streams_topology *topology,
                                                      struct codec_output *out, struct diag *diag);
 /* Reads a record; the result is in arena and refers to the bytes. ERR_CORRUPT, ERR_TRUNCATED,
@@ -19,7 +19,7 @@ NODISCARD enum err membership_streams_topology_write(const struct streams_topolo
 NODISCARD enum err membership_streams_topology_read(struct slice bytes, struct arena *arena,
                                                     struct streams_topology *out);
 
-/* An internal topic: the partitions that it needs. */
+/* An internal topic and the partition count that it needs. */
 struct streams_internal {
     const struct streams_topic *topic;
     uint32_t partition_count; /* 0: not known */
@@ -29,16 +29,16 @@ struct streams_internal {
 struct streams_plan {
     uint32_t *task_counts; /* by subtopology; valid if the status is NONE */
     size_t subtopology_count;
-    /* by subtopology: its repartition topics, then its changelogs */
+    /* for each subtopology: its repartition topics, then its changelogs */
     struct streams_internal *internals;
     size_t internal_count;
-    uint64_t hash;                   /* of the topics that are there */
+    uint64_t hash;                   /* hash of the existing topics */
     enum streams_status_code status; /* NONE: tasks can be assigned */
-    struct diag words;               /* about the status */
+    struct diag words;               /* explains the status */
 };
 
-/* Works out partition counts and tasks from the topics that are there. ERR_TOPOLOGY (diag): no
- * topics could make the topology work; ERR_NO_MEMORY. */
+/* Computes partition and task counts from the existing topics. ERR_TOPOLOGY (diag) if the topology
+ * is invalid whatever topics exist; ERR_NO_MEMORY. */
 NODISCARD enum err membership_streams_topology_plan(struct consumer_env *env,
                                                     const struct streams_topology *topology,
                                                     struct streams_plan *out, struct diag *diag);

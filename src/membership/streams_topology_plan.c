@@ -1,9 +1,9 @@
-// Which topics a topology lacks, how many partitions each needs, and how many tasks there are.
+// Computes a topology's missing topics, their partition counts, and the number of tasks.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A repartition topic has the partitions that the application gives it, else as many as the largest
-// source of the subtopology that writes it: that one's sources may be repartition topics
-// themselves. Topics that are joined have equally many. A changelog has one for each task.
+// A repartition topic has the partition count that the application specifies, or else that of the
+// largest source of the subtopology that writes it; those sources may be repartition topics too.
+// Co-partitioned topics have equal counts. A changelog topic has one partition per task.
 #include "base/hash.h"
 #include "base/text.h"
 #include "membership/streams_topology.h"
@@ -28,7 +28,7 @@ static void fault_set(struct planning *p, enum streams_status_code status, const
     diag_set(&p->plan->words, "%s", words->data ? words->data : "");
 }
 
-/* 0: there is no such topic. */
+/* Returns the topic's partition count, or 0 if it does not exist. */
 static uint32_t count_named(const struct planning *p, struct slice name)
 {
     struct consumer_topic topic;
@@ -41,7 +41,7 @@ static uint32_t count_internal(const struct planning *p, struct slice name)
     return internal ? internal->partition_count : 0;
 }
 
-/* --- what there is --- */
+/* --- existing topics --- */
 
 static void hash_add(struct planning *p, struct slice name)
 {
@@ -52,7 +52,7 @@ static void hash_add(struct planning *p, struct slice name)
     p->plan->hash = hash_siphash(key, slice_make(topic.id.bytes, sizeof(topic.id.bytes)));
 }
 
-/* False: sources are missing. */
+/* Returns false if source topics are missing. */
 static bool sources_find(struct planning *p)
 {
     struct text words;
@@ -99,7 +99,7 @@ static enum err internals_list(struct planning *p)
     return ERR_OK;
 }
 
-/* The largest source of the subtopology that is known by now; 0: none is. */
+/* Returns the largest partition count known so far among the subtopology's sources, or 0. */
 static uint32_t sources_most(const struct planning *p, const struct streams_subtopology *sub)
 {
     uint32_t most = 0;
@@ -110,7 +110,8 @@ static uint32_t sources_most(const struct planning *p, const struct streams_subt
     return most;
 }
 
-/* Gives the topics that the subtopology writes their partitions; true: some stay open. */
+/* Sets the partition counts of the subtopology's sinks. Returns true if some are still
+ * undecided. */
 static bool sinks_decide(struct planning *p, const struct streams_subtopology *sub, bool *is_moving)
 {
     uint32_t most = 0;
@@ -149,10 +150,10 @@ static enum err repartitions_decide(struct planning *p)
     return ERR_OK;
 }
 
-/* --- topics that are joined --- */
+/* --- co-partitioned topics --- */
 
 struct joined {
-    uint32_t count; /* that all must have; 0: not known */
+    uint32_t count; /* required partition count; 0: unknown */
     bool differs;
     struct text words;
 };
@@ -165,8 +166,8 @@ static void joined_add(struct joined *joined, struct slice name, uint32_t count)
     joined->count = count;
 }
 
-/* Those whose partitions are given: sources, else repartition topics with a number of their own;
- * where there are none, the largest. */
+/* Takes the partition count from the source topics, else from repartition topics with an explicit
+ * count, else from the largest repartition topic. */
 static void joined_find(const struct planning *p, const struct streams_subtopology *sub,
                         const struct streams_copartition *group, struct joined *joined)
 {
@@ -245,7 +246,7 @@ static enum err groups_join(struct planning *p)
     return err;
 }
 
-/* --- tasks, and the topics that are to be made --- */
+/* --- tasks, and the topics to create --- */
 
 static enum err tasks_count(struct planning *p)
 {
@@ -263,7 +264,7 @@ static enum err tasks_count(struct planning *p)
     }
     if (total <= STREAMS_TASKS_MAX)
         return ERR_OK;
-    diag_set(p->diag, "The topology has %zu tasks, the limit is %zu.", total, STREAMS_TASKS_MAX);
+    diag_set(p->diag, "The topology has %zu tasks; the limit is %zu.", total, STREAMS_TASKS_MAX);
     return ERR_TOPOLOGY;
 }
 

@@ -1,4 +1,4 @@
-// What a streams group tells: members' tasks, their endpoints, whether they may commit offsets.
+// Read-only views of a streams group: tasks, endpoints, and validation of offset commits.
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/parts_form.h"
 #include "membership/streams.h"
@@ -40,7 +40,7 @@ bool membership_streams_view_tasks(const struct group_streams *group,
 
 /* --- endpoints --- */
 
-/* The partitions that a task reads of one topic: as many as it has. */
+/* Adds the partitions of one topic that the tasks read, limited to its partition count. */
 static bool topic_add(const struct group_streams *group, struct arena *arena, struct slice name,
                       const struct group_parts *tasks, struct streams_parts_list *out)
 {
@@ -94,7 +94,7 @@ static bool topics_add(const struct group_streams *group, struct arena *arena,
     return is_good;
 }
 
-/* The threads of a process have one endpoint. */
+/* All threads of a process share one endpoint. */
 static struct streams_endpoint_view *view_get(struct map *views, struct streams_beat *beat,
                                               const struct group_streams_member *member)
 {
@@ -205,7 +205,7 @@ static bool view_member(const struct group_streams *group,
     return is_good && view_tags(arena, member->tags, out);
 }
 
-/* With the partitions that were worked out. */
+/* Describes the topology with the computed partition counts. */
 static enum err view_topology(const struct group_streams *group, struct streams_describe *out)
 {
     out->topology = (struct streams_topology){.items = NULL};
@@ -251,7 +251,7 @@ enum err membership_streams_view_commit(const struct group_streams *group, struc
 {
     *out_each = false;
     if (epoch < 0 && group->members.count == 0)
-        return ERR_OK; /* an administrator */
+        return ERR_OK; /* a commit by an admin client */
     const struct group_streams_member *member = membership_streams_member_find(group, member_id);
     if (!member)
         return ERR_MEMBER_UNKNOWN;

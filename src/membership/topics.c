@@ -1,4 +1,4 @@
-// Lists of topic names that members of a group read: one copy for all members with the same list.
+// Shares one list of subscribed topic names among all members with the same subscription.
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/topics.h"
 
@@ -32,7 +32,7 @@ static struct topic_list *list_new(struct topic_lists *lists, const struct group
     if (lists->budget && !budget_charge(lists->budget, sizeof(struct topic_list)))
         return NULL;
     struct topic_list *list = calloc(1, sizeof(*list));
-    /* Two lists of one hash: the later one is not shared. */
+    /* On a hash collision the later list is not shared. */
     if (list && !map_get_u64(&lists->by_key, key) &&
         !map_put_u64(&lists->by_key, key, list, NULL)) {
         free(list);

@@ -23,7 +23,7 @@ struct topic_lists {
 };
 
 void membership_topics_init(struct topic_lists *lists, struct budget *budget, uint64_t seed);
-/* No member may have a list any more. */
+/* All members must have dropped their lists. */
 void membership_topics_deinit(struct topic_lists *lists);
 /* Replaces *own (may be NULL) by the list with these names. *out_changed: the names differ.
  * ERR_NO_MEMORY: *own is unchanged. */

@@ -54,8 +54,9 @@ static bool moves(const struct group_why_partition *p)
 /* "1 record waits", "2 records wait". */
 static void say_waiting(struct text *out, int64_t count)
 {
-    text_add_format(out, count == 1 ? "%" PRId64 " record waits" : "%" PRId64 " records wait",
-                    count);
+    text_add_format(
+        out, count == 1 ? "%" PRId64 " record is pending" : "%" PRId64 " records are pending",
+        count);
 }
 
 static void say_partition(struct text *out, const struct group_why_partition *p)
@@ -113,7 +114,7 @@ static bool is_missing(struct deciding *d)
     text_add_text(&d->what, "The group does not exist: no consumer has joined it or committed "
                             "offsets, or its offsets have expired.");
     text_add_text(&d->fix, "check the consumer's group.id and its bootstrap servers; leat group "
-                           "list names the groups that are there");
+                           "list shows the existing groups");
     return found(d, GROUP_WHY_NO_GROUP, true, NULL);
 }
 
@@ -121,9 +122,9 @@ static bool is_loading(struct deciding *d)
 {
     if (d->facts->state != GROUP_WHY_LOADING)
         return false;
-    text_add_text(&d->what, "The group's coordinator is not ready: its state is still being read "
-                            "from disk.");
-    text_add_text(&d->fix, "wait a moment; if it lasts, look into the server's log");
+    text_add_text(&d->what,
+                  "The group's coordinator is not ready: it is still loading its state from disk.");
+    text_add_text(&d->fix, "wait a moment; if this persists, check the server's log");
     return found(d, GROUP_WHY_COORDINATOR, true, NULL);
 }
 
@@ -132,7 +133,7 @@ static bool is_foreign(struct deciding *d)
     if (d->facts->state != GROUP_WHY_FOREIGN)
         return false;
     text_add_text(&d->what, "The members are not consumers (Kafka Connect, for example, also uses "
-                            "groups), so there are no offsets to move.");
+                            "groups), so the group has no offsets.");
     return found(d, GROUP_WHY_NOT_CONSUMERS, false, NULL);
 }
 
@@ -147,8 +148,8 @@ static bool is_empty(struct deciding *d)
     }
     text_add_text(&d->what, ".");
     text_add_format(&d->fix,
-                    "start a %sconsumer with group.id=%.*s; if one runs, it does not reach "
-                    "the server: leat doctor",
+                    "start a %sconsumer with group.id=%.*s; if one is running, it cannot reach the "
+                    "server: leat doctor",
                     d->facts->share ? "share " : "", group_size(d), group_name(d));
     return found(d, GROUP_WHY_NO_MEMBERS, true, NULL);
 }
@@ -157,23 +158,23 @@ static bool is_rebalancing(struct deciding *d)
 {
     if (d->facts->state == GROUP_WHY_JOINING) {
         text_add_text(&d->what,
-                      "The group is rebalancing and waits for its members to join again: ");
+                      "The group is rebalancing and is waiting for its members to rejoin: ");
         say_members(d);
-        text_add_text(&d->what, ". Until the last of them has, or is given up after its "
-                                "max.poll.interval.ms, nobody reads.");
+        text_add_text(&d->what, ". Consumption is paused until each has rejoined or exceeded its "
+                                "max.poll.interval.ms.");
     } else if (d->facts->state == GROUP_WHY_SYNCING) {
         text_add_text(&d->what, d->facts->modern
-                                    ? "The group is rebalancing: not every member has given up "
-                                      "and taken over its partitions yet. Members: "
-                                    : "The group is rebalancing and waits for its leader to share "
-                                      "out the partitions. Members: ");
+                                    ? "The group is rebalancing: some members have not finished "
+                                      "revoking and acquiring partitions. Members: "
+                                    : "The group is rebalancing and is waiting for its leader to "
+                                      "assign the partitions. Members: ");
         say_members(d);
         text_add_text(&d->what, ".");
     } else {
         return false;
     }
-    text_add_text(&d->fix, "a consumer that does not come back hangs in the work on its last "
-                           "records: look at those named, or restart them");
+    text_add_text(&d->fix, "a consumer that does not rejoin is stuck processing its last records: "
+                           "check or restart the members listed");
     return found(d, GROUP_WHY_REBALANCING, true, NULL);
 }
 
@@ -199,9 +200,9 @@ static bool is_offline(struct deciding *d)
         if (!p->exists || p->leader >= 0)
             continue;
         say_partition(&d->what, p);
-        text_add_text(&d->what, " is offline: no server leads it.");
-        text_add_text(&d->fix, "start the server that holds it, or look into its log for a failed "
-                               "disk; leat doctor");
+        text_add_text(&d->what, " is offline: it has no leader.");
+        text_add_text(&d->fix, "start the server that holds it, or check that server's log for a "
+                               "disk failure; leat doctor");
         return found(d, GROUP_WHY_OFFLINE, true, p);
     }
     return false;
@@ -220,14 +221,13 @@ static bool is_out_of_range(struct deciding *d)
         say_partition(&d->what, p);
         if (below)
             text_add_format(&d->what,
-                            " lies before the log's start %" PRId64 ": the %" PRId64
-                            " records between were deleted by retention before they were read. "
-                            "A consumer goes where its auto.offset.reset says, or fails if that "
-                            "says none.",
+                            " is below the log start offset %" PRId64 ": retention deleted %" PRId64
+                            " records before they were read. A consumer resets its position "
+                            "according to auto.offset.reset, or fails if that is set to none.",
                             p->start, p->start - p->committed);
         else
             text_add_format(&d->what,
-                            " lies behind the log's end %" PRId64
+                            " is beyond the log end offset %" PRId64
                             ": the topic was re-created, or offsets were copied from elsewhere.",
                             p->end);
         text_add_format(&d->fix,
@@ -245,13 +245,13 @@ static bool is_unassigned(struct deciding *d)
         const struct group_why_partition *p = &d->facts->partitions[i];
         if (p->member >= 0 || !p->subscribed || !has_readable(p) || moves(p))
             continue;
-        text_add_text(&d->what, "Nobody reads ");
+        text_add_text(&d->what, "No consumer is reading ");
         say_partition(&d->what, p);
-        text_add_text(&d->what, ", in which ");
+        text_add_text(&d->what, ", where ");
         say_waiting(&d->what, membership_why_lag(p));
         text_add_text(&d->what, ": the topic is subscribed to, but the partition is assigned to "
                                 "no member.");
-        text_add_text(&d->fix, "restart a consumer of the group, so that it shares out again");
+        text_add_text(&d->fix, "restart a consumer of the group to trigger a rebalance");
         return found(d, GROUP_WHY_NOT_ASSIGNED, true, p);
     }
     return false;
@@ -267,7 +267,8 @@ static bool is_abandoned(struct deciding *d)
         text_add_format(&d->what, "No member subscribes to topic %.*s any more, and ",
                         (int)p->topic.size, (const char *)p->topic.data);
         say_waiting(&d->what, membership_why_lag(p));
-        text_add_format(&d->what, " in its partition %d. All else is read.", p->partition);
+        text_add_format(&d->what, " in its partition %d. The other topics are fully consumed.",
+                        p->partition);
         text_add_text(&d->fix, "subscribe to it, or let its offsets expire: until then they count "
                                "as lag");
         return found(d, GROUP_WHY_NOT_SUBSCRIBED, true, p);
@@ -281,7 +282,7 @@ static void say_open(struct deciding *d, const struct group_why_partition *p)
     if (p->open_id.size > 0)
         text_add_format(&d->what, " (transactional id %.*s)", (int)p->open_id.size,
                         (const char *)p->open_id.data);
-    text_add_format(&d->what, " is open since offset %" PRId64, p->open_offset);
+    text_add_format(&d->what, " has been open since offset %" PRId64, p->open_offset);
     if (p->open_last_ms >= 0) {
         text_add_text(&d->what, "; it last wrote there ");
         duration_add(&d->what, MAX(d->facts->now_ms - p->open_last_ms, 0));
@@ -299,16 +300,17 @@ static bool hangs(struct deciding *d)
         if (!p->exists || unknown || p->stable < 0 || p->stable >= p->end ||
             (from < p->stable && !p->barren) || p->member < 0 || moves(p))
             continue;
-        text_add_format(&d->what, "An open transaction holds back ");
+        text_add_format(&d->what, "An open transaction is blocking ");
         say_partition(&d->what, p);
         text_add_format(&d->what,
-                        ": readers of committed records see nothing from offset %" PRId64
-                        " on, and the log goes to %" PRId64 ".",
+                        ": read_committed consumers cannot read from offset %" PRId64
+                        " on, and the log ends at %" PRId64 ".",
                         p->stable, p->end);
         if (p->open_producer >= 0)
             say_open(d, p);
-        text_add_text(&d->fix, "let its producer commit or abort; one that is gone is aborted "
-                               "after its transaction.timeout.ms (leat txn list --state ongoing)");
+        text_add_text(&d->fix,
+                      "let its producer commit or abort; an abandoned transaction is aborted after "
+                      "its transaction.timeout.ms (leat txn list --state ongoing)");
         return found(d, GROUP_WHY_OPEN_TRANSACTION, true, p);
     }
     return false;
@@ -330,13 +332,14 @@ static bool is_moving(struct deciding *d)
     if (!one)
         return false;
     if (d->facts->share)
-        text_add_format(&d->what, "It moves: %zu partition%s went on in ", moved,
-                        moved == 1 ? "" : "s");
+        text_add_format(&d->what, "The group is making progress: %zu partition%s advanced in ",
+                        moved, moved == 1 ? "" : "s");
     else
-        text_add_format(&d->what, "It moves: %" PRId64 " record%s committed in ", gained,
+        text_add_format(&d->what,
+                        "The group is making progress: %" PRId64 " record%s committed in ", gained,
                         gained == 1 ? "" : "s");
     duration_add(&d->what, d->facts->watched_ms);
-    text_add_format(&d->what, ", %" PRId64 " still wait.", d->answer->lag);
+    text_add_format(&d->what, "; the lag is %" PRId64 ".", d->answer->lag);
     return found(d, GROUP_WHY_MOVING, false, NULL);
 }
 
@@ -348,7 +351,7 @@ static bool is_not_committing(struct deciding *d)
             continue;
         bool never = p->committed < 0;
         say_member(&d->what, &d->facts->members[p->member]);
-        text_add_text(&d->what, " is alive and has ");
+        text_add_text(&d->what, " is alive and is assigned ");
         say_partition(&d->what, p);
         if (never)
             text_add_text(&d->what, ", but has never committed an offset there");
@@ -362,13 +365,13 @@ static bool is_not_committing(struct deciding *d)
             duration_add(&d->what, d->facts->watched_ms);
             text_add_text(&d->what, ".)");
         }
-        text_add_format(&d->fix, "%s",
-                        never ? "it starts at the end (auto.offset.reset=latest) and found "
-                                "nothing new, does not commit (enable.auto.commit=false), or "
-                                "hangs in its first records"
-                              : "it hangs in the work on a record, commits seldom, or is paused: "
-                                "look at the consumer, and at the record with leat consume "
-                                "TOPIC -p N -o OFFSET -n 1");
+        text_add_format(
+            &d->fix, "%s",
+            never ? "the consumer started at the end (auto.offset.reset=latest) and found no new "
+                    "records, does not commit (enable.auto.commit=false), or is stuck processing "
+                    "its first records"
+                  : "the consumer is stuck on a record, commits rarely, or is paused: check it, "
+                    "and inspect the record with leat consume TOPIC -p N -o OFFSET -n 1");
         return found(d, never ? GROUP_WHY_NEVER_COMMITTED : GROUP_WHY_NOT_COMMITTING, true, p);
     }
     return false;
@@ -383,22 +386,22 @@ static bool is_not_acknowledged(struct deciding *d)
             continue;
         text_add_text(&d->what, "Members are alive (");
         say_members(d);
-        text_add_text(&d->what, ") and have ");
+        text_add_text(&d->what, ") and are assigned ");
         say_partition(&d->what, p);
         text_add_format(&d->what, ", but the group stays at offset %" PRId64 "; ", p->committed);
         say_waiting(&d->what, membership_why_lag(p));
-        text_add_text(&d->what, ", those included that a member has taken and holds.");
+        text_add_text(&d->what, ", including any that members have acquired.");
         if (d->facts->watched_ms > 0) {
             text_add_text(&d->what, " (Watched for ");
             duration_add(&d->what, d->facts->watched_ms);
             text_add_text(&d->what, ".)");
         }
-        text_add_format(&d->fix,
-                        "a consumer hangs in the work on a record, does not acknowledge, or "
-                        "releases it again and again; what it holds is free for others when its "
-                        "lock ends (share.record.lock.duration.ms: leat config show group %.*s "
-                        "--all)",
-                        group_size(d), group_name(d));
+        text_add_format(
+            &d->fix,
+            "a consumer is stuck on a record, does not acknowledge it, or keeps releasing it; an "
+            "acquired record becomes available to others when its lock expires "
+            "(share.record.lock.duration.ms: leat config show group %.*s --all)",
+            group_size(d), group_name(d));
         return found(d, GROUP_WHY_NOT_ACKNOWLEDGED, true, p);
     }
     return false;
@@ -411,16 +414,16 @@ static bool has_not_begun(struct deciding *d)
         const struct group_why_partition *p = &d->facts->partitions[i];
         if (!p->shared || !p->exists || p->committed >= 0 || p->end <= p->start || moves(p))
             continue;
-        text_add_text(&d->what, "Nothing was read of ");
+        text_add_text(&d->what, "The group has not read from ");
         say_partition(&d->what, p);
         text_add_format(&d->what,
                         " yet, which has records from offset %" PRId64 " to %" PRId64
-                        ". A new share group begins behind them, unless its "
-                        "share.auto.offset.reset says earliest.",
+                        ". A new share group starts after them, unless its share.auto.offset.reset "
+                        "is earliest.",
                         p->start, p->end);
         text_add_format(&d->fix,
-                        "look whether the consumers poll; to read what is there, stop them, then: "
-                        "leat group seek %.*s %.*s -p %d --to start",
+                        "check that the consumers are polling; to read the existing records, stop "
+                        "them, then: leat group seek %.*s %.*s -p %d --to start",
                         group_size(d), group_name(d), (int)p->topic.size,
                         (const char *)p->topic.data, p->partition);
         return found(d, GROUP_WHY_NOTHING_READ, true, p);
@@ -442,8 +445,9 @@ static bool reads_nothing(struct deciding *d)
 
 static bool is_caught_up(struct deciding *d)
 {
-    text_add_text(&d->what, "Nothing is wrong: the group has read everything that is there. It "
-                            "moves on when somebody writes.");
+    text_add_text(
+        &d->what,
+        "Nothing is wrong: the group has read all available records and is waiting for new ones.");
     return found(d, GROUP_WHY_CAUGHT_UP, false, NULL);
 }
 

@@ -78,7 +78,7 @@ static void test_group_states(void **state)
     b->facts.state = GROUP_WHY_SYNCING;
     decide(b, GROUP_WHY_REBALANCING, "leader");
     b->facts.modern = true;
-    decide(b, GROUP_WHY_REBALANCING, "taken over");
+    decide(b, GROUP_WHY_REBALANCING, "revoking and acquiring");
 }
 
 static void test_no_members(void **state)
@@ -88,10 +88,10 @@ static void test_no_members(void **state)
     b->facts.member_count = 0;
     b->partitions[0].member = b->partitions[1].member = -1;
     b->partitions[1].end = 13;
-    struct group_why_answer answer = decide(b, GROUP_WHY_NO_MEMBERS, "3 records wait");
+    struct group_why_answer answer = decide(b, GROUP_WHY_NO_MEMBERS, "3 records are pending");
     assert_int_equal(answer.lag, 3);
     b->partitions[1].end = 11;
-    decide(b, GROUP_WHY_NO_MEMBERS, "1 record waits");
+    decide(b, GROUP_WHY_NO_MEMBERS, "1 record is pending");
 }
 
 static void test_caught_up(void **state)
@@ -121,14 +121,15 @@ static void test_out_of_range(void **state)
     struct bench *b = bench_of(state);
     b->partitions[0].start = 15;
     b->partitions[0].end = b->partitions[0].stable = 20;
-    struct group_why_answer answer = decide(b, GROUP_WHY_BELOW_START, "the 5 records between");
+    struct group_why_answer answer =
+        decide(b, GROUP_WHY_BELOW_START, "retention deleted 5 records");
     assert_non_null(strstr(answer.fix, "leat group seek billing orders -p 0 --to start"));
     b->partitions[0].committed_later = 20; /* it went on by itself meanwhile */
-    decide(b, GROUP_WHY_MOVING, "It moves");
+    decide(b, GROUP_WHY_MOVING, "is making progress");
     b->partitions[0].committed_later = -2;
     b->partitions[0].start = 0;
     b->partitions[0].end = b->partitions[0].stable = 4;
-    decide(b, GROUP_WHY_BEHIND_END, "behind the log's end 4");
+    decide(b, GROUP_WHY_BEHIND_END, "beyond the log end offset 4");
 }
 
 static void test_assignment(void **state)
@@ -137,7 +138,7 @@ static void test_assignment(void **state)
     b->partitions[1].member = -1;
     decide(b, GROUP_WHY_CAUGHT_UP, "Nothing"); /* nothing waits there */
     b->partitions[1].end = b->partitions[1].stable = 12;
-    decide(b, GROUP_WHY_NOT_ASSIGNED, "2 records wait");
+    decide(b, GROUP_WHY_NOT_ASSIGNED, "2 records are pending");
     b->partitions[1].subscribed = false;
     decide(b, GROUP_WHY_NOT_SUBSCRIBED, "any more");
     b->partitions[0].end = b->partitions[0].stable = 12; /* what the members read comes first */
@@ -166,7 +167,7 @@ static void test_marks_are_no_records(void **state)
 {
     struct bench *b = bench_of(state);
     b->partitions[0].end = b->partitions[0].stable = 12;
-    decide(b, GROUP_WHY_NOT_COMMITTING, "2 records wait");
+    decide(b, GROUP_WHY_NOT_COMMITTING, "2 records are pending");
     b->partitions[0].barren = true; /* the marks of transactions that ended */
     struct group_why_answer answer = decide(b, GROUP_WHY_CAUGHT_UP, "Nothing");
     assert_int_equal(answer.lag, 0);
@@ -179,7 +180,7 @@ static void test_slow_members(void **state)
     struct bench *b = bench_of(state);
     b->partitions[1].end = b->partitions[1].stable = 14;
     struct group_why_answer answer =
-        decide(b, GROUP_WHY_NOT_COMMITTING, "stays at 10; 4 records wait");
+        decide(b, GROUP_WHY_NOT_COMMITTING, "stays at 10; 4 records are pending");
     assert_ptr_equal(answer.member, &b->members[1]);
     b->facts.watched_ms = 3000;
     b->partitions[0].committed_later = 10;
@@ -198,7 +199,7 @@ static void test_the_first_reason_wins(void **state)
     b->partitions[1].leader = -1; /* and a partition is offline */
     decide(b, GROUP_WHY_OFFLINE, "offline");
     b->facts.state = GROUP_WHY_JOINING;
-    decide(b, GROUP_WHY_REBALANCING, "join again");
+    decide(b, GROUP_WHY_REBALANCING, "its members to rejoin");
     b->facts.state = GROUP_WHY_EMPTY;
     b->facts.member_count = 0;
     decide(b, GROUP_WHY_NO_MEMBERS, "no members");
@@ -232,7 +233,7 @@ static struct bench *share_of(void **state)
 static void test_share_groups(void **state)
 {
     struct bench *b = share_of(state);
-    struct group_why_answer answer = decide(b, GROUP_WHY_NOT_ACKNOWLEDGED, "3 records wait");
+    struct group_why_answer answer = decide(b, GROUP_WHY_NOT_ACKNOWLEDGED, "3 records are pending");
     assert_ptr_equal(answer.partition, &b->partitions[1]);
     assert_int_equal(answer.lag, 3);
     b->partitions[1].stable = 10; /* read_committed */
@@ -242,10 +243,10 @@ static void test_share_groups(void **state)
     b->partitions[1].told_lag_later = 7; /* more was written */
     decide(b, GROUP_WHY_OPEN_TRANSACTION, "producer 4");
     b->partitions[1].told_lag_later = 2; /* one between was accepted */
-    decide(b, GROUP_WHY_MOVING, "1 partition went on");
+    decide(b, GROUP_WHY_MOVING, "1 partition advanced");
     b->facts.member_count = 0;
     b->facts.state = GROUP_WHY_EMPTY;
-    answer = decide(b, GROUP_WHY_NO_MEMBERS, "3 records wait");
+    answer = decide(b, GROUP_WHY_NO_MEMBERS, "3 records are pending");
     assert_non_null(strstr(answer.fix, "a share consumer"));
 }
 

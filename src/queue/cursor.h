@@ -102,10 +102,10 @@ struct cursor_ack {
  * deadline_ms is for RENEW. ERR_NO_MEMORY: unchanged. */
 NODISCARD enum err queue_cursor_acknowledge(struct cursor *cursor, const struct cursor_ack *acks,
                                             size_t count, int64_t deadline_ms);
-/* Releases all locks of a client that is gone. Counts as a delivery, because a record may have
- * crashed the reader. KAFKA-19972. True: there were locks. */
+/* Releases all locks of a disconnected client. This counts as a delivery, because a record may have
+ * crashed the reader (KAFKA-19972). Returns true if there were locks. */
 bool queue_cursor_release(struct cursor *cursor, uint64_t owner);
-/* Releases locks with a deadline up to now_ms. True: there were some. */
+/* Releases the locks with a deadline up to now_ms. Returns true if there were any. */
 bool queue_cursor_expire(struct cursor *cursor, int64_t now_ms);
 /* Number of finished offsets at or after start. */
 int64_t queue_cursor_over(const struct cursor *cursor);

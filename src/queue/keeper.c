@@ -1,9 +1,9 @@
-// Coordinates the state of share groups for the brokers of a cluster, which lead the partitions.
+// The share coordinator of a cluster: stores share group state for the partition leaders.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A state lies in the partition of __share_group_state that its key names, and is here as long as
-// this node leads that partition. Memory runs ahead of the log: a change that could not be written
-// goes with the next record of its key, and who asked for it was told to ask again.
+// Each state is stored in the partition of __share_group_state that its key selects, and is kept in
+// memory while this node leads that partition. Memory runs ahead of the log: a change that could
+// not be written is included in the next record of its key, and its caller gets a retriable error.
 #include <stdlib.h>
 
 #include "broker/cluster.h"
@@ -47,7 +47,7 @@ static void cursor_begin(struct share_kept_partition *partition, struct kept_sta
     state->head.start = start;
 }
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct kept_state *state_new(struct share_kept_partition *partition, struct slice key,
                                     const struct share_record_key *of)
 {
@@ -60,7 +60,7 @@ static struct kept_state *state_new(struct share_kept_partition *partition, stru
         memcpy(state + 1, key.data, key.size);
         state->key = slice_make(state + 1, key.size);
         state->of = *of;
-        state->of.group_id = slice_make(state + 1, of->group_id.size); /* the key begins with it */
+        state->of.group_id = slice_make(state + 1, of->group_id.size); /* a prefix of the key */
         state->head = (struct share_record_head){.snapshot_epoch = -1};
         cursor_begin(partition, state, -1);
         if (map_put(&partition->by_key, state->key, state, NULL)) {
@@ -141,7 +141,7 @@ static void lost(struct statelog_partition *base)
 
 static const struct statelog_ops keeper_ops = {
     .topic = SHARE_TOPIC,
-    .what = "the state of share groups",
+    .what = "share group state",
     .segment_bytes = SHARE_SEGMENT_SIZE,
     .partition_size = sizeof(struct share_kept_partition),
     .init = partition_init,
@@ -195,7 +195,8 @@ static void written(struct broker_call *call)
     broker_call_finish(core, &keep->call, call->err);
 }
 
-/* state NULL: it is over. The answer waits for the record. */
+/* Writes a snapshot, or a tombstone if state is NULL. The call completes when the record is
+ * durable. */
 static void keep_write(struct share_keep *keep, struct kept_state *state)
 {
     struct core *core = shares_of(keep->partition)->core;
@@ -223,9 +224,9 @@ static void keep_write(struct share_keep *keep, struct kept_state *state)
     codec_output_deinit(&value);
 }
 
-/* --- questions -------------------------------------------------------------------------------- */
+/* --- requests --------------------------------------------------------------------------------- */
 
-/* Each: ERR_OK and *out_is_write: the state has changed. */
+/* The state must be written after each successful request, unless *out_is_write is cleared. */
 
 static enum err initialize(struct share_kept_partition *partition, struct kept_state *state,
                            const struct cluster_share *share)

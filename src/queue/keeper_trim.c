@@ -1,10 +1,10 @@
-// Writes the kept states of share groups again when their log is long, and lets it begin there.
+// Rewrites the live share group state when its log has grown large, and trims the older records.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster.h"
 #include "queue/share_state.h"
 #include "statelog/batch.h"
 
-/* A log is trimmed when it has this size, and this multiple of what was written again last time. */
+/* A log is trimmed when it reaches this size and this multiple of its size after the last trim. */
 #define TRIM_SIZE_MIN   (UINT64_C(8) << 20)
 #define TRIM_FACTOR     4
 #define BATCH_SIZE_GOAL ((size_t)64 << 10)
@@ -26,7 +26,7 @@ static void trim_done(struct broker_call *call)
     queue_keeper_ended(partition);
 }
 
-/* All that counts lies behind the offset. */
+/* Trims the log: all live state has been rewritten at or after trim.offset. */
 static void trim_cut(struct share_kept_partition *partition)
 {
     struct core *core = partition->base.statelog->core;
@@ -52,7 +52,7 @@ static void batch_written(struct broker_call *call)
     if (partition->trim.offset < 0)
         partition->trim.offset = batch->append.base_offset;
     if (err)
-        trim_end(partition); /* tried again when the log has grown */
+        trim_end(partition); /* retried when the log has grown */
     else if (!partition->is_leaving)
         trim_next(partition);
     queue_keeper_written(partition, &batch->append);
@@ -70,7 +70,7 @@ static enum err state_add(struct statelog_batch *batch, const struct kept_state 
     return err ? err : statelog_batch_add(batch, false);
 }
 
-/* States of topics that are gone go with the old log. */
+/* The state of deleted topics is not rewritten, so it is dropped with the old log. */
 static enum err batch_fill(struct share_kept_partition *partition, struct statelog_batch *batch)
 {
     struct core *core = partition->base.statelog->core;
@@ -108,7 +108,7 @@ static void trim_next(struct share_kept_partition *partition)
     if (err)
         trim_end(partition);
     else
-        trim_cut(partition); /* the last ones were gone */
+        trim_cut(partition); /* the remaining states belonged to deleted topics */
 }
 
 void queue_keeper_trim(struct share_kept_partition *partition)

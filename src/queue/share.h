@@ -109,7 +109,7 @@ struct share_start {
     struct share_start_call *call;
     struct broker_offset_find find;
     struct broker_partition_state state;
-    int64_t over; /* records behind start that are over */
+    int64_t over; /* finished records after start */
 };
 
 /* Describes the parts (start and lag are out), or sets their start; a negative start deletes it.
@@ -141,13 +141,14 @@ struct share_forget {
 };
 void queue_share_forget(struct core *core, struct share_forget *forget);
 
-/* --- For brokers of a cluster: the state of share groups that this node coordinates --- */
+/* --- For brokers of a cluster: the share state that this node coordinates --- */
 
 struct share_keep {
-    struct broker_call call; /* err: as cluster/shares.h says; also NOT_FOUND (no such partition),
-                                MOVED, LOADING, and the errors of an append */
-    struct cluster_share *share; /* the question; its done is not called */
-    struct arena arena;          /* for the answer; owned by the caller */
+    /* err: see cluster/shares.h; also NOT_FOUND (no such partition), MOVED, LOADING, and the errors
+     * of an append */
+    struct broker_call call;
+    struct cluster_share *share; /* the request; its done callback is not called */
+    struct arena arena;          /* for the response; owned by the caller */
     /* private to the broker */
     struct broker_append append;
     struct share_kept_partition *partition;

@@ -1,8 +1,8 @@
-// Acknowledges records of share groups: checked, in force at once, answered when durable.
+// Acknowledgements of share groups: validated, applied at once, and answered when durable.
 // SPDX-License-Identifier: Apache-2.0
 #include "queue/share_state.h"
 
-/* In order, each offset once, and locked by this member. */
+/* The ranges must be ascending, must not overlap, and must be locked by this member. */
 static enum err acks_check(const struct share_call *call, const struct share_call_part *part)
 {
     int64_t next = 0;
@@ -23,7 +23,7 @@ static enum err acks_check(const struct share_call *call, const struct share_cal
         next = ack->next;
     }
     if (part->ack_count > 0 && next > part->cursor->cursor.end)
-        return ERR_INVALID; /* nobody has seen that yet */
+        return ERR_INVALID; /* these offsets were never delivered */
     for (size_t i = 0; i < part->ack_count; i++)
         if (!queue_cursor_holds(&part->cursor->cursor, call->session->owner, part->acks[i].first,
                                 part->acks[i].next))
@@ -40,8 +40,8 @@ static void ack_written(struct share_wait *wait, enum err err)
         queue_share_fetch_go(part->call);
 }
 
-/* Whether anything beyond start, where the cursor was before, became something else than held for
- * longer: locks are not written down. */
+/* Whether an acknowledgement beyond start, the cursor's previous position, does more than renew a
+ * lock. Locks are not persisted. */
 static bool is_change(const struct share_call_part *part, int64_t start)
 {
     for (size_t i = 0; i < part->ack_count; i++)

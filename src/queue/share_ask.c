@@ -1,16 +1,16 @@
-// Asks the coordinator of a share group's state, this node or another, until it answers.
+// Sends a request to the share coordinator, on this node or another, and retries until it responds.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster.h"
 #include "queue/share_state.h"
 
 #define NS_PER_MS   UINT64_C(1000000)
-#define ASK_MS      30000 /* a broker that is gone is missed long before */
+#define ASK_MS      30000 /* a dead broker is detected much sooner */
 #define PAUSE_MS    50
 #define PAUSE_STEPS 10 /* up to half a second */
 
 static void ask_go(struct share_ask *ask);
 
-/* The answer lies in the arena, and who hears it may ask again, or free ask. */
+/* The response is in the arena, and the callback may reuse or free the request. */
 static void ask_end(struct share_ask *ask)
 {
     struct arena arena = ask->here.arena;
@@ -19,7 +19,7 @@ static void ask_end(struct share_ask *ask)
     arena_deinit(&arena);
 }
 
-/* Whatever may be better after a while is asked again. */
+/* Retries after any error that may be transient. */
 static void ask_answered(struct share_ask *ask)
 {
     struct core *core = ask->shares->core;
@@ -54,7 +54,7 @@ static void ask_timer(struct core *core, struct core_timer *timer)
     ask_go(CONTAINER_OF(timer, struct share_ask, timer));
 }
 
-/* Whether this node leads the partition that has the state. */
+/* Whether this node leads the __share_group_state partition that holds the state. */
 static bool is_here(struct share_ask *ask)
 {
     const struct broker_topic *topic =

@@ -1,11 +1,11 @@
-// Begins the state of partitions that a share group is to read, with the coordinators of the state.
+// Initialises, through the share coordinators, the state of partitions that a group will read.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
 #include "group/share.h"
 #include "queue/share_state.h"
 
-#define NO_START (-1) /* the leader of the partition looks for it */
+#define NO_START (-1) /* the partition leader looks up the start offset */
 
 struct beginning;
 
@@ -14,15 +14,15 @@ struct begin_part {
     struct beginning *beginning;
 };
 
-/* For one group, which begins no others meanwhile. */
+/* An initialisation in flight. A group has at most one at a time. */
 struct beginning {
     struct list node; /* in shares.beginnings */
     struct shares *shares;
-    struct slice group_id;    /* its bytes follow begun */
-    size_t size;              /* charged */
-    size_t count;             /* of parts */
-    size_t pending;           /* of these */
-    struct group_part *begun; /* follow parts */
+    struct slice group_id;    /* its bytes follow the two arrays */
+    size_t size;              /* charged to the budget */
+    size_t count;             /* number of parts */
+    size_t pending;           /* parts still in flight */
+    struct group_part *begun; /* initialised partitions; the array follows parts */
     size_t begun_count;
     struct begin_part parts[];
 };
@@ -44,7 +44,7 @@ static void part_done(struct share_ask *ask)
             (struct group_part){share->topic_id, share->partition};
     else if (share->err != ERR_MOVED)
         log_warn(core_logger(core), "broker",
-                 "cannot begin the state of a share group: %s group=%.*s partition=%d",
+                 "cannot initialize share group state: %s group=%.*s partition=%d",
                  err_text(share->err), (int)MIN(share->group_id.size, (size_t)200),
                  (const char *)share->group_id.data, share->partition);
     if (--beginning->pending > 0)
@@ -54,8 +54,8 @@ static void part_done(struct share_ask *ask)
     beginning_free(beginning);
 }
 
-/* The next coordinator of the group begins what is left: what comes late would take back what was
- * acknowledged since. */
+/* Stops retrying once the group has moved; its next coordinator initialises the rest. A late
+ * request would undo acknowledgements made since. */
 static bool is_wanted(const struct share_ask *ask)
 {
     return group_coordinator_find(ask->shares->core, ask->share.group_id) != NULL;

@@ -270,7 +270,7 @@ static void loaded_all(struct statelog *log, enum err err)
 }
 
 static const struct statelog_ops log_ops = {.topic = SHARE_TOPIC,
-                                            .what = "the state of share groups",
+                                            .what = "share group state",
                                             .segment_bytes = SHARE_SEGMENT_SIZE,
                                             .partition_size = sizeof(struct statelog_partition),
                                             .record = load_record,

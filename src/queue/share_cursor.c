@@ -244,8 +244,8 @@ static void cursor_void(struct share_cursor *cursor, enum err err)
     struct slice value = slice_make(cursor->durable.data, cursor->durable.size);
     if (err != ERR_CLOSED) /* the server stops: who asked is told */
         log_warn(core_logger(cursor->group->shares->core), "broker",
-                 "cannot write the state of a share group: %s group=%.*s",
-                 broker_append_internal_text(err), (int)MIN(cursor->group->id.size, (size_t)200),
+                 "cannot write share group state: %s group=%.*s", broker_append_internal_text(err),
+                 (int)MIN(cursor->group->id.size, (size_t)200),
                  (const char *)cursor->group->id.data);
     cursor->is_dirty = false;
     cursor->is_ready = false;

@@ -2,17 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Key:   i16 kind | i16 size, group id | 16 bytes topic id | i32 partition
-// Kind 0, a snapshot. Value: i16 0 | i32 snapshot epoch | i32 state epoch | i32 leader epoch | i64
-// start |
-//   i64 created ms | i64 written ms | varint runs + 1 | runs | tags
-// Tag 0: i32 offsets from start on that are over (KIP-1226)
-// Kind 1, an update of the snapshot before. Value: i16 0 | i32 snapshot epoch | i32 leader epoch |
-//   i64 start or -1 | varint runs + 1 | runs | tags
+// Kind 0, a snapshot. Value: i16 0 | i32 snapshot epoch | i32 state epoch | i32 leader epoch |
+//   i64 start | i64 created ms | i64 written ms | varint runs + 1 | runs | tags
+// Tag 0: i32 number of finished offsets at or after start (KIP-1226)
+// Kind 1, an update to the preceding snapshot. Value: i16 0 | i32 snapshot epoch |
+//   i32 leader epoch | i64 start or -1 | varint runs + 1 | runs | tags
 // Run:   i64 first | i64 last | i8 state | i16 deliveries | varint 0 (no tags)
 //
-// Every record that is written here is a snapshot: the newest of each key is all there is to know,
-// as compaction keeps it. Kafka's brokers write updates, too. What is locked is written as free: a
-// lock does not outlive the server.
+// Leat writes only snapshots, so the newest record of each key, which compaction keeps, holds the
+// whole state. Kafka brokers also write updates. Locked offsets are written as free: locks do not
+// survive a restart.
 #include "base/endian.h"
 #include "queue/share_state.h"
 #include "record/form.h"
@@ -36,13 +35,14 @@ static int8_t state_stored(const struct cursor_run *run)
     return run->state == CURSOR_LOCKED ? CURSOR_FREE : (int8_t)run->state;
 }
 
-/* What is held was not delivered in vain yet: a restart fails nobody. */
+/* A delivery that is still locked is not counted, so that a restart does not count as a failed
+ * attempt. */
 static int16_t count_stored(const struct cursor_run *run)
 {
     return (int16_t)(run->state == CURSOR_LOCKED ? run->count - 1 : run->count);
 }
 
-/* The index of the run after those that are written as one with the run at first. */
+/* Returns the index after the last run that is stored merged with the run at first. */
 static size_t run_end(const struct cursor *cursor, size_t first)
 {
     const struct cursor_run *runs = cursor->runs;

@@ -1,8 +1,8 @@
-// Cursors of a cluster's partitions that this node leads: their state is with its coordinator.
+// Cursors of the cluster partitions that this node leads; the share coordinator stores their state.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A cursor reads the state when it is first used, and writes all of it after each change. When a
-// write may have failed, or another node has led the partition, the cursor begins anew by reading.
+// A cursor reads its state on first use, and writes all of it after each change. If a write may
+// have failed, or another node has led the partition meanwhile, the cursor reads its state again.
 #include <stdlib.h>
 
 #include "broker/cluster.h"
@@ -11,9 +11,9 @@
 struct share_remote {
     struct share_cursor *cursor;
     struct share_ask ask;
-    struct cluster_share_run *runs; /* in the question */
+    struct cluster_share_run *runs; /* buffer for the write request */
     size_t run_room;
-    int32_t leader_epoch; /* under which the state was read */
+    int32_t leader_epoch; /* leader epoch in which the state was read */
     bool is_asking;
 };
 

@@ -27,13 +27,13 @@ struct share_cursor {
     bool is_ready;          /* start is known and durable */
     bool is_starting;       /* the start offset is being looked up */
     bool is_overtaken;      /* while is_starting: the lookup's result is obsolete */
-    bool is_erased;         /* the state in force is "no state" */
+    bool is_erased;         /* the current state is "no state" */
     bool is_read_committed; /* reads with isolation level read_committed */
     struct broker_offset_find find;
     int32_t state_epoch;
     int32_t snapshot_epoch;
-    struct share_remote *remote; /* at a member of a cluster, once its state was asked for */
-    /* writing: one record with the state in force at a time */
+    struct share_remote *remote; /* in a cluster, once its state was requested */
+    /* writing: one record at a time, with the current state */
     bool is_dirty;
     bool is_writing;
     struct broker_append append;
@@ -42,7 +42,7 @@ struct share_cursor {
     struct codec_output durable; /* value of the newest durable record; empty: none */
     struct codec_output writing;
     /* reading */
-    struct share_call_part *reader; /* whose read is in flight */
+    struct share_call_part *reader; /* the call whose read is in flight */
     struct list waiters;            /* of share_call_part.waiting */
     struct broker_watch watch;
     bool is_missed;           /* while reader is set: another call must retry afterwards */
@@ -94,7 +94,7 @@ struct share_group {
 
 struct shares {
     struct core *core;
-    bool is_member; /* of a cluster: a cursor's state is with its coordinator, not in log */
+    bool is_member; /* in a cluster: the share coordinator stores the cursor state, not log */
     struct broker_topic_listener topic_listener;
     struct budget *budget;
     struct map by_id;
@@ -102,7 +102,7 @@ struct shares {
     uint64_t owner_last;
     size_t session_count;
     struct statelog log;
-    struct statelog kept;    /* keeper.c: what this node coordinates for the cluster */
+    struct statelog kept;    /* keeper.c: the state that this node coordinates */
     struct core_timer sweep; /* after topics were deleted */
     struct list untidy;      /* of share_group.untidy_node: groups to be cleaned up */
     struct core_task tidying;
@@ -120,7 +120,7 @@ struct share_record_key {
     struct slice group_id;
     struct uuid topic_id;
     int32_t index;
-    bool is_update; /* of the snapshot before */
+    bool is_update; /* an update to the preceding snapshot */
 };
 struct share_record_head {
     int32_t snapshot_epoch;
@@ -136,10 +136,10 @@ struct shares *queue_share_coordinator(struct core *core);
 bool queue_share_coordinator_enter(struct core *core, struct broker_call *call);
 struct share_group *queue_share_coordinator_group(struct shares *shares, struct slice id,
                                                   bool create);
-/* A topic as Kafka clients see it. NULL: there is none. */
+/* Returns the topic as Kafka clients see it, or NULL if it does not exist. */
 const struct broker_topic *queue_share_coordinator_topic(const struct shares *shares,
                                                          const struct uuid *id);
-/* Why the topic (may be NULL) has no such partition here: MOVED, NOT_FOUND. */
+/* Returns why the topic (may be NULL) has no such partition here: ERR_MOVED or ERR_NOT_FOUND. */
 enum err queue_share_coordinator_absence(const struct broker_topic *topic, int32_t index);
 /* Schedules the release of unused memory for this turn or the next. Never runs inside the call. */
 void queue_share_coordinator_tidy(struct share_group *group);
@@ -152,7 +152,7 @@ enum err queue_share_cursor_revive(struct share_cursor *cursor);
 /* NULL: no such cursor. */
 struct share_cursor *queue_share_cursor_find(const struct share_group *group,
                                              const struct uuid *topic_id, int32_t index);
-/* Finds or makes the cursor. NULL: out of memory. */
+/* Finds or creates the cursor. Returns NULL if out of memory. */
 struct share_cursor *queue_share_cursor_get(struct share_group *group, const struct uuid *topic_id,
                                             int32_t index);
 void queue_share_cursor_free(struct share_cursor *cursor);
@@ -173,19 +173,19 @@ void queue_share_cursor_settle(struct share_cursor *cursor);
 /* While calls wait at the cursor's end: watches for new records. */
 void queue_share_cursor_watch(struct share_cursor *cursor);
 
-/* All who wait for records of the cursor are answered: their clients ask again. */
+/* Completes all calls that wait for the cursor's records; their clients will retry. */
 void queue_share_cursor_fail(struct share_cursor *cursor, enum err err);
-/* The state that was sent is durable, or (err) is not known to be. */
+/* Call when the state that was sent is durable, or with err if the outcome is unknown. */
 void queue_share_cursor_written(struct share_cursor *cursor, enum err err);
-/* Forgets all state and locks, without a record. */
+/* Discards all state and locks without writing a record. */
 void queue_share_cursor_clear(struct share_cursor *cursor, int64_t start);
 
-/* --- share_ask.c: at a member of a cluster --- */
-/* A question to the coordinator of a share group's state, which may be this node. */
+/* --- share_ask.c: used in a cluster --- */
+/* A request to the share coordinator, which may be this node. */
 struct share_ask {
-    struct cluster_share share; /* but done; err, out: AGAIN after half a minute of trying */
-    void (*done)(struct share_ask *ask); /* once, never inside the call */
-    /* NULL, or whether to ask once more; else err is MOVED. */
+    struct cluster_share share; /* its done is unused; err is AGAIN after 30 seconds of retries */
+    void (*done)(struct share_ask *ask); /* called once, never inside the call */
+    /* Optional: whether to retry. If it returns false, err is MOVED. */
     bool (*is_wanted)(const struct share_ask *ask);
     /* private */
     struct shares *shares;
@@ -195,18 +195,19 @@ struct share_ask {
     unsigned tries;
 };
 void queue_share_ask(struct shares *shares, struct share_ask *ask);
-/* After the reactor has stopped. */
+/* Call after the reactor has stopped. */
 void queue_share_ask_forget(struct share_ask *ask);
 
-/* --- share_begin.c: for groups that this node coordinates at a member of a cluster --- */
+/* --- share_begin.c: for groups that this node coordinates in a cluster --- */
 /* group_above.begin */
 enum err queue_share_begin(struct core *core, struct slice group_id, int32_t epoch,
                            const struct group_part *parts, size_t count);
 void queue_share_begin_close(struct shares *shares);
 
-/* --- share_remote.c: cursors at a member of a cluster --- */
-/* Before cursor.topic becomes topic: if this node has not led the partition all the time, the state
- * is forgotten. False: something of the time before is under way. */
+/* --- share_remote.c: cursors in a cluster --- */
+/* Call before replacing cursor.topic with topic. Discards the state if this node has not led the
+ * partition continuously. Returns false if an operation from the earlier leadership is still in
+ * flight. */
 bool queue_share_remote_follow(struct share_cursor *cursor, const struct broker_topic *topic);
 /* Reads the state, or looks up the start offset. */
 void queue_share_remote_begin(struct share_cursor *cursor);
@@ -227,15 +228,15 @@ struct share_kept_partition {
     struct statelog_partition base;
     struct map by_key;
     struct list states;
-    size_t pending; /* calls of the log on their way */
+    size_t pending; /* log operations in flight */
     bool is_leaving;
     uint64_t log_size;
     struct {
         bool is_on;
-        struct list todo;   /* of kept_state.node: to be written again */
-        uint64_t log_size;  /* before it began */
-        uint64_t kept_size; /* after the last one */
-        int64_t offset;     /* where the log is to begin; -1: not known yet */
+        struct list todo;   /* of kept_state.node: still to be rewritten */
+        uint64_t log_size;  /* log size when the trim started */
+        uint64_t kept_size; /* log size after the last trim */
+        int64_t offset;     /* new log start offset; -1: not known yet */
         struct broker_trim call;
     } trim;
 };
@@ -243,13 +244,13 @@ struct share_kept_partition {
 void queue_keeper_open(struct shares *shares);
 void queue_keeper_close(struct shares *shares);
 void queue_keeper_free(struct share_kept_partition *partition, struct kept_state *state);
-/* A record that was counted in pending. */
+/* Completes an append that was counted in pending. */
 void queue_keeper_written(struct share_kept_partition *partition, struct broker_append *append);
 void queue_keeper_ended(struct share_kept_partition *partition);
 
 /* --- keeper_trim.c --- */
-/* Begins the log anew if it is long: no cleaner does, since updates by Kafka's brokers count beside
- * the snapshot before them. */
+/* Rewrites and trims the log if it is large. Compaction cannot do this, because the updates that
+ * Kafka brokers write apply on top of the preceding snapshot. */
 void queue_keeper_trim(struct share_kept_partition *partition);
 
 /* --- share_acknowledge.c --- */
@@ -282,12 +283,14 @@ NODISCARD enum err queue_share_record_value(struct codec_output *out,
 NODISCARD enum err queue_share_record_state(struct codec_output *out,
                                             const struct share_record_head *head,
                                             const struct cursor *cursor, int64_t wall_ms);
-/* Runs with deliveries; there is room for all runs of the cursor. Returns their number. */
+/* Exports the runs that have deliveries, and returns their number. out must have room for all runs
+ * of the cursor. */
 size_t queue_share_record_runs(const struct cursor *cursor, struct cluster_share_run *out);
-/* The reverse; queue_cursor_restored() follows. Errors of queue_cursor_restore(). */
+/* Imports runs; call queue_cursor_restored() afterwards. Returns the errors of
+ * queue_cursor_restore(). */
 NODISCARD enum err queue_share_record_take_runs(struct cursor *cursor,
                                                 const struct cluster_share_run *runs, size_t count);
-/* Reads a snapshot into an empty cursor, or an update into one that has the state before it. */
+/* Read a snapshot into an empty cursor, or an update into a cursor that has the preceding state. */
 NODISCARD enum err queue_share_record_read_state(struct slice bytes, struct share_record_head *head,
                                                  struct cursor *out);
 NODISCARD enum err queue_share_record_read_update(struct slice bytes,

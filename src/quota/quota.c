@@ -1,4 +1,4 @@
-// Quota rules: checked, made durable, and spread to every core.
+// Validates quota rules, makes them durable, and distributes them to every core.
 // SPDX-License-Identifier: Apache-2.0
 #include "quota/quota.h"
 
@@ -11,7 +11,7 @@
 struct quota_kind {
     const char *name;
     bool of_address;
-    bool whole; /* no fractions */
+    bool whole; /* the limit must be an integer */
     double max;
 };
 
@@ -56,9 +56,9 @@ bool quota_part_find(struct slice name, enum quota_part *out)
     return false;
 }
 
-/* --- what may be a rule ----------------------------------------------------------------------- */
+/* --- validation ------------------------------------------------------------------------------- */
 
-/* An address in the one way of writing it that connections are compared with. */
+/* Whether the string is an IP address in the canonical form used to match connections. */
 static bool address_is_plain(struct slice text)
 {
     char copy[INET6_ADDRSTRLEN];
@@ -90,12 +90,12 @@ static enum err entity_check(const struct quota_entity *entity, struct diag *dia
         if (!has[i] || !name.data)
             continue;
         if (name.size == 0 || name.size > QUOTA_NAME_SIZE_MAX) {
-            diag_set(diag, "The name of a %s has 1 to %d bytes", quota_parts[i],
+            diag_set(diag, "A %s name must be 1 to %d bytes long", quota_parts[i],
                      QUOTA_NAME_SIZE_MAX);
             return ERR_INVALID;
         }
         if (i == QUOTA_ADDRESS && !address_is_plain(name)) {
-            diag_set(diag, "%.*s is not a valid IP (names of hosts are not looked up)",
+            diag_set(diag, "%.*s is not a valid IP (host names are not resolved)",
                      (int)MIN(name.size, (size_t)64), (const char *)name.data);
             return ERR_INVALID;
         }

@@ -52,7 +52,7 @@ struct quota_change {
 /* ERR_INVALID with a message: invalid entity, a key not valid for the entity, an invalid limit. */
 NODISCARD enum err quota_check(const struct quota_change *change, struct diag *diag);
 
-/* Applies all changes or none; each must have passed quota_check(). Done when durable and in force
+/* Applies all changes or none; each must have passed quota_check(). Done when durable and in effect
  * on every core. ERR_LIMIT: too many rules. */
 struct quota_alter {
     struct broker_call call;
@@ -61,12 +61,11 @@ struct quota_alter {
 };
 void quota_alter(struct core *core, struct quota_alter *alter);
 
-/* At a member of a cluster, on core 0: replaces the rules in memory with the cluster's. Each change
- * sets limits and has passed quota_check(); the changes of one entity are adjacent. ERR_NO_MEMORY.
- */
+/* In a cluster, on core 0: replaces the rules in memory with the cluster's. Each change sets limits
+ * and has passed quota_check(); the changes of one entity are adjacent. ERR_NO_MEMORY. */
 NODISCARD enum err quota_adopt(struct core *core, const struct quota_change *changes, size_t count);
 
-/* The rules in force, in no particular order; start with 0. Valid for this turn. */
+/* Iterates over the current rules, in no particular order; start with 0. Valid for this turn. */
 const struct quota_rule *quota_next(struct core *core, size_t *position);
 
 /* --- Enforcement: on the connection's core; times are core_now_ns() --- */
@@ -91,8 +90,9 @@ struct quota_client {
 /* Call before the connection closes or leaves the core. */
 void quota_client_deinit(struct core *core, struct quota_client *client);
 struct quota_who {
-    struct slice account; /* broker_account.ids: what rules of the account have before each name,
-                             and as the name of the default; null: $G */
+    /* broker_account.ids: the prefix of the names in the account's rules, and the name of its
+     * default rule; null: $G */
+    struct slice account;
     struct slice user;
     struct slice id;
 };
@@ -112,6 +112,6 @@ uint64_t quota_client_burst(struct core *core, const struct quota_client *client
 /* Draws count changes from the client's bucket; strict: refuses while the bucket is overdrawn. */
 uint64_t quota_client_change(struct core *core, struct quota_client *client, uint64_t count,
                              bool strict, bool *out_refused);
-/* Counts a connection from this address. 0: allowed; else refused, to be closed after so many
- * milliseconds. */
+/* Counts a connection from this address. Returns 0 if it is allowed, or else the milliseconds after
+ * which to close it. */
 uint64_t quota_connect(struct core *core, struct slice address);

@@ -6,7 +6,7 @@
 #include "quota/meter.h"
 #include "quota/quota.h"
 
-/* An entity in bytes, see facts.c. */
+/* Maximum size of an encoded entity; see facts.c. */
 #define QUOTA_KEY_SIZE_MAX (3 * (2 + 2 + QUOTA_NAME_SIZE_MAX))
 
 /* An entry of the rules table; its flags are face.set. */
@@ -24,7 +24,7 @@ struct quota_core {
 
 /* --- quota_table.c --- */
 extern const struct broker_table_kind quota_table;
-/* Makes an entry without limits. NULL: out of memory. */
+/* Creates an entry without limits. Returns NULL if out of memory. */
 struct quota_entry *quota_table_entry_new(struct core *core, struct slice key);
 /* NULL: no such rule. */
 const struct quota_entry *quota_table_entry_find(const struct core *core,
@@ -58,7 +58,7 @@ struct quota_windows quota_local_windows(struct core *core);
 /* NULL: out of memory. */
 struct quota_local *quota_local_get(struct core *core, struct slice key);
 void quota_local_core_init(struct quota_core *here);
-/* After the reactor has stopped. */
+/* Call after the reactor has stopped. */
 void quota_local_free_all(struct core *core);
 
 /* --- quota.c --- */

@@ -1,4 +1,4 @@
-// The table of quota rules: its entries, and how they lie in the catalogue.
+// The table of quota rules: its entries and their encoding in the catalogue.
 // SPDX-License-Identifier: Apache-2.0
 #include "quota/state.h"
 

@@ -76,7 +76,7 @@ static enum err list_change(struct telemetry_work *work, enum telemetry_setting 
     if (next.failed)
         err = ERR_NO_MEMORY;
     if (!err && next.size > CONFIG_TEXT_SIZE_MAX) {
-        diag_set(diag, "a list of more than %d bytes", CONFIG_TEXT_SIZE_MAX);
+        diag_set(diag, "the list is longer than %d bytes", CONFIG_TEXT_SIZE_MAX);
         err = ERR_INVALID;
     }
     if (!err && setting == TELEMETRY_MATCH)
@@ -123,7 +123,8 @@ static enum err rule_change(struct telemetry_work *work, const struct broker_set
     bool is_number = change->op == BROKER_SETTING_SET && text_parse_i64(change->value, &number);
     if (!is_number || number < INTERVAL_MS_MIN || number > INTERVAL_MS_MAX) {
         work->alter->is_misasked = is_number;
-        diag_set(diag, "interval.ms is a number of %d to %d", INTERVAL_MS_MIN, INTERVAL_MS_MAX);
+        diag_set(diag, "interval.ms must be a number from %d to %d", INTERVAL_MS_MIN,
+                 INTERVAL_MS_MAX);
         return ERR_INVALID;
     }
     work->rule.interval_ms = (int32_t)number;
@@ -145,7 +146,7 @@ static enum err alter_prepare(struct broker_table_change *change, struct broker_
     const struct telemetry_entry *now = broker_table_change_find(change, alter->name);
     struct telemetry_work work = {.alter = alter};
     if (alter->name.size == 0 || alter->name.size > TELEMETRY_NAME_SIZE_MAX) {
-        diag_set(&call->diag, "The name of a subscription has 1 to %d bytes",
+        diag_set(&call->diag, "A subscription name must be 1 to %d bytes long",
                  TELEMETRY_NAME_SIZE_MAX);
         return ERR_INVALID;
     }

@@ -49,14 +49,14 @@ static size_t class_read(struct slice text, size_t at, struct pattern *pattern, 
     for (; at < text.size && (text.data[at] != ']' || at == start); at++) {
         uint8_t first = text.data[at];
         if (first == '\\' || first == '[' || first == '&')
-            pattern->fault = "a class has plain characters and ranges only";
+            pattern->fault = "a character class may contain only plain characters and ranges";
         bool is_range = at + 2 < text.size && text.data[at + 1] == '-' && text.data[at + 2] != ']';
         uint8_t last = is_range ? text.data[at + 2] : first;
         set_add(atom, first, last);
         at += is_range ? 2 : 0;
     }
     if (at >= text.size)
-        pattern->fault = "a class that begins with '[' has no end";
+        pattern->fault = "a character class has no closing ']'";
     for (unsigned i = 0; inverted && i < COUNT_OF(atom->set); i++)
         atom->set[i] = ~atom->set[i];
     return at + 1;
@@ -78,7 +78,7 @@ static size_t atom_read(struct slice text, size_t at, struct pattern *pattern, s
         return class_read(text, at + 1, pattern, atom);
     case '\\':
         if (at + 1 >= text.size || is_word(text.data[at + 1]))
-            pattern->fault = "'\\' stands before a sign";
+            pattern->fault = "'\\' must be followed by a punctuation character";
         else
             set_add(atom, text.data[at + 1], text.data[at + 1]);
         return at + 2;
@@ -90,7 +90,7 @@ static size_t atom_read(struct slice text, size_t at, struct pattern *pattern, s
     case '*':
     case '+':
     case '?':
-        pattern->fault = "groups, counts and anchors are not available";
+        pattern->fault = "groups, repetition counts and anchors are not supported";
         return at + 1;
     default:
         set_add(atom, c, c);
@@ -105,7 +105,7 @@ static void pattern_read(struct slice text, struct pattern *pattern)
     pattern->fault = NULL;
     while (at < text.size && !pattern->fault) {
         if (pattern->count == ATOMS_MAX - 1) {
-            pattern->fault = "a pattern has more than 63 parts";
+            pattern->fault = "the pattern has more than 63 elements";
             return;
         }
         struct atom *atom = &pattern->atoms[pattern->count++];
@@ -198,7 +198,7 @@ enum err telemetry_match_check(struct slice match, struct diag *diag)
             pattern_read(cut(&patterns, '|'), &pattern);
             if (!pattern.fault)
                 continue;
-            diag_set(diag, "pattern of %s: %s", telemetry_keys[key], pattern.fault);
+            diag_set(diag, "invalid pattern for %s: %s", telemetry_keys[key], pattern.fault);
             return ERR_INVALID;
         } while (patterns.size > 0);
     }

@@ -7,7 +7,7 @@
 
 enum telemetry_setting { TELEMETRY_INTERVAL, TELEMETRY_METRICS, TELEMETRY_MATCH, TELEMETRY_COUNT };
 
-/* An entry of the subscriptions table; its texts follow it. */
+/* An entry of the subscriptions table; its strings follow it. */
 struct telemetry_entry {
     struct table_entry entry;
     struct telemetry_rule face;
@@ -16,7 +16,7 @@ struct telemetry_entry {
 
 /* --- telemetry.c --- */
 extern const struct broker_table_kind telemetry_table;
-/* Copies the texts. NULL: out of memory. */
+/* Copies the strings. Returns NULL if out of memory. */
 struct table_entry *telemetry_entry_new(struct core *core, const struct telemetry_rule *rule);
 
 /* --- match.c --- */
@@ -26,5 +26,5 @@ NODISCARD enum err telemetry_match_check(struct slice match, struct diag *diag);
 
 /* --- facts.c --- */
 void telemetry_facts_encode(const struct telemetry_rule *rule, struct text *out);
-/* Texts point into value; name is not set. */
+/* The strings point into value; name is not set. */
 NODISCARD enum err telemetry_facts_decode(struct slice value, struct telemetry_rule *out);

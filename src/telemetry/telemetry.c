@@ -53,7 +53,7 @@ static void entry_encode(const struct table_entry *entry, struct text *out)
 const struct broker_table_kind telemetry_table = {
     .id = BROKER_TABLE_TELEMETRY,
     .prefix = "client-metrics/",
-    .what = "a subscription to client metrics",
+    .what = "a client metrics subscription",
     .count_max = TELEMETRY_RULES_MAX,
     .decode = entry_decode,
     .encode = entry_encode,
@@ -87,9 +87,11 @@ static void tell(const struct telling *telling, enum telemetry_setting setting, 
         enum config_type type;
         const char *doc;
     } all[TELEMETRY_COUNT] = {
-        {"interval.ms", "300000", CONFIG_TYPE_INT, "How often clients push, in milliseconds."},
-        {"metrics", "", CONFIG_TYPE_LIST, "Prefixes of the metrics that are pushed; *: all."},
-        {"match", "", CONFIG_TYPE_LIST, "Which clients push: key=pattern, all of which must fit."},
+        {"interval.ms", "300000", CONFIG_TYPE_INT,
+         "How often clients push metrics, in milliseconds."},
+        {"metrics", "", CONFIG_TYPE_LIST, "Name prefixes of the metrics to push; * selects all."},
+        {"match", "", CONFIG_TYPE_LIST,
+         "The clients that push: key=pattern pairs, all of which must match."},
     };
     bool is_set = telling->set & 1u << setting;
     struct config_entry entry = {

@@ -15,7 +15,7 @@ extern const struct broker_module telemetry_module;
 /* Limit on the steps (about 1 ns each) of matching one client with all rules. */
 #define TELEMETRY_STEPS_MAX UINT64_C(5000000)
 
-/* A subscription; texts as configured, or empty. */
+/* A subscription; the strings are as configured, or empty. */
 struct telemetry_rule {
     struct slice name;
     int32_t interval_ms;

@@ -1,4 +1,4 @@
-// Where transactional ids live: their state on core 0, all of it loaded at every start.
+// The transaction coordinator: holds all transactional ids on core 0, loaded at every start.
 // SPDX-License-Identifier: Apache-2.0
 #include "transaction/coordinator.h"
 
@@ -11,9 +11,9 @@ int64_t transaction_coordinator_now_ms(const struct transaction_ids *transaction
     return (int64_t)(core_now_ns(transactions->core) / NS_PER_MS);
 }
 
-/* --- at the start --- */
+/* --- startup --- */
 
-/* At a member of a cluster partitions are loaded as they come. */
+/* In a cluster, a partition is loaded when this node becomes its leader. */
 static void start_run(struct core *core, struct core_task *task)
 {
     struct transaction_ids *transactions = CONTAINER_OF(task, struct transaction_ids, start);
@@ -48,7 +48,7 @@ static void partition_init(struct statelog_partition *log)
 }
 
 static const struct statelog_ops log_ops = {.topic = TRANSACTION_TOPIC,
-                                            .what = "the state of transactions",
+                                            .what = "transaction state",
                                             .segment_bytes = TRANSACTION_SEGMENT_SIZE,
                                             .partition_size = sizeof(struct transaction_partition),
                                             .wait_ms = TRANSACTION_LOAD_WAIT_MS,
@@ -66,7 +66,7 @@ struct transaction_ids *transaction_coordinator(struct core *core)
     return transactions;
 }
 
-/* What was under way before the last stop will be finished. */
+/* Starts loading, so that transactions interrupted by the last shutdown are finished. */
 static enum err part_open(struct core *core)
 {
     struct transaction_ids *transactions = calloc(1, sizeof(*transactions));
@@ -94,8 +94,8 @@ static struct list *entries_at(const struct transaction_ids *transactions, uint3
     return &CONTAINER_OF(log, struct transaction_partition, log)->entries;
 }
 
-/* Calls that wait for markers hear that their decision is durable. The markers follow after the
- * next start. */
+/* Completes the calls that wait for markers, since their decision is durable. The markers are
+ * written after the next start. */
 static void part_drain(struct core *core)
 {
     struct transaction_ids *transactions = transaction_coordinator(core);

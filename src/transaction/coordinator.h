@@ -44,9 +44,9 @@ struct transaction_entry {
     struct core_task gathered;
     bool is_asking;   /* waits for a producer id */
     bool is_leaving;  /* its tombstone is in flight */
-    bool is_stale;    /* the durable state is older than the state in force */
+    bool is_stale;    /* the durable state is older than the state in memory */
     bool is_settling; /* transaction_entry_settle() is running */
-    bool is_lost; /* another node coordinates the id: the entry ends when nothing refers to it */
+    bool is_lost;     /* another node coordinates the id; freed once unreferenced */
     unsigned markers; /* in flight */
     unsigned writes;  /* in flight */
 };
@@ -58,9 +58,9 @@ struct transaction_ids {
     /* At start all partitions are loaded one by one, to finish decided transactions. */
     bool is_starting;
     bool is_draining;                   /* the server is stopping */
-    struct transaction_partition limbo; /* of entries that are lost */
+    struct transaction_partition limbo; /* holds the entries with is_lost set */
     struct core_task start;
-    struct core_timer start_again; /* after an error */
+    struct core_timer start_again; /* retries the load after an error */
 };
 
 /* --- coordinator.c --- */
@@ -92,7 +92,8 @@ struct transaction_entry *transaction_entry_find(struct transaction_ids *transac
 struct transaction_entry *transaction_entry_new(struct transaction_partition *partition,
                                                 struct slice id);
 void transaction_entry_free(struct transaction_entry *entry);
-/* Another node coordinates the id: who waits hears it. Frees the entry, now or later. */
+/* Call when another node has become the id's coordinator. Fails the waiting calls and frees the
+ * entry, now or later. */
 void transaction_entry_lose(struct transaction_entry *entry);
 /* Parks a call that cannot be served now; an add may join adds that are not sent yet. */
 bool transaction_entry_park(struct transaction_entry *entry, struct transaction_call *call,
@@ -116,11 +117,11 @@ void transaction_entry_settle(struct transaction_entry *entry);
 void transaction_write_move(struct transaction_entry *entry, struct transaction_call *call);
 /* The same later in this turn, with one write for all calls. */
 void transaction_write_gather(struct transaction_entry *entry, struct transaction_call *call);
-/* Writes the state in force again. */
+/* Writes the current state again. */
 void transaction_write_again(struct transaction_entry *entry);
 void transaction_write_tombstone(struct transaction_entry *entry);
 void transaction_write_gathered(struct core *core, struct core_task *task);
-/* Ends what was gathered with err, unwritten. */
+/* Fails the gathered calls with err, without writing them. */
 void transaction_write_drop(struct transaction_entry *entry, enum err err);
 
 /* --- markers.c --- */

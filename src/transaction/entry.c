@@ -171,7 +171,7 @@ static void entry_abort(struct transaction_entry *entry)
 {
     struct core *core = entry->partition->transactions->core;
     log_info(core_logger(core), "broker",
-             "a transaction took longer than its timeout and is aborted id=%.*s timeout_ms=%d",
+             "aborting a transaction that exceeded its timeout id=%.*s timeout_ms=%d",
              (int)MIN(entry->transaction.id.size, (size_t)200),
              (const char *)entry->transaction.id.data, entry->transaction.now.timeout_ms);
     transaction_state_expire(&entry->transaction, core_wall_ms(core));

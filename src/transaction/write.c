@@ -59,7 +59,7 @@ static void write_finish(struct transaction_write *write, enum err err)
     bool is_end =
         write->kind == WRITE_MOVE && !err && transaction_state_is_prepared(&entry->transaction);
     if (err && err != ERR_MOVED)
-        log_warn(core_logger(core), "broker", "cannot write the state of a transaction: %s id=%.*s",
+        log_warn(core_logger(core), "broker", "cannot write transaction state: %s id=%.*s",
                  broker_append_internal_text(err),
                  (int)MIN(entry->transaction.id.size, (size_t)200),
                  (const char *)entry->transaction.id.data);

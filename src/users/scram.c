@@ -1,9 +1,10 @@
-// Keeps SCRAM users in a table of the broker.
+// Stores SCRAM users in a broker table.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/account.h"
 #include "users/scram_state.h"
 
-/* An entry's key is a digit, the number of the hash, and the user's name. "0" has the secret. */
+/* An entry's key is the hash number as one digit, followed by the user name. Key "0" holds the
+ * secret. */
 #define KEY_SIZE_MAX (1 + SECURITY_NAME_SIZE_MAX)
 #define KEY_SECRET   SLICE_LITERAL("0")
 #define SECRET_SIZE  32
@@ -73,7 +74,7 @@ static void entry_encode(const struct table_entry *entry, struct text *out)
 const struct broker_table_kind users_scram_table = {
     .id = BROKER_TABLE_SCRAM,
     .prefix = "user-scram/",
-    .what = "a user who logs in by SCRAM",
+    .what = "a SCRAM user",
     .count_max = USERS_SCRAM_MAX + 1,
     .decode = entry_decode,
     .encode = entry_encode,
@@ -175,7 +176,7 @@ static enum err apply(struct broker_table_change *change, const struct users_scr
     return entry ? broker_table_change_put(change, entry) : ERR_NO_MEMORY;
 }
 
-/* Whether the user is another account's. */
+/* Whether the user name belongs to another account. */
 static bool is_taken(const struct broker_table_change *change,
                      const struct users_scram_change *wanted)
 {

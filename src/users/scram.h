@@ -1,4 +1,4 @@
-// Users who log in by SCRAM: made by clients, kept in the catalogue, known on every core.
+// SCRAM users: created by clients, stored in the catalogue, and available on every core.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,14 +8,14 @@
 
 extern const struct broker_module users_module;
 
-#define USERS_SCRAM_MAX 100000 /* each with one hash; two hashes count twice */
+#define USERS_SCRAM_MAX 100000 /* credentials; a user with both hashes counts twice */
 
-/* Valid for this turn. NULL: the user has no keys of that hash. */
+/* Returns NULL if the user has no keys for that hash. Valid for this turn. */
 const struct security_scram_keys *users_scram_find(const struct core *core, struct slice name,
                                                    enum security_scram_hash hash);
 
-/* The account of a user who has keys; null: $G, or there is no such user. A name belongs to one
- * account alone, since clients log in by the name. Valid for this turn. */
+/* Returns the user's account, or null for $G and for an unknown user. A name belongs to only one
+ * account, since clients log in by name alone. Valid for this turn. */
 struct slice users_scram_account(const struct core *core, struct slice name);
 
 struct users_scram_user {
@@ -23,13 +23,15 @@ struct users_scram_user {
     struct slice account; /* null: $G */
     const struct security_scram_keys *keys;
 };
-/* In no order, each user once for each hash; start with 0. False: no more. Valid for this turn. */
+/* Iterates over the credentials (one per user and hash) in no particular order. Start with position
+ * 0; returns false at the end. Valid for this turn. */
 bool users_scram_next(const struct core *core, size_t *position, struct users_scram_user *out);
 size_t users_scram_count(const struct core *core);
-/* What made-up salts come from, the same after a restart; null: there never was a user. */
+/* Returns the persistent secret from which fake salts for unknown users are derived, or null if no
+ * user was ever created. */
 struct slice users_scram_secret(const struct core *core);
 
-/* For an import: appends the key of the fact whose value is this UserScramCredentialRecord. False:
+/* For an import: appends the catalogue key for this UserScramCredentialRecord. Returns false if
  * Leat does not accept the credential. */
 struct text;
 NODISCARD bool users_scram_import(struct slice record, struct text *out_key);
@@ -40,14 +42,14 @@ struct users_scram_change {
     struct slice name;
     struct slice account; /* null: $G */
     enum security_scram_hash hash;
-    const struct security_scram_keys *keys; /* NULL: they are to go */
-    /* Shared by all changes of a user: if one cannot be, none is. ERR_NOT_FOUND: nothing is there
-     * to go. ERR_EXISTS: another account has a user of this name. */
+    const struct security_scram_keys *keys; /* NULL deletes the credential */
+    /* Shared by all changes of one user: if one fails, none is applied. ERR_NOT_FOUND: there is no
+     * credential to delete. ERR_EXISTS: another account has a user with this name. */
     enum err *user_err;
 };
 
-/* Done when the changes are durable and every core has them. ERR_LIMIT, ERR_NO_MEMORY: there are
- * none. */
+/* Done when the changes are durable and visible on every core. After ERR_LIMIT or ERR_NO_MEMORY
+ * nothing has changed. */
 struct users_scram_alter {
     struct broker_call call;
     const struct users_scram_change *changes;

@@ -1,11 +1,11 @@
-// SCRAM users as records of Kafka's metadata log, byte by byte.
+// Encodes and decodes SCRAM users as records of Kafka's metadata log.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Sizes and the first three numbers are unsigned varints; sizes are one greater than what follows.
+// Sizes and the first three numbers are unsigned varints; a size is stored as the length plus one.
 //   frame version (1), type (11, UserScramCredentialRecord), version (0),
 //   name size, name, hash u8 (1 SHA-256, 2 SHA-512), salt size, salt, stored key size, stored key,
 //   server key size, server key, iterations u32 big-endian, count of tagged fields (0)
-// The server's own secret has the hash 0 and no name: it is the salt, and has no keys.
+// The server's secret is stored as the salt of a record with hash 0, no name and no keys.
 #include "base/endian.h"
 #include "base/varint.h"
 #include "users/scram_state.h"

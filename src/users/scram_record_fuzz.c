@@ -1,4 +1,4 @@
-// Fuzz target: a SCRAM user that is read from a record is the same when it is written and read.
+// Fuzz target: a decoded SCRAM record is unchanged after being encoded and decoded again.
 // SPDX-License-Identifier: Apache-2.0
 #include "users/scram_state.h"
 

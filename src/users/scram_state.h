@@ -1,4 +1,4 @@
-// The table of SCRAM users and its records; for the files about them.
+// The table of SCRAM users and its records; private to this room.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,7 +7,7 @@
 
 extern const struct broker_table_kind users_scram_table;
 
-/* A user as Kafka's metadata log has one: UserScramCredentialRecord. */
+/* Encodes a user as a UserScramCredentialRecord of Kafka's metadata log. */
 void users_scram_record_encode(struct slice name, const struct security_scram_keys *keys,
                                struct text *out);
 /* name points into value. ERR_CORRUPT. */

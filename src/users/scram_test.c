@@ -1,4 +1,4 @@
-// Tests of SCRAM users: what is stored of them, changes, restarts, several cores.
+// Tests of SCRAM users: storage, changes, restarts, several cores.
 // SPDX-License-Identifier: Apache-2.0
 #include "users/scram_state.h"
 
@@ -78,7 +78,7 @@ static void users_come_and_go(void **state)
     };
     assert_int_equal(alter(f, changes, COUNT_OF(changes)), ERR_OK);
     assert_int_equal(alice, ERR_OK);
-    assert_int_equal(bob, ERR_NOT_FOUND); /* and so nothing of bob's is there */
+    assert_int_equal(bob, ERR_NOT_FOUND); /* so none of bob's changes is applied */
     struct look look = look_for(f, 0, "alice", SECURITY_SCRAM_SHA_512);
     assert_true(look.has_keys);
     assert_int_equal(look.count, 2);
@@ -97,7 +97,7 @@ static void users_come_and_go(void **state)
     fixture_free(f);
 }
 
-/* Whoever logs in says a name, and no account. */
+/* A client logs in with a name only, without an account. */
 static void a_name_belongs_to_one_account(void **state)
 {
     struct fixture *f = fixture_new(2);
@@ -115,7 +115,7 @@ static void a_name_belongs_to_one_account(void **state)
         assert_string_equal(look.account, "SH.P");
     }
     change.account = SLICE_NULL;
-    change.hash = SECURITY_SCRAM_SHA_512; /* it would be the only one of this hash */
+    change.hash = SECURITY_SCRAM_SHA_512; /* even though this hash is still unused */
     assert_int_equal(alter(f, &change, 1), ERR_OK);
     assert_int_equal(err, ERR_EXISTS);
     change.hash = SECURITY_SCRAM_SHA_256;
@@ -127,7 +127,7 @@ static void a_name_belongs_to_one_account(void **state)
     fixture_free(f);
 }
 
-/* As Kafka's own tools print such a record of user dave. */
+/* The expected bytes are the record that Kafka's tools print for user dave. */
 static void a_record_is_kafkas(void **state)
 {
     struct security_scram_keys keys = keys_of(SECURITY_SCRAM_SHA_256, "dave-s");

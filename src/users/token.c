@@ -1,4 +1,4 @@
-// Keeps delegation tokens in a table of the broker: who may renew and end them, and when they end.
+// Stores delegation tokens in a broker table, and creates, renews and expires them.
 // SPDX-License-Identifier: Apache-2.0
 #include "users/token.h"
 
@@ -11,7 +11,7 @@
 /* The entry's key is the token's id. */
 struct token_entry {
     struct table_entry entry;
-    struct users_token token; /* its texts lie in the record */
+    struct users_token token; /* its strings point into record */
     size_t record_size;
     uint8_t record[];
 };
@@ -109,7 +109,7 @@ bool users_token_belongs(const struct users_token *token, struct slice user)
 
 /* --- changing --------------------------------------------------------------------------------- */
 
-/* Expired tokens count for nobody, and go with the next change. */
+/* Removes expired tokens. They are already invisible, and every change prunes them. */
 static enum err prune(struct broker_table_change *change, int64_t now_ms)
 {
     const struct token_entry *entry;

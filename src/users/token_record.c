@@ -1,11 +1,11 @@
-// Delegation tokens as records of Kafka's metadata log, byte by byte.
+// Encodes and decodes delegation tokens as records of Kafka's metadata log.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Fields as in broker/metadata.h:
+// Fields are encoded as in broker/metadata.h:
 //   head (type 10, DelegationTokenRecord, version 0), owner, requester, number of renewers + 1 as
-//   a varint, each renewer, then i64 in ms since 1970: issued, last possible end, end; token id,
-//   end
-// Owner, requester and renewers have the type of principal in front: "User:alice".
+//   a varint, each renewer, then i64 in ms since 1970: issue time, maximum time, expiry time;
+//   token id, count of tagged fields (0)
+// Owner, requester and renewers are prefixed with the principal type: "User:alice".
 #include "broker/metadata.h"
 #include "users/token_state.h"
 

@@ -1,4 +1,4 @@
-// Fuzz target: a delegation token that is read from a record is the same when written and read.
+// Fuzz target: a decoded token record is unchanged after being encoded and decoded again.
 // SPDX-License-Identifier: Apache-2.0
 #include "users/token_state.h"
 

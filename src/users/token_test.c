@@ -1,4 +1,4 @@
-// Tests of delegation tokens: what is stored of them, who changes them, when they end.
+// Tests of delegation tokens: storage, permissions for changes, and expiry.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/base64.h"
 #include "users/token_state.h"
@@ -110,7 +110,7 @@ static void owners_and_renewers_change_the_end(void **state)
     assert_int_equal(change(f, &made.out, &call), ERR_OK);
     struct look look = look_for(f, 1, made.out_id);
     assert_false(look.is_there);
-    assert_int_equal(look.count, 1); /* it goes with the next change */
+    assert_int_equal(look.count, 1); /* the next change removes it */
     assert_int_equal(change(f, &made.out, &call), ERR_TIMEOUT);
     struct users_token_create next = create(f, 0);
     assert_int_equal(look_for(f, 1, next.out_id).count, 1);
@@ -121,7 +121,7 @@ static void owners_and_renewers_change_the_end(void **state)
     fixture_free(f);
 }
 
-/* Kafka 4.3 made this of the same secret and id. */
+/* Kafka 4.3 derived this password from the same secret and id. */
 static void the_password_is_kafkas(void **state)
 {
     uint8_t hmac[USERS_TOKEN_HMAC_SIZE], text[88];
