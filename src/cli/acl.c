@@ -1,4 +1,4 @@
-// DescribeAcls, CreateAcls and DeleteAcls.
+// Implements leat acl with DescribeAcls, CreateAcls and DeleteAcls.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/acl.h"
 
@@ -12,12 +12,12 @@
 #include "wire/kafka_delete_acls.h"
 #include "wire/kafka_describe_acls.h"
 
-/* In filters only. */
+/* Values that are valid only in filters. */
 #define ANY   1
 #define MATCH 2
 
 #define USER "User:"
-#define HELP "leat acl allow --help lists operations and kinds of resources"
+#define HELP "leat acl allow --help lists the operations and resource types"
 
 struct rules {
     struct security_acl *acls;
@@ -26,12 +26,12 @@ struct rules {
 
 /* --- the command line ------------------------------------------------------------------------- */
 
-/* The arguments USER OPERATION... RESOURCE..., as far as they are there. */
+/* The parsed arguments USER OPERATION... RESOURCE...; trailing ones may be omitted. */
 struct asked {
-    struct slice principal; /* null: any */
-    struct slice host;      /* null: any */
+    struct slice principal; /* null matches any principal */
+    struct slice host;      /* null matches any host */
     uint32_t operations;
-    struct rules resources; /* none: any */
+    struct rules resources; /* empty matches any resource */
 };
 
 static enum cli_exit read_arguments(struct cli *cli, struct asked *out)
@@ -42,8 +42,8 @@ static enum cli_exit read_arguments(struct cli *cli, struct asked *out)
     uint8_t address[SECURITY_ACL_ADDRESS_SIZE];
     *out = (struct asked){.host = slice_text(host), .operations = UINT32_MAX};
     if (host && strcmp(host, "*") != 0 && !security_acl_address(out->host, address))
-        return cli_fail(cli, CLI_USAGE, "rules of Kafka know single addresses alone",
-                        "'%s' is no IP address", host);
+        return cli_fail(cli, CLI_USAGE, "Kafka ACLs accept only single IP addresses",
+                        "'%s' is not an IP address", host);
     if (user)
         out->principal = slice_text(
             strncmp(user, USER, strlen(USER)) == 0 ? user : cli_words(cli, USER "%s", user));
@@ -99,7 +99,7 @@ static enum cli_exit fetch(struct cli *cli, const struct kafka_describe_acls_req
 
 static bool is_asked(const struct asked *asked, const struct security_acl *acl)
 {
-    unsigned operation = (unsigned)acl->operation; /* a newer server may have more */
+    unsigned operation = (unsigned)acl->operation; /* a newer server may know more operations */
     if (asked->operations != UINT32_MAX &&
         (operation >= SECURITY_ACL_OPERATION_END || !(asked->operations >> operation & 1)))
         return false;
@@ -112,7 +112,7 @@ static bool is_asked(const struct asked *asked, const struct security_acl *acl)
     return asked->resources.count == 0;
 }
 
-/* The rules that the arguments mean. */
+/* Fetches the ACLs that match the arguments. */
 static enum cli_exit fetch_asked(struct cli *cli, struct rules *out)
 {
     struct asked asked;
@@ -159,7 +159,7 @@ enum cli_exit cli_acl_list(struct cli *cli)
     if (result)
         return result;
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = "There are no such ACLs.";
+    list->no_rows = "No matching ACLs.";
     for (size_t i = 0; i < rules.count; i++)
         add_rule(cli, list, &rules.acls[i]);
     return cli_doc_print(cli, list);
@@ -167,7 +167,7 @@ enum cli_exit cli_acl_list(struct cli *cli)
 
 /* --- allow and deny --------------------------------------------------------------------------- */
 
-/* A rule for each operation with each resource. */
+/* Builds one ACL for each combination of operation and resource. */
 static enum cli_exit make_rules(struct cli *cli, const struct asked *asked,
                                 enum security_acl_permission permission, struct rules *out)
 {
@@ -176,7 +176,8 @@ static enum cli_exit make_rules(struct cli *cli, const struct asked *asked,
         (struct rules){.acls = cli_alloc(cli, asked->resources.count * SECURITY_ACL_OPERATION_END,
                                          sizeof(*out->acls))};
     if (asked->operations == UINT32_MAX)
-        return cli_fail(cli, CLI_USAGE, HELP, "'any' is no operation; 'all' stands for all");
+        return cli_fail(cli, CLI_USAGE, HELP,
+                        "'any' is only a filter; use 'all' for every operation");
     for (size_t i = 0; i < asked->resources.count; i++) {
         for (unsigned j = SECURITY_ACL_ALL; j < SECURITY_ACL_OPERATION_END; j++) {
             if (!(asked->operations >> j & 1))
@@ -206,7 +207,7 @@ static enum cli_exit create(struct cli *cli, enum security_acl_permission permis
         return result;
     const char *many = rules.count == 1 ? "" : "s";
     if (cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN)) {
-        cli_note(cli, "This would make %zu ACL%s.", rules.count, many);
+        cli_note(cli, "This would create %zu ACL%s.", rules.count, many);
         return CLI_OK;
     }
     struct kafka_create_acls_request request;
@@ -235,7 +236,7 @@ static enum cli_exit create(struct cli *cli, enum security_acl_permission permis
             result = cli_error_say(cli, "ACLs", response.results[i].error_code,
                                    response.results[i].error_message);
     if (!result)
-        cli_note(cli, "%zu ACL%s made.", rules.count, rules.count == 1 ? " is" : "s are");
+        cli_note(cli, "Created %zu ACL%s.", rules.count, many);
     return result;
 }
 
@@ -288,7 +289,7 @@ enum cli_exit cli_acl_delete(struct cli *cli)
     if (result)
         return result;
     if (rules.count == 0)
-        return cli_fail(cli, CLI_NOT_FOUND, "leat acl list has them all", "there are no such ACLs");
+        return cli_fail(cli, CLI_NOT_FOUND, "leat acl list shows all ACLs", "no matching ACLs");
     const char *what = cli_words(cli, "delete %zu ACL%s of %s", rules.count,
                                  rules.count == 1 ? "" : "s", cli->arguments[0]);
     if (cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN)) {
@@ -312,8 +313,8 @@ enum cli_exit cli_acl_why(struct cli *cli)
         return result;
     const struct security_acl *acl = one.acls;
     if (one.count != 1 || acl->operation == SECURITY_ACL_ALL)
-        return cli_fail(cli, CLI_USAGE, "ask for each by itself",
-                        "one operation is expected, not '%s'", cli->arguments[1]);
+        return cli_fail(cli, CLI_USAGE, "check one operation at a time",
+                        "expected one operation, not '%s'", cli->arguments[1]);
     result =
         fetch(cli,
               &(struct kafka_describe_acls_request){.resource_type_filter = (int8_t)acl->resource,

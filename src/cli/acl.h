@@ -1,4 +1,4 @@
-// leat acl: who may do what, and which rule says so.
+// leat acl: lists, creates and deletes ACLs, and explains authorization decisions.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -1,4 +1,4 @@
-// Reads and names the parts of ACLs.
+// Parses and names the parts of an ACL.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/acl_words.h"
 
@@ -7,7 +7,7 @@
 #include "base/text.h"
 
 #define ANY           "any"
-#define NAME_SIZE_MAX 100 /* of what a message repeats */
+#define NAME_SIZE_MAX 100 /* longest input quoted in an error message */
 
 const char *cli_acl_words_kind(enum security_acl_resource resource)
 {
@@ -21,7 +21,7 @@ const char *cli_acl_words_operation(enum security_acl_operation operation)
     return name ? name : "?";
 }
 
-/* In any case, and whatever stands between its parts. */
+/* Compares text with word, ignoring case, hyphens and underscores. */
 static bool is_word(struct slice text, const char *word)
 {
     for (size_t i = 0; i < text.size; i++) {
@@ -54,7 +54,7 @@ enum err cli_acl_words_operations(struct slice text, uint32_t *out, struct diag 
         struct slice word = slice_make(text.data + begin, i - begin);
         uint32_t found = find_operation(word);
         if (!found) {
-            diag_set(diag, "'%.*s' is no operation", (int)MIN(word.size, NAME_SIZE_MAX),
+            diag_set(diag, "unknown operation '%.*s'", (int)MIN(word.size, NAME_SIZE_MAX),
                      (const char *)word.data);
             return ERR_INVALID;
         }
@@ -79,7 +79,7 @@ enum err cli_acl_words_resource(struct slice text, bool is_prefix, struct securi
                         cli_acl_words_kind((enum security_acl_resource)kind)))
             kind++;
         if (kind == SECURITY_ACL_RESOURCE_END) {
-            diag_set(diag, "'%.*s' is no kind of resource", (int)MIN(size, NAME_SIZE_MAX),
+            diag_set(diag, "unknown resource type '%.*s'", (int)MIN(size, NAME_SIZE_MAX),
                      (const char *)text.data);
             return ERR_INVALID;
         }
@@ -89,7 +89,7 @@ enum err cli_acl_words_resource(struct slice text, bool is_prefix, struct securi
         out->name = SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME);
     if (out->resource == SECURITY_ACL_TOPIC && out->name.size > 1 &&
         memchr(out->name.data, '*', out->name.size)) {
-        diag_set(diag, "no topic has a * in its name: --prefix means all that begin with a name");
+        diag_set(diag, "a topic name cannot contain *; use --prefix to match names by prefix");
         return ERR_INVALID;
     }
     return ERR_OK;

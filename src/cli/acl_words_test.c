@@ -1,4 +1,4 @@
-// The words of ACLs.
+// Tests of the command-line syntax of ACLs.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -60,7 +60,7 @@ static void test_resources(void **state)
     assert_int_equal(acl.pattern, SECURITY_ACL_PREFIXED);
     assert_int_equal(cli_acl_words_resource(slice_text("groups:a"), false, &acl, &diag),
                      ERR_INVALID);
-    assert_string_equal(diag.text, "'groups' is no kind of resource");
+    assert_string_equal(diag.text, "unknown resource type 'groups'");
     assert_int_equal(cli_acl_words_resource(slice_text("orders*"), false, &acl, &diag),
                      ERR_INVALID);
     assert_non_null(strstr(diag.text, "--prefix"));

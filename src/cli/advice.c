@@ -31,32 +31,33 @@ static void add_setting(const struct cli_advice_case *found, struct text *fix)
                     protocol, bracket ? "[" : "", found->dialled.host, bracket ? "]" : "",
                     found->dialled.port,
                     found->dialled.secure ? "; the certificate must contain that host"
-                                          : " (or leave advertised.listeners out: then leatd "
-                                            "answers with the address that a client dialled)");
+                                          : " (or omit advertised.listeners; leatd then advertises "
+                                            "the address that the client connected to)");
 }
 
 static void explain(const struct cli_advice_case *found, struct text *what)
 {
     bool near = cli_advice_is_loopback(found->dialled.host);
     if (is_wildcard(found->host))
-        text_add_text(what, "clients cannot connect to this address: it only means all interfaces");
+        text_add_text(what, "clients cannot connect to a wildcard address");
     else if (cli_advice_is_loopback(found->host) && !near)
-        text_add_text(what, "that is the client's own machine, so that only clients on the "
-                            "server's machine find it");
+        text_add_text(
+            what,
+            "this is a loopback address, so only clients on the server's machine can reach it");
     else if (found->err == ERR_NOT_FOUND)
         text_add_text(
             what,
             "the name does not resolve here; it may belong to a container or to another network");
     else if (found->err == ERR_CLOSED && !(found->words && strstr(found->words, "TLS")))
-        text_add_text(what, "no server listens there; the port may be mapped to another one");
+        text_add_text(what, "no server listens there; the port may be mapped to a different one");
     else if (found->err == ERR_TIMEOUT)
         text_add_text(
             what,
             "no response; a firewall may block it, or the address may belong to another network");
     else if (found->other_cluster)
-        text_add_text(what, "another cluster answers there");
+        text_add_text(what, "a different cluster responds there");
     else
-        text_add_text(what, found->words ? found->words : "it cannot be used");
+        text_add_text(what, found->words ? found->words : "the address is unusable");
 }
 
 enum cli_advice_level cli_advice_address(const struct cli_advice_case *found, struct text *what,
@@ -68,12 +69,12 @@ enum cli_advice_level cli_advice_address(const struct cli_advice_case *found, st
     text_add_format(what, "advertises %s%s%s:%d", bracket ? "[" : "", found->host,
                     bracket ? "]" : "", found->port);
     if (!found->err && !found->other_cluster && !bad_words) {
-        text_add_text(what, ", which answers");
+        text_add_text(what, ", which is reachable");
         return CLI_ADVICE_OK;
     }
     text_add_text(what, ": ");
     explain(found, what);
-    text_add_text(what, ". A client connects, is sent there, and fails");
+    text_add_text(what, ". Clients are directed to this address after bootstrap, and then fail");
     add_setting(found, fix);
     return CLI_ADVICE_PROBLEM;
 }
@@ -82,18 +83,18 @@ enum cli_advice_level cli_advice_disk(int64_t total, int64_t usable, struct text
                                       struct text *fix)
 {
     if (total <= 0 || usable < 0) {
-        text_add_text(what, "does not say how full it is");
+        text_add_text(what, "does not report its usage");
         return CLI_ADVICE_OK;
     }
     int64_t percent = usable / MAX(total / 100, 1);
-    text_add_text(what, usable == 0 ? "is full, so that records are refused: it has " : "has ");
+    text_add_text(what, usable == 0 ? "is full, so writes are rejected: it has " : "has ");
     cli_stamp_add_size(what, usable);
     text_add_text(what, " of ");
     cli_stamp_add_size(what, total);
     text_add_text(what, " left");
     if (percent >= USABLE_PERCENT_MIN)
         return CLI_ADVICE_OK;
-    text_add_text(fix, "delete what is not needed (leat topic list shows sizes), shorten retention "
-                       "(leat topic config TOPIC retention.ms=3d), or give it a larger disk");
+    text_add_text(fix, "delete unused topics (leat topic list shows sizes), shorten retention "
+                       "(leat topic config TOPIC retention.ms=3d), or use a larger disk");
     return percent < USABLE_PERCENT_ALARM ? CLI_ADVICE_PROBLEM : CLI_ADVICE_WARNING;
 }

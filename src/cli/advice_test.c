@@ -33,9 +33,9 @@ static void test_addresses(void **state)
     (void)state;
     struct cli_advice_case c = {
         .dialled = {.host = "kafka.example.org", .port = "9092"}, .host = "10.0.0.1", .port = 9092};
-    check(&c, CLI_ADVICE_OK, "advertises 10.0.0.1:9092, which answers", NULL);
+    check(&c, CLI_ADVICE_OK, "advertises 10.0.0.1:9092, which is reachable", NULL);
     c.other_cluster = true;
-    check(&c, CLI_ADVICE_PROBLEM, "another cluster", "PLAINTEXT://kafka.example.org:9092");
+    check(&c, CLI_ADVICE_PROBLEM, "a different cluster", "PLAINTEXT://kafka.example.org:9092");
     c.other_cluster = false;
     c.err = ERR_NOT_FOUND;
     check(&c, CLI_ADVICE_PROBLEM, "not resolve here", "advertised.listeners");
@@ -43,22 +43,22 @@ static void test_addresses(void **state)
     check(&c, CLI_ADVICE_PROBLEM, "no server listens", NULL);
     struct cli_advice_case secure = c;
     secure.dialled.secure = (const struct cli_secure *)&secure; /* only compared with NULL */
-    secure.words = "no TLS connection: IP address mismatch";
+    secure.words = "TLS handshake failed: IP address mismatch";
     check(&secure, CLI_ADVICE_PROBLEM, "IP address mismatch", "\"SSL://kafka.example.org:9092");
     c.err = ERR_TIMEOUT;
     check(&c, CLI_ADVICE_PROBLEM, "firewall", NULL);
     c.err = ERR_PROTOCOL;
-    c.words = "a web server answers there, not a Kafka server";
-    check(&c, CLI_ADVICE_PROBLEM, "a web server", NULL);
+    c.words = "this is an HTTP server, not a Kafka server";
+    check(&c, CLI_ADVICE_PROBLEM, "an HTTP server", NULL);
     c.err = ERR_OK; /* it works here, by chance: a server of one's own listens there, too */
     c.host = "localhost";
-    check(&c, CLI_ADVICE_PROBLEM, "client's own machine", NULL);
+    check(&c, CLI_ADVICE_PROBLEM, "loopback address", NULL);
     c.dialled.host = "127.0.0.1";
     check(&c, CLI_ADVICE_OK, "localhost:9092", NULL);
     c.host = "0.0.0.0";
-    check(&c, CLI_ADVICE_PROBLEM, "all interfaces", "PLAINTEXT://127.0.0.1:9092");
+    check(&c, CLI_ADVICE_PROBLEM, "wildcard address", "PLAINTEXT://127.0.0.1:9092");
     c.dialled.host = "::1";
-    check(&c, CLI_ADVICE_PROBLEM, "all interfaces", "PLAINTEXT://[::1]:9092");
+    check(&c, CLI_ADVICE_PROBLEM, "wildcard address", "PLAINTEXT://[::1]:9092");
 }
 
 static void test_disks(void **state)

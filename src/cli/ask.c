@@ -58,13 +58,13 @@ static const char *stranger(uint32_t length)
     uint8_t bytes[4];
     be32_put(bytes, length);
     if (memcmp(bytes, "INFO", 4) == 0 || memcmp(bytes, "-ERR", 4) == 0)
-        return "a NATS server answers there; the port of Kafka clients is another one";
+        return "this is a NATS port; Kafka clients use a different port";
     if (memcmp(bytes, "HTTP", 4) == 0)
-        return "a web server answers there, not a Kafka server";
+        return "this is an HTTP server, not a Kafka server";
     if ((bytes[0] == 0x15 || bytes[0] == 0x16) && bytes[1] == 3)
         return "the server requires TLS: add -X security.protocol=ssl";
     if (memcmp(bytes, "SSH-", 4) == 0)
-        return "an SSH server answers there, not a Kafka server";
+        return "this is an SSH server, not a Kafka server";
     return NULL;
 }
 
@@ -149,7 +149,7 @@ static enum err call_version(struct cli_ask *ask, const struct cli_ask_call *cal
 static void describe(enum err err, const struct cli_ask *ask, struct diag *diag)
 {
     if (err == ERR_TIMEOUT)
-        diag_set(diag, "no answer in %d ms", ask->timeout_ms);
+        diag_set(diag, "no response within %d ms", ask->timeout_ms);
     else if (err == ERR_CLOSED)
         diag_set(diag, "the server closed the connection");
     else if (err == ERR_CORRUPT)
@@ -174,11 +174,12 @@ static enum err learn_versions(struct cli_ask *ask, struct diag *diag)
         err = ERR_UNSUPPORTED;
     if (err == ERR_CORRUPT || err == ERR_TOO_LARGE || err == ERR_CLOSED) {
         if (err == ERR_CLOSED)
-            diag_set(diag, "the server closed the connection: %s",
-                     ask->link.ssl ? "if it requires a certificate, add -X "
-                                     "ssl.certificate.location=FILE -X ssl.key.location=FILE; "
-                                     "its log says why it refuses one"
-                                   : "if it requires TLS, add -X security.protocol=ssl");
+            diag_set(
+                diag, "the server closed the connection: %s",
+                ask->link.ssl
+                    ? "if it requires a client certificate, add -X ssl.certificate.location=FILE "
+                      "-X ssl.key.location=FILE; its log shows why a certificate is rejected"
+                    : "if it requires TLS, add -X security.protocol=ssl");
         else if (err != ERR_TOO_LARGE)
             describe(err, ask, diag);
         return err == ERR_CLOSED ? err : ERR_PROTOCOL;
@@ -250,7 +251,7 @@ enum err cli_ask_call(struct cli_ask *ask, const struct cli_ask_call *call, stru
         version = MIN(version, call->version_max);
     if (version < 0) {
         const struct kafka_api *api = kafka_api_find(call->key);
-        diag_set(diag, "the server does not answer %s", api ? api->name : "this");
+        diag_set(diag, "the server does not support %s", api ? api->name : "this");
         return ERR_UNSUPPORTED;
     }
     enum err err = call_version(ask, call, version, diag);

@@ -1,8 +1,8 @@
-// leat backup: a copy of a server's data folder, made while the server goes on.
+// leat backup: copies a server's data directory while the server keeps running.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The copy grows in a folder of its own inside DIR, whose name says that it is not whole. In the
-// end what is in there moves up.
+// The files are copied into the subdirectory incomplete-backup of DIR. When the copy is complete,
+// its contents are moved up into DIR.
 #include "cli/backup.h"
 
 #include <dirent.h>
@@ -22,8 +22,8 @@
 struct target {
     const char *path;
     int fd;
-    int inner_fd; /* of the folder that is not whole */
-    bool is_made; /* it was not there before */
+    int inner_fd; /* the subdirectory for the incomplete backup */
+    bool is_made; /* this command created the directory */
 };
 
 static enum cli_exit fail_target(struct cli *cli, const struct target *target, int error)
@@ -32,7 +32,7 @@ static enum cli_exit fail_target(struct cli *cli, const struct target *target, i
                     "cannot write to %s: %s", target->path, strerror(error));
 }
 
-/* Is folder fd, or one that it lies in, the folder of data_fd? */
+/* Returns true if directory fd is the directory data_fd or is below it. */
 static bool lies_in(int fd, int data_fd)
 {
     struct stat data, here, above;
@@ -69,11 +69,11 @@ static enum cli_exit empty_check(struct cli *cli, const struct target *target)
     }
     closedir(folder);
     if (found && strcmp(found, INCOMPLETE) == 0)
-        return cli_fail(cli, CLI_USAGE, "remove it, or name another folder",
-                        "%s has an incomplete backup", target->path);
+        return cli_fail(cli, CLI_USAGE, "remove it, or choose another directory",
+                        "%s contains an incomplete backup", target->path);
     if (found)
-        return cli_fail(cli, CLI_USAGE, "choose an empty or new folder",
-                        "%s is not empty: there is %s", target->path, found);
+        return cli_fail(cli, CLI_USAGE, "choose an empty or new directory",
+                        "%s is not empty: it contains %s", target->path, found);
     return CLI_OK;
 }
 
@@ -83,19 +83,19 @@ static enum cli_exit target_open(struct cli *cli, struct target *target)
     target->fd = target->inner_fd = -1;
     target->is_made = mkdir(target->path, 0750) == 0;
     if (!target->is_made && errno == ENOENT)
-        return cli_fail(cli, CLI_NOT_FOUND, NULL, "the parent folder of %s does not exist",
+        return cli_fail(cli, CLI_NOT_FOUND, NULL, "the parent directory of %s does not exist",
                         target->path);
     if (!target->is_made && errno != EEXIST)
         return fail_target(cli, target, errno);
     target->fd = open(target->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (target->fd < 0 && errno == ENOTDIR)
-        return cli_fail(cli, CLI_USAGE, NULL, "%s is a file, not a folder", target->path);
+        return cli_fail(cli, CLI_USAGE, NULL, "%s is a file, not a directory", target->path);
     if (target->fd < 0)
         return fail_target(cli, target, errno);
     return target->is_made ? CLI_OK : empty_check(cli, target);
 }
 
-/* Nothing has been copied: who was told why finds no trace. */
+/* Removes the directories created for a backup that failed before copying anything. */
 static void target_undo(struct target *target)
 {
     if (target->inner_fd >= 0)
@@ -114,7 +114,8 @@ static const char *size_words(struct cli *cli, uint64_t size)
     return copy;
 }
 
-/* Where both lie on one disk their blocks may be shared; only the attempt tells. */
+/* Checks the free space. On the same file system the copy may share blocks with the source, which
+ * only an attempt can detect. */
 static enum cli_exit room_check(struct cli *cli, const struct cli_backup_source *source,
                                 const struct target *target)
 {
@@ -127,11 +128,11 @@ static enum cli_exit room_check(struct cli *cli, const struct cli_backup_source 
     bool may_share = from.st_dev == to.st_dev && cli_backup_can_share(source, target->fd);
     if (room >= source->bytes_stored || may_share)
         return CLI_OK;
-    return cli_fail(cli, CLI_FAILED, NULL, "%s has room for %s, and there are %s to copy",
+    return cli_fail(cli, CLI_FAILED, NULL, "not enough space in %s: %s free, %s to copy",
                     target->path, size_words(cli, room), size_words(cli, source->bytes_stored));
 }
 
-/* --- the end --- */
+/* --- completion --- */
 
 static enum cli_exit move_up(struct cli *cli, const struct target *target)
 {
@@ -153,7 +154,7 @@ static enum cli_exit move_up(struct cli *cli, const struct target *target)
         error = errno;
     if (!error && fsync(target->fd) != 0)
         error = errno;
-    /* the name of the folder itself; a parent that may not be read has been there before */
+    /* Sync the entry of the target directory itself. An unreadable parent existed before. */
     int parent = openat(target->fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (!error && parent >= 0 && fsync(parent) != 0)
         error = errno;
@@ -162,7 +163,7 @@ static enum cli_exit move_up(struct cli *cli, const struct target *target)
     return error ? fail_target(cli, target, error) : CLI_OK;
 }
 
-/* As a shell takes it. */
+/* Quotes path for a shell. */
 static const char *shell_word(struct cli *cli, const char *path)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -212,7 +213,7 @@ static enum cli_exit copy_whole(struct cli *cli, struct cli_backup_source *sourc
     target->inner_fd = openat(target->fd, INCOMPLETE, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (target->inner_fd < 0)
         return fail_target(cli, target, errno);
-    /* a server that is not root's must get in */
+    /* A server that does not run as root needs access to the backup. */
     if (geteuid() == 0 && fstat(source->fd, &stat) == 0 &&
         fchown(target->fd, stat.st_uid, stat.st_gid) != 0)
         return fail_target(cli, target, errno);
@@ -220,7 +221,7 @@ static enum cli_exit copy_whole(struct cli *cli, struct cli_backup_source *sourc
     if (!result)
         result = move_up(cli, target);
     if (result)
-        cli_note(cli, "%s/" INCOMPLETE " is not whole, and can be removed.", target->path);
+        cli_note(cli, "%s/" INCOMPLETE " is incomplete and can be removed.", target->path);
     return result;
 }
 
@@ -234,8 +235,7 @@ enum cli_exit cli_backup_run(struct cli *cli)
     if (!result) {
         result = cli_backup_source_open(cli, &source);
         if (!result && lies_in(target.fd, source.fd))
-            result =
-                cli_fail(cli, CLI_USAGE, NULL, "%s lies in the data folder itself", target.path);
+            result = cli_fail(cli, CLI_USAGE, NULL, "%s is inside the data directory", target.path);
         if (!result)
             result = room_check(cli, &source, &target);
         is_begun = !result;

@@ -1,4 +1,4 @@
-// leat backup: what its files share.
+// Declarations shared by the source files of leat backup.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,30 +6,30 @@
 
 #include "cli/cli.h"
 
-/* A file or folder to copy. */
+/* A file or directory to copy. */
 struct cli_backup_item {
-    const char *path;     /* in the data folder, and in the copy */
-    const char *link;     /* where to read it, from the data folder; NULL: at path */
-    uint64_t size;        /* so many bytes of it */
-    uint64_t stored_size; /* that the disk has of them: less with holes */
+    const char *path; /* relative to the data directory, and to the backup */
+    const char *link; /* hard link to read from, relative to the data directory; NULL: read path */
+    uint64_t size;    /* number of bytes to copy */
+    uint64_t stored_size; /* bytes allocated on disk; less than size for a sparse file */
     bool is_folder;
     struct {
         mode_t mode;
         uid_t uid;
         gid_t gid;
-    } folder; /* as it was when it was listed: the server may delete it before it is copied */
+    } folder; /* attributes when it was listed; the server may delete it before it is copied */
 };
 
-/* A data folder of which nothing changes that is to be copied. */
+/* A data directory whose listed files do not change during the copy. */
 struct cli_backup_source {
-    const char *data; /* as the user knows it */
-    int fd;           /* of the folder */
-    int lock_fd;      /* no server runs: none starts as long as this is open; else -1 */
-    int server_fd;    /* the server that runs; else -1 */
-    char input[4096]; /* from it */
+    const char *data; /* path of the data directory, as shown to the user */
+    int fd;           /* descriptor of the data directory */
+    int lock_fd;      /* keeps a stopped server from starting during the copy; otherwise -1 */
+    int server_fd;    /* socket to the running server; otherwise -1 */
+    char input[4096]; /* bytes received from the server */
     size_t input_size;
-    int64_t alive_ms; /* when it last heard that somebody is at work */
-    int links_fd;     /* its folder for links */
+    int64_t alive_ms; /* time of the last keepalive sent to the server */
+    int links_fd;     /* the server's directory for hard links */
     const char *links;
     struct cli_backup_item *items;
     size_t count;
@@ -41,13 +41,14 @@ struct cli_backup_source {
 
 enum cli_exit cli_backup_run(struct cli *cli);
 
-/* Finds the data folder, and has its server, if one runs, hold one moment of it. */
+/* Finds the data directory and, if its server is running, requests a consistent snapshot. */
 enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *source);
-/* To be called every now and then; false: the server is gone, and what it held. */
+/* Sends a keepalive; call it periodically. Returns false if the server, and with it the snapshot,
+ * is gone. */
 bool cli_backup_source_keep(struct cli_backup_source *source);
 void cli_backup_source_close(struct cli_backup_source *source);
 
-/* A line on a terminal that says how far the copy is. */
+/* State of the progress line on a terminal. */
 struct cli_backup_progress {
     uint64_t done;
     uint64_t total;
@@ -56,7 +57,8 @@ struct cli_backup_progress {
     bool is_shown;
 };
 
-/* Can a file in the empty folder target_fd share its blocks with those of the source? */
+/* Returns true if a file in the empty directory target_fd can share blocks with the source
+ * (reflink). */
 bool cli_backup_can_share(const struct cli_backup_source *source, int target_fd);
-/* Copies all of it into the empty folder target_fd, durably. */
+/* Copies all items into the empty directory target_fd and syncs them. */
 enum cli_exit cli_backup_copy(struct cli *cli, struct cli_backup_source *source, int target_fd);

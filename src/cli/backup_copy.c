@@ -1,4 +1,4 @@
-// Copies the files of a backup: shared blocks where the disk can, else bytes, without the holes.
+// Copies the files of a backup: by reflink where possible, otherwise by bytes, skipping holes.
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 #include <fcntl.h>
@@ -25,12 +25,12 @@ struct copy {
     int in;
     int out;
     bool is_root;
-    bool no_clone; /* the file systems cannot share blocks, */
-    bool no_range; /* or copy by themselves */
+    bool no_clone; /* FICLONE is not supported */
+    bool no_range; /* copy_file_range() is not supported */
     char *buffer;
 };
 
-/* --- how far it is --- */
+/* --- progress --- */
 
 static void tell(struct copy *copy, uint64_t more)
 {
@@ -51,7 +51,7 @@ static void tell(struct copy *copy, uint64_t more)
     if (part > 0.01 && past_ms > 2000) {
         text_add_text(&line, ", ");
         duration_add(&line, (int64_t)((double)past_ms / part) - past_ms);
-        text_add_text(&line, " to go");
+        text_add_text(&line, " remaining");
     }
     if (!line.failed)
         fwrite(line.data, 1, line.size, stderr);
@@ -87,7 +87,7 @@ static int part_copy_slowly(struct copy *copy, uint64_t offset, uint64_t size, u
     return 0;
 }
 
-/* *out_copied 0: the file ends there. */
+/* Sets *out_copied to 0 at the end of the file. */
 static int part_copy(struct copy *copy, uint64_t offset, uint64_t size, uint64_t *out_copied)
 {
     if (copy->no_range)
@@ -98,7 +98,7 @@ static int part_copy(struct copy *copy, uint64_t offset, uint64_t size, uint64_t
         *out_copied = (uint64_t)got;
         return 0;
     }
-    /* 0 is also what some file systems say that cannot */
+    /* Some file systems that do not support the call also return 0. */
     bool is_unable = got == 0 || errno == EXDEV || errno == EINVAL || errno == ENOSYS ||
                      errno == EOPNOTSUPP || errno == EPERM;
     if (!is_unable)
@@ -107,8 +107,8 @@ static int part_copy(struct copy *copy, uint64_t offset, uint64_t size, uint64_t
     return part_copy_slowly(copy, offset, size, out_copied);
 }
 
-/* The disk writes while the next part is read, and the copy neither fills the memory with what is
- * to be written nor takes it from the server: its syncs would wait. */
+/* Starts writeback so that it overlaps with the next read. This keeps dirty pages from filling
+ * memory, evicting the server's cache and delaying its syncs. */
 static void part_flush(const struct copy *copy, uint64_t offset, uint64_t size)
 {
     (void)sync_file_range(copy->out, (off_t)offset, (off_t)size, SYNC_FILE_RANGE_WRITE);
@@ -164,7 +164,7 @@ static bool is_cloned(struct copy *copy)
     return false;
 }
 
-/* Times tell how old records without timestamps are. */
+/* Preserves the file times, which give the age of records without timestamps. */
 static int attributes_set(const struct copy *copy, const struct stat *stat)
 {
     const struct timespec times[2] = {stat->st_atim, stat->st_mtim};
@@ -178,7 +178,7 @@ static int file_copy(struct copy *copy, const struct cli_backup_item *item)
     struct stat stat;
     if (fstat(copy->in, &stat) != 0)
         return errno;
-    /* a segment that was finished meanwhile has lost what was reserved behind its end */
+    /* A segment sealed since it was listed has lost its preallocated tail. */
     uint64_t size = MIN(item->size, (uint64_t)stat.st_size);
     copy->out = openat(copy->target_fd, item->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                        stat.st_mode & 0777);
@@ -227,7 +227,7 @@ bool cli_backup_can_share(const struct cli_backup_source *source, int target_fd)
     return can;
 }
 
-/* --- all of it --- */
+/* --- all items --- */
 
 static enum cli_exit fail_item(const struct copy *copy, const struct cli_backup_item *item,
                                int error)
@@ -235,8 +235,9 @@ static enum cli_exit fail_item(const struct copy *copy, const struct cli_backup_
     copy->source->alive_ms = 0;
     tell_end(copy);
     if (!cli_backup_source_keep(copy->source))
-        return cli_fail(copy->cli, CLI_UNREACHABLE, "begin again: with the server or without it",
-                        "the server has stopped, and what it held for the backup is gone");
+        return cli_fail(copy->cli, CLI_UNREACHABLE,
+                        "run the backup again; it works whether or not the server is running",
+                        "the server stopped, and its snapshot for the backup is gone");
     return cli_fail(copy->cli, CLI_FAILED, NULL, "cannot copy %s: %s", item->path, strerror(error));
 }
 
@@ -254,7 +255,7 @@ static enum cli_exit item_copy(struct copy *copy, const struct cli_backup_item *
         close(copy->in);
     if (error)
         return fail_item(copy, item, error);
-    if (item->link) /* what the server has removed meanwhile gives its room back */
+    if (item->link) /* free the space of a file that the server has since deleted */
         (void)unlinkat(copy->source->fd, item->link, 0);
     (void)cli_backup_source_keep(copy->source);
     return CLI_OK;
@@ -280,7 +281,7 @@ enum cli_exit cli_backup_copy(struct cli *cli, struct cli_backup_source *source,
         return result;
     tell_end(&copy);
     if (syncfs(target_fd) != 0)
-        return cli_fail(cli, CLI_FAILED, NULL, "the disk of the copy has failed: %s",
+        return cli_fail(cli, CLI_FAILED, NULL, "cannot sync the backup to disk: %s",
                         strerror(errno));
     return CLI_OK;
 }

@@ -1,8 +1,8 @@
-// Where a backup reads: a server that holds one moment for it, or a folder that no server uses.
+// The source of a backup: a snapshot held by a running server, or an unused data directory.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A server that runs is asked at a socket in its data folder; it names files, folders and trees,
-// and this program makes a hard link to each file. It knows no more of what they are.
+// A running server is contacted through a socket in its data directory. It lists files, directories
+// and trees, and this program creates a hard link to each file without interpreting its contents.
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -18,10 +18,10 @@
 #include "cli/backup.h"
 
 #define SOCKET_NAME  "leatd.socket"
-#define ALIVE_MS     5000 /* the server waits for a minute */
+#define ALIVE_MS     5000 /* keepalive interval; the server times out after a minute */
 #define ATTEMPTS_MAX 1000
 
-/* What a server leaves in its folder and makes anew. */
+/* Entries of the data directory that the server recreates at startup. */
 static const char *const left_out[] = {"lock", SOCKET_NAME, "backup.links", "private"};
 
 static enum cli_exit fail_file(struct cli *cli, const struct cli_backup_source *source,
@@ -29,11 +29,11 @@ static enum cli_exit fail_file(struct cli *cli, const struct cli_backup_source *
 {
     bool is_denied = error == EACCES || error == EPERM;
     return cli_fail(cli, is_denied ? CLI_DENIED : CLI_FAILED,
-                    is_denied ? "run it as the user of the server, or as root" : NULL,
+                    is_denied ? "run the command as the server's user, or as root" : NULL,
                     "cannot read %s/%s: %s", source->data, path, strerror(error));
 }
 
-/* --- the list --- */
+/* --- the item list --- */
 
 static struct cli_backup_item *item_add(struct cli *cli, struct cli_backup_source *source,
                                         const char *path)
@@ -49,7 +49,7 @@ static struct cli_backup_item *item_add(struct cli *cli, struct cli_backup_sourc
     return item;
 }
 
-/* 0 or an errno. */
+/* Returns 0 or an errno value. */
 static int folder_add(struct cli *cli, struct cli_backup_source *source, const char *path)
 {
     struct stat stat;
@@ -80,7 +80,7 @@ static void items_sum(struct cli_backup_source *source)
 
 /* --- links --- */
 
-/* A hard link to folder_fd/name, which is path; 0 or an errno. */
+/* Creates a hard link to folder_fd/name for the item. Returns 0 or an errno value. */
 static int link_make(struct cli *cli, struct cli_backup_source *source, int folder_fd,
                      const char *name, struct cli_backup_item *item)
 {
@@ -101,8 +101,8 @@ static enum cli_exit fail_link(struct cli *cli, const struct cli_backup_source *
 {
     if (error == EACCES || error == ENOENT || error == EIO || error == ENOSPC)
         return fail_file(cli, source, path, error);
-    return cli_fail(cli, CLI_FAILED, "stop the server, and back up its folder then",
-                    "the file system of %s has no hard links for %s: %s", source->data, path,
+    return cli_fail(cli, CLI_FAILED, "stop the server, then back up its data directory",
+                    "the file system of %s cannot create a hard link to %s: %s", source->data, path,
                     strerror(error));
 }
 
@@ -146,7 +146,7 @@ static bool is_folder(int fd, const struct dirent *entry)
     return fstatat(fd, entry->d_name, &stat, 0) == 0 && S_ISDIR(stat.st_mode);
 }
 
-/* 0 or an errno. */
+/* Returns 0 or an errno value. */
 static int names_list(int fd, const char *end, struct names *files, struct names *folders)
 {
     int again = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -166,7 +166,7 @@ static int names_list(int fd, const char *end, struct names *files, struct names
     return error;
 }
 
-/* Has every name still the file that its link has? */
+/* Returns true if every name still refers to the same inode as its hard link. */
 static bool are_same(const struct cli_backup_source *source, int fd, const struct names *files,
                      size_t first)
 {
@@ -180,7 +180,7 @@ static bool are_same(const struct cli_backup_source *source, int fd, const struc
     return true;
 }
 
-/* EAGAIN: a file has got another name, or a name another file: all of the folder again. */
+/* Returns EAGAIN if a file was renamed or replaced; the caller then retries the whole directory. */
 static int files_link(struct cli *cli, struct cli_backup_source *source, int fd, const char *path,
                       const struct names *files)
 {
@@ -208,7 +208,7 @@ static enum cli_exit tree_link(struct cli *cli, struct cli_backup_source *source
     int error = fd < 0 ? errno : folder_add(cli, source, path);
     if (error != 0 && fd >= 0)
         close(fd);
-    if (error != 0) /* ENOENT: it was being removed already */
+    if (error != 0) /* ENOENT: the directory was already being removed */
         return error == ENOENT ? CLI_OK : fail_file(cli, source, path, error);
     error = EAGAIN;
     for (unsigned i = 0; i < ATTEMPTS_MAX && error == EAGAIN; i++) {
@@ -225,7 +225,7 @@ static enum cli_exit tree_link(struct cli *cli, struct cli_backup_source *source
     names_free(&files);
     names_free(&folders);
     if (!result && !cli_backup_source_keep(source))
-        result = cli_fail(cli, CLI_UNREACHABLE, NULL, "the server has closed the connection");
+        result = cli_fail(cli, CLI_UNREACHABLE, NULL, "the server closed the connection");
     return result;
 }
 
@@ -237,7 +237,8 @@ static bool tell(const struct cli_backup_source *source, const char *line)
     return send(source->server_fd, line, size, MSG_NOSIGNAL) == (ssize_t)size;
 }
 
-/* The next line without its end; NULL: there is none. Valid until the next call. */
+/* Returns the next line without its newline, or NULL if none can be read. The line is valid until
+ * the next call. */
 static char *line_read(struct cli_backup_source *source, char line[sizeof(source->input)])
 {
     for (;;) {
@@ -303,7 +304,7 @@ static enum cli_exit line_obey(struct cli *cli, struct cli_backup_source *source
 {
     char *rest;
     if ((rest = behind(line, "error")))
-        return cli_fail(cli, CLI_FAILED, NULL, "the server makes no backup: %s", rest);
+        return cli_fail(cli, CLI_FAILED, NULL, "the server refused the backup: %s", rest);
     if ((rest = behind(line, "links")))
         return links_open(cli, source, rest);
     if ((rest = behind(line, "file")))
@@ -318,7 +319,7 @@ static enum cli_exit line_obey(struct cli *cli, struct cli_backup_source *source
             *end++ = '\0';
         return tree_link(cli, source, rest, end ? end : "");
     }
-    return cli_fail(cli, CLI_FAILED, "are leat and leatd of one release?",
+    return cli_fail(cli, CLI_FAILED, "check that leat and leatd are from the same release",
                     "the server sent an unexpected response: %s", line);
 }
 
@@ -329,7 +330,7 @@ static enum cli_exit server_ask(struct cli *cli, struct cli_backup_source *sourc
     bool is_told = tell(source, "backup\n");
     while (!result) {
         if (!is_told || !line_read(source, line))
-            return cli_fail(cli, CLI_UNREACHABLE, NULL, "the server of %s does not answer",
+            return cli_fail(cli, CLI_UNREACHABLE, NULL, "the server that uses %s does not respond",
                             source->data);
         if (strcmp(line, "ok") == 0)
             return CLI_OK;
@@ -341,12 +342,12 @@ static enum cli_exit server_ask(struct cli *cli, struct cli_backup_source *sourc
     return result;
 }
 
-/* False: no server listens. */
+/* Returns false if no server is listening. */
 static bool server_connect(const struct cli *cli, struct cli_backup_source *source)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     struct timeval limit = {cli->timeout_ms / 1000, cli->timeout_ms % 1000 * 1000};
-    /* shorter than most paths of data folders, which may be too long for a socket */
+    /* The path of the data directory may be too long for a socket address; this one is not. */
     (void)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/" SOCKET_NAME,
                    source->fd);
     source->server_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -398,7 +399,7 @@ static enum cli_exit tree_list(struct cli *cli, struct cli_backup_source *source
     return result;
 }
 
-/* --- which folder --- */
+/* --- finding the data directory --- */
 
 static enum cli_exit folder_find(struct cli *cli, struct cli_backup_source *source)
 {
@@ -411,22 +412,21 @@ static enum cli_exit folder_find(struct cli *cli, struct cli_backup_source *sour
         if (source->fd < 0 && (given || errno != ENOENT))
             break;
     }
-    const char *fix = "say with --data where leatd keeps its data; it names the folder when it is "
-                      "ready";
+    const char *fix = "specify the data directory with --data; leatd logs its path at startup";
     if (source->fd < 0 && errno == EACCES)
-        return cli_fail(cli, CLI_DENIED, "run it as the user of the server, or as root",
-                        "%s may not be read", source->data);
+        return cli_fail(cli, CLI_DENIED, "run the command as the server's user, or as root",
+                        "no permission to read %s", source->data);
     if (source->fd < 0)
         return cli_fail(cli, CLI_NOT_FOUND, fix, "%s: %s",
                         given ? given : "neither ./leat-data nor /var/lib/leat exists",
                         strerror(errno));
     source->lock_fd = openat(source->fd, "lock", O_RDONLY | O_CLOEXEC);
     if (source->lock_fd < 0 && errno == ENOENT)
-        return cli_fail(cli, CLI_NOT_FOUND, fix, "%s is not a data folder of leatd", source->data);
+        return cli_fail(cli, CLI_NOT_FOUND, fix, "%s is not a leatd data directory", source->data);
     return source->lock_fd < 0 ? fail_file(cli, source, "lock", errno) : CLI_OK;
 }
 
-/* A newer format may have files that this program would copy wrongly. */
+/* Rejects a newer data format, which may have files that this program would copy incorrectly. */
 static enum cli_exit format_check(struct cli *cli, const struct cli_backup_source *source)
 {
     uint8_t bytes[DATA_FORMAT_READ_MAX];
@@ -461,8 +461,8 @@ enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *
         result = fail_file(cli, source, SOCKET_NAME, EACCES);
     } else if (flock(source->lock_fd, LOCK_EX | LOCK_NB) != 0) {
         result = cli_fail(cli, CLI_UNREACHABLE,
-                          "is it starting or stopping, or of a release without leat backup?",
-                          "a server uses %s, and does not answer there", source->data);
+                          "the server may be starting or stopping, or too old for leat backup",
+                          "a server is using %s but does not respond on its socket", source->data);
     } else {
         result = tree_list(cli, source, "");
     }

@@ -1,4 +1,4 @@
-// Makes keys and certificates with OpenSSL, in the current folder, and shows those of files.
+// Creates keys and certificates in the current directory with OpenSSL, and shows certificates.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/cert.h"
 
@@ -18,8 +18,8 @@
 
 #define AUTHORITY      "ca"
 #define AUTHORITY_DAYS 3650
-#define DAYS           397 /* programs refuse certificates that last much longer */
-#define NAME_SIZE_MAX  64  /* of a common name */
+#define DAYS           397 /* clients reject certificates that are valid for much longer */
+#define NAME_SIZE_MAX  64  /* limit of a common name */
 #define HOST_SIZE_MAX  253
 #define DAY_MS         INT64_C(86400000)
 
@@ -37,10 +37,10 @@ static void pair_free(struct pair *pair)
 static enum cli_exit fail(struct cli *cli, const char *what)
 {
     const char *why = ERR_reason_error_string(ERR_peek_error());
-    return cli_fail(cli, CLI_FAILED, NULL, "%s: %s", what, why ? why : "OpenSSL fails");
+    return cli_fail(cli, CLI_FAILED, NULL, "%s: %s", what, why ? why : "OpenSSL failed");
 }
 
-/* --- making ----------------------------------------------------------------------------------- */
+/* --- creation --------------------------------------------------------------------------------- */
 
 static bool add_extension(const struct pair *pair, const struct pair *issuer, int nid,
                           const char *value)
@@ -62,8 +62,8 @@ static bool set_serial(X509 *certificate)
     return is_set;
 }
 
-/* A key, and a certificate without extensions. It holds since yesterday, for clocks that are
- * behind. */
+/* Creates a key and a certificate without extensions. The certificate is valid from yesterday, to
+ * allow for clock skew. */
 static bool pair_begin(struct pair *pair, const char *name, int days)
 {
     pair->key = EVP_EC_gen("P-256");
@@ -103,7 +103,8 @@ static bool is_address(const char *name)
     return inet_pton(AF_INET, name, address) == 1 || inet_pton(AF_INET6, name, address) == 1;
 }
 
-/* "DNS:broker.example.org,IP:192.0.2.7". The names have been checked. */
+/* Returns the subject alternative names, such as "DNS:broker.example.org,IP:192.0.2.7". The names
+ * have been validated. */
 static const char *alternatives(struct cli *cli)
 {
     struct text words;
@@ -133,14 +134,14 @@ static bool make_signed(struct cli *cli, const struct pair *authority, struct pa
 
 /* --- files ------------------------------------------------------------------------------------ */
 
-/* A new file; one that is there stays. */
+/* Creates a file; never overwrites an existing one. */
 static FILE *create(struct cli *cli, const char *path, mode_t mode)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
     if (!file)
         (void)cli_fail(cli, CLI_FAILED,
-                       errno == EEXIST ? "move it away, and its .key and .crt with it" : NULL,
+                       errno == EEXIST ? "move the existing .key and .crt files away first" : NULL,
                        "cannot create %s: %s", path, strerror(errno));
     return file;
 }
@@ -170,26 +171,29 @@ static enum cli_exit pair_write(struct cli *cli, const struct pair *pair, const 
                     certificate_path);
 }
 
-/* The authority of the current folder, made if there is none. */
+/* Loads the certificate authority from the current directory, or creates one. */
 static enum cli_exit take_authority(struct cli *cli, struct pair *out)
 {
     FILE *key = fopen(AUTHORITY ".key", "re"), *certificate = fopen(AUTHORITY ".crt", "re");
     enum cli_exit result = CLI_OK;
     if (!key && !certificate && errno == ENOENT) {
-        result = make_authority(out) ? pair_write(cli, out, AUTHORITY) : fail(cli, "no authority");
+        result = make_authority(out) ? pair_write(cli, out, AUTHORITY)
+                                     : fail(cli, "cannot create the certificate authority");
         if (!result)
-            cli_note(cli, "Made an authority. Clients and servers trust it by " AUTHORITY
-                          ".crt; keep " AUTHORITY ".key to yourself.");
+            cli_note(cli, "Created a certificate authority. Give clients and servers " AUTHORITY
+                          ".crt to trust it; keep " AUTHORITY ".key secret.");
         return result;
     }
     if (!key || !certificate) {
-        result = cli_fail(cli, CLI_NOT_FOUND, "an authority is both files",
+        result = cli_fail(cli, CLI_NOT_FOUND,
+                          "a certificate authority needs both its .key and its .crt file",
                           "cannot read " AUTHORITY ".%s", key ? "crt" : "key");
     } else {
         out->key = PEM_read_PrivateKey(key, NULL, NULL, NULL);
         out->certificate = PEM_read_X509(certificate, NULL, NULL, NULL);
         if (!out->key || !out->certificate || !X509_check_private_key(out->certificate, out->key))
-            result = fail(cli, AUTHORITY ".key and " AUTHORITY ".crt are no authority");
+            result = fail(cli, AUTHORITY ".key and " AUTHORITY
+                                         ".crt are not a valid certificate authority");
     }
     if (key)
         (void)fclose(key);
@@ -200,7 +204,7 @@ static enum cli_exit take_authority(struct cli *cli, struct pair *out)
 
 /* --- commands --------------------------------------------------------------------------------- */
 
-/* Names stand in files' names and in OpenSSL's little language. */
+/* Validates a name, which is used in file names and in OpenSSL's extension syntax. */
 static bool is_name(const char *name, size_t size_max)
 {
     size_t size = strlen(name);
@@ -216,26 +220,27 @@ enum cli_exit cli_cert_create(struct cli *cli)
     for (size_t i = 0; i < cli->argument_count; i++)
         if (!is_name(cli->arguments[i], i == 0 ? NAME_SIZE_MAX : HOST_SIZE_MAX))
             return cli_fail(cli, CLI_USAGE,
-                            "it is a host, an address, a user or an e-mail address; the first has "
-                            "up to 64 characters",
-                            "'%s' cannot stand in a certificate", cli->arguments[i]);
+                            "use a host name, IP address, user name or e-mail address; the first "
+                            "name is limited to 64 characters",
+                            "'%s' is not a valid name for a certificate", cli->arguments[i]);
     const char *name = cli_words(cli, "%s", cli->arguments[0]);
     if (strcmp(name, AUTHORITY) == 0)
-        return cli_fail(cli, CLI_USAGE, NULL, AUTHORITY ".crt is the authority's certificate");
+        return cli_fail(cli, CLI_USAGE, NULL,
+                        AUTHORITY ".crt is reserved for the certificate authority");
     ERR_clear_error();
     enum cli_exit result = take_authority(cli, &authority);
     if (!result && !make_signed(cli, &authority, &made))
-        result = fail(cli, "no certificate");
+        result = fail(cli, "cannot create the certificate");
     if (!result)
         result = pair_write(cli, &made, name);
     if (!result)
-        cli_note(cli, "Made %s.key and %s.crt, which holds for %d days.", name, name, DAYS);
+        cli_note(cli, "Created %s.key and %s.crt, valid for %d days.", name, name, DAYS);
     pair_free(&made);
     pair_free(&authority);
     return result;
 }
 
-/* What OpenSSL prints, in the arena. */
+/* Copies the contents of the BIO into the arena and resets the BIO. */
 static struct slice printed(struct cli *cli, BIO *bio)
 {
     char *data;
@@ -284,8 +289,8 @@ enum cli_exit cli_cert_show(struct cli *cli)
             result =
                 cli_fail(cli, CLI_NOT_FOUND, NULL, "cannot read %s: %s", path, strerror(errno));
         else if (count == 0)
-            result = cli_fail(cli, CLI_USAGE, "a certificate in PEM begins with BEGIN CERTIFICATE",
-                              "%s has no certificate", path);
+            result = cli_fail(cli, CLI_USAGE, "a PEM certificate starts with BEGIN CERTIFICATE",
+                              "%s contains no certificate", path);
         if (file)
             (void)fclose(file);
     }

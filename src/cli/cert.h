@@ -1,4 +1,4 @@
-// leat cert: certificates for TLS, signed by an authority of one's own.
+// leat cert: TLS certificates signed by a private certificate authority.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -100,16 +100,16 @@ bool cli_confirm(struct cli *cli, const char *what)
     if (cli_flags_has(&cli->flags, CLI_FLAG_YES))
         return true;
     if (!cli->in_is_terminal || !cli->error_is_terminal) {
-        (void)cli_fail(cli, CLI_USAGE, "add --yes to do it, or --dry-run to see what would be done",
+        (void)cli_fail(cli, CLI_USAGE, "add --yes to proceed, or --dry-run to preview the change",
                        "this would %s, and there is no terminal to confirm it", what);
         return false;
     }
     say(cli, "", cli_words(cli, "This will %s.", what));
-    fputs("Type yes to go on: ", stderr);
+    fputs("Type yes to continue: ", stderr);
     char line[16];
     if (fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0)
         return true;
-    (void)cli_fail(cli, CLI_FAILED, NULL, "nothing was done");
+    (void)cli_fail(cli, CLI_FAILED, NULL, "cancelled; nothing was changed");
     return false;
 }
 

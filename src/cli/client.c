@@ -43,7 +43,7 @@ enum cli_exit cli_client_conf(struct cli *cli, rd_kafka_conf_t **out)
         const char *equals = strchr(text, '=');
         if (!equals || equals == text) {
             rd_kafka_conf_destroy(conf);
-            return cli_fail(cli, CLI_USAGE, "write it as -X KEY=VALUE", "'%s' is not a setting",
+            return cli_fail(cli, CLI_USAGE, "use the form -X KEY=VALUE", "invalid setting '%s'",
                             text);
         }
         const char *name = cli_string(cli, slice_make(text, (size_t)(equals - text)));

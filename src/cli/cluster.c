@@ -8,7 +8,7 @@
 #include "wire/kafka_find_coordinator.h"
 
 static const char unreachable_fix[] =
-    "start a server (leatd), or name another one with -b HOST:PORT or in LEAT_BOOTSTRAP";
+    "start a server (leatd), or specify another one with -b HOST:PORT or LEAT_BOOTSTRAP";
 
 static enum cli_exit learn(struct cli *cli, struct cli_cluster *cluster)
 {
@@ -67,8 +67,8 @@ static enum cli_exit reach(struct cli *cli, struct cli_cluster *cluster)
         struct cli_ask_address address;
         cluster->bootstrap_name = cli_string(cli, one);
         if (!cli_ask_parse_address(one, "9092", &cli->arena, &address))
-            return cli_fail(cli, CLI_USAGE, "write it as HOST:PORT, such as -b 127.0.0.1:9092",
-                            "'%s' is not an address", cluster->bootstrap_name);
+            return cli_fail(cli, CLI_USAGE, "use the form HOST:PORT, such as -b 127.0.0.1:9092",
+                            "invalid address '%s'", cluster->bootstrap_name);
         address.secure = cluster->secure;
         address.login = cluster->login;
         err = cli_ask_open(&address, cli->timeout_ms, &cluster->bootstrap, &diag);
@@ -76,8 +76,9 @@ static enum cli_exit reach(struct cli *cli, struct cli_cluster *cluster)
             cluster->bootstrap = NULL;
     }
     if (!cluster->bootstrap && err == ERR_ACCESS)
-        return cli_fail(cli, CLI_DENIED, "sasl.mechanism, sasl.username and sasl.password say who",
-                        "%s does not let you in: %s", cluster->bootstrap_name, diag.text);
+        return cli_fail(cli, CLI_DENIED,
+                        "check the settings sasl.mechanism, sasl.username and sasl.password",
+                        "cannot authenticate to %s: %s", cluster->bootstrap_name, diag.text);
     if (!cluster->bootstrap)
         return cli_fail(cli, CLI_UNREACHABLE, err == ERR_CLOSED ? NULL : unreachable_fix,
                         "cannot reach %s: %s", cli->bootstrap, diag.text);
@@ -130,7 +131,7 @@ static enum cli_exit node_of(struct cli *cli, int32_t id, bool quiet, struct cli
             node->ask = NULL;
             if (quiet)
                 return CLI_UNREACHABLE;
-            return cli_fail(cli, CLI_UNREACHABLE, "leat doctor looks at advertised addresses",
+            return cli_fail(cli, CLI_UNREACHABLE, "leat doctor checks the advertised addresses",
                             "cannot reach broker %d at %s:%s: %s", id, address.host, address.port,
                             diag.text);
         }
@@ -161,7 +162,7 @@ enum cli_exit cli_cluster_call(struct cli *cli, const struct cli_cluster_call *c
     if (call->quiet)
         return result;
     const char *fix = err == ERR_UNSUPPORTED ? "the server is too old, or lacks this feature"
-                                             : "try again, or give it longer with --timeout";
+                                             : "try again, or raise --timeout";
     return cli_fail(cli, result, fix, "%s: %s", cli->cluster->bootstrap_name, diag.text);
 }
 

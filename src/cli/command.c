@@ -87,7 +87,7 @@ static enum cli_exit unknown(struct cli *cli, const char *noun, const char *word
     const char *fix = best.data ? cli_words(cli, "did you mean: leat %s%s%.*s", noun, blank,
                                             (int)best.size, (const char *)best.data)
                                 : cli_words(cli, "leat %s%s--help lists the commands", noun, blank);
-    return cli_fail(cli, CLI_USAGE, fix, "there is no command '%s%s%s'", noun, blank, word);
+    return cli_fail(cli, CLI_USAGE, fix, "unknown command '%s%s%s'", noun, blank, word);
 }
 
 static bool parse_format(const char *text, enum cli_format *out)
@@ -106,14 +106,14 @@ static enum cli_exit apply_globals(struct cli *cli)
 {
     const char *format = cli_flags_text(&cli->flags, CLI_FLAG_FORMAT, "text");
     if (!parse_format(format, &cli->format))
-        return cli_fail(cli, CLI_USAGE, "it is one of text, wide, json, jsonl, yaml, csv",
-                        "there is no format '%s'", format);
+        return cli_fail(cli, CLI_USAGE, "use one of text, wide, json, jsonl, yaml, csv",
+                        "unknown format '%s'", format);
     cli->bootstrap = cli_flags_text(&cli->flags, CLI_FLAG_BOOTSTRAP, cli->bootstrap);
     const char *timeout = cli_flags_text(&cli->flags, CLI_FLAG_TIMEOUT, "10s");
     int64_t ms;
     if (!cli_stamp_parse_duration(slice_text(timeout), &ms) || ms < 1 || ms > 3600000)
-        return cli_fail(cli, CLI_USAGE, "write it as 500ms, 10s or 2m; at most an hour",
-                        "'%s' is not a timeout", timeout);
+        return cli_fail(cli, CLI_USAGE, "use a duration such as 500ms, 10s or 2m, up to one hour",
+                        "invalid timeout '%s'", timeout);
     cli->timeout_ms = (int)ms;
     const char *color = cli_flags_text(&cli->flags, CLI_FLAG_COLOR, "auto");
     if (strcmp(color, "always") == 0)
@@ -121,7 +121,7 @@ static enum cli_exit apply_globals(struct cli *cli)
     else if (strcmp(color, "never") == 0)
         cli->out_colour = cli->error_colour = false;
     else if (strcmp(color, "auto") != 0)
-        return cli_fail(cli, CLI_USAGE, "it is one of auto, always, never",
+        return cli_fail(cli, CLI_USAGE, "use one of auto, always, never",
                         "'%s' is not a valid --color", color);
     return CLI_OK;
 }
@@ -140,7 +140,7 @@ static enum cli_exit run_row(struct cli *cli, char **argv, size_t count)
     cli->flags.given = cli_alloc(cli, bytes + 1, sizeof(*cli->flags.given));
     cli->flags.arguments = cli_alloc(cli, count + 1, sizeof(*cli->flags.arguments));
     struct diag diag = {""};
-    const char *help = cli_words(cli, "%s --help says more", name_of(cli));
+    const char *help = cli_words(cli, "see %s --help", name_of(cli));
     if (cli_flags_parse(argv, count, cli->command->flags, &cli->flags, &diag))
         return cli_fail(cli, CLI_USAGE, help, "%s", diag.text);
     cli->arguments = cli->flags.arguments;
@@ -162,7 +162,7 @@ static enum cli_exit find_and_run(struct cli *cli, char **argv, size_t count)
     const char *word = argv[0];
     if (word[0] == '-')
         return cli_fail(cli, CLI_USAGE, "usage: leat COMMAND [FLAGS]; leat --help lists commands",
-                        "%s is before the command, or not a flag", word);
+                        "flag %s is unknown, or must follow the command", word);
     cli->command = cli_command_find("", word);
     if (cli->command)
         return run_row(cli, argv + 1, count - 1);

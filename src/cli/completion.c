@@ -22,7 +22,7 @@ static const char bash_script[] =
 
 static const char zsh_script[] =
     "#compdef leat\n"
-    "# zsh completion of leat; put it as _leat into a folder of $fpath.\n"
+    "# zsh completion of leat; put it as _leat into a directory of $fpath.\n"
     "_leat() {\n"
     "    local -a found\n"
     "    found=(\"${(@f)$(leat __complete \"${(@)words[2,CURRENT]}\" 2>/dev/null)}\")\n"
@@ -45,8 +45,8 @@ enum cli_exit cli_completion_script(struct cli *cli)
                          : strcmp(shell, "fish") == 0 ? fish_script
                                                       : NULL;
     if (!script)
-        return cli_fail(cli, CLI_USAGE, "it is one of bash, zsh, fish",
-                        "there is no completion for '%s'", shell);
+        return cli_fail(cli, CLI_USAGE, "use one of bash, zsh, fish", "unsupported shell '%s'",
+                        shell);
     fputs(script, stdout);
     return CLI_OK;
 }

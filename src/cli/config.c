@@ -50,8 +50,8 @@ static enum cli_exit fetch(struct cli *cli, const struct cli_config_query *query
     int64_t node = CLI_CLUSTER_ANY;
     if (query->kind == CLI_CONFIG_BROKER && query->name.size > 0 &&
         (!text_parse_i64(query->name, &node) || node < 0 || node > INT32_MAX))
-        return cli_fail(cli, CLI_USAGE, "the number of a broker, or the word default",
-                        "'%s' is not a broker", cli_string(cli, query->name));
+        return cli_fail(cli, CLI_USAGE, "use a broker id, or 'default'", "invalid broker '%s'",
+                        cli_string(cli, query->name));
     struct cli_cluster_call call = {.node = (int32_t)node,
                                     .key = KAFKA_API_DESCRIBE_CONFIGS,
                                     .request = &request,
@@ -60,7 +60,7 @@ static enum cli_exit fetch(struct cli *cli, const struct cli_config_query *query
     if (result)
         return result;
     if (response.results_count != 1)
-        return cli_fail(cli, CLI_FAILED, NULL, "the server's answer has no settings");
+        return cli_fail(cli, CLI_FAILED, NULL, "the server's response contains no settings");
     *out = response.results[0];
     if (out->error_code)
         return cli_error_say(cli, query->name.size ? cli_string(cli, query->name) : "settings",
@@ -137,8 +137,8 @@ enum cli_exit cli_config_parse(struct cli *cli, const char *text, struct cli_con
 {
     const char *equals = strchr(text, '=');
     if (!equals || equals == text)
-        return cli_fail(cli, CLI_USAGE, "write it as KEY=VALUE, such as retention.ms=7d",
-                        "'%s' is not a setting", text);
+        return cli_fail(cli, CLI_USAGE, "use the form KEY=VALUE, such as retention.ms=7d",
+                        "invalid setting '%s'", text);
     out->key = slice_make(text, (size_t)(equals - text));
     out->value = slice_text(equals + 1);
     int64_t number;
@@ -218,8 +218,8 @@ static enum cli_exit check_key(struct cli *cli, const struct known *known, struc
     for (size_t i = 0; i < known->count; i++)
         if (slice_equal(known->names[i], key))
             return CLI_OK;
-    enum cli_exit result = cli_fail(cli, CLI_USAGE, "--all lists those that there are",
-                                    "there is no setting '%s'", cli_string(cli, key));
+    enum cli_exit result = cli_fail(cli, CLI_USAGE, "--all lists all settings",
+                                    "unknown setting '%s'", cli_string(cli, key));
     cli_config_hint(cli, key, known->names, known->count);
     return result;
 }
@@ -258,8 +258,8 @@ static enum cli_exit send_change(struct cli *cli, const struct change *change)
     int64_t node = CLI_CLUSTER_CONTROLLER;
     if (change->kind == CLI_CONFIG_BROKER && change->name.size > 0 &&
         (!text_parse_i64(change->name, &node) || node < 0 || node > INT32_MAX))
-        return cli_fail(cli, CLI_USAGE, "the number of a broker, or the word default",
-                        "'%s' is not a broker", cli_string(cli, change->name));
+        return cli_fail(cli, CLI_USAGE, "use a broker id, or 'default'", "invalid broker '%s'",
+                        cli_string(cli, change->name));
     struct cli_cluster_call call = {.node = (int32_t)node,
                                     .key = KAFKA_API_INCREMENTAL_ALTER_CONFIGS,
                                     .request = &request,
@@ -277,12 +277,13 @@ static enum cli_exit send_change(struct cli *cli, const struct change *change)
     }
     for (size_t i = 0; i < change->count; i++) {
         struct cli_config_pair *pair = &change->pairs[i];
-        const char *tense = request.validate_only ? "would be" : "is";
+        const char *tense = request.validate_only ? "would be" : "was";
         if (pair->value.data)
-            cli_note(cli, "%s: %s %s %s.", name, cli_string(cli, pair->key), tense,
+            cli_note(cli, "%s: %s %s set to %s.", name, cli_string(cli, pair->key), tense,
                      cli_string(cli, pair->value));
         else
-            cli_note(cli, "%s: %s %s the default again.", name, cli_string(cli, pair->key), tense);
+            cli_note(cli, "%s: %s %s reset to the default.", name, cli_string(cli, pair->key),
+                     tense);
     }
     return CLI_OK;
 }
@@ -304,18 +305,20 @@ static enum cli_exit take_target(struct cli *cli, enum cli_config_kind *out_kind
     if (strcmp(kind, "topic") == 0) {
         *out_kind = CLI_CONFIG_TOPIC;
         if (out_name->size == 0)
-            return cli_fail(cli, CLI_USAGE, "leat config show topic TOPIC", "which topic?");
+            return cli_fail(cli, CLI_USAGE, "leat config show topic TOPIC",
+                            "the topic name is missing");
         return check_topic(cli, *out_name);
     }
     if (strcmp(kind, "group") == 0) {
         *out_kind = CLI_CONFIG_GROUP; /* a group may have settings before it is there */
         if (out_name->size == 0)
-            return cli_fail(cli, CLI_USAGE, "leat config show group GROUP", "which group?");
+            return cli_fail(cli, CLI_USAGE, "leat config show group GROUP",
+                            "the group name is missing");
         return cli_cluster_open(cli);
     }
     if (strcmp(kind, "broker") != 0)
-        return cli_fail(cli, CLI_USAGE, "it is one of topic, broker, group",
-                        "there are no settings of kind '%s'", kind);
+        return cli_fail(cli, CLI_USAGE, "use one of topic, broker, group",
+                        "unknown resource type '%s'", kind);
     *out_kind = CLI_CONFIG_BROKER;
     enum cli_exit result = cli_cluster_open(cli);
     if (!result && out_name->size == 0 && cli->cluster->node_count > 0)
@@ -328,7 +331,7 @@ static enum cli_exit take_target(struct cli *cli, enum cli_config_kind *out_kind
 static enum cli_exit show(struct cli *cli, struct cli_config_query *query)
 {
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = "All settings are the defaults; --all shows them.";
+    list->no_rows = "All settings have their default values; --all shows them.";
     query->all = cli_flags_has(&cli->flags, CLI_FLAG_ALL);
     enum cli_exit result = cli_config_add(cli, query, list);
     return result ? result : cli_doc_print(cli, list);

@@ -15,30 +15,24 @@
 #define SAY_MS  1000 /* a server that is away for less is not worth a word */
 
 const char cli_consume_details[] =
-    "Reads from the start and waits for more; Ctrl-C, -e or -n end it. Records of open and "
-    "aborted\n"
-    "transactions are left out. On a terminal control characters in records are shown, not "
-    "obeyed.\n"
-    "\n"
-    "Offsets (-o): from where, and up to where\n"
-    "  start, end      the first record; only new ones\n"
-    "  N, +N, -N       offset N; N behind the start; the last N of each partition\n"
-    "  @TIME           from a time on: 2026-11-22, 2026-11-22T08:30:00Z, 1795334400, -1h, now\n"
-    "  FROM:TO         up to TO, which is not read; :TO begins at the start, FROM: goes on for "
-    "ever\n"
-    "                  such as 10:20, :end, -5:end, @-2h:-1h\n"
-    "\n"
+    "Reads from the start and waits for new records; stop it with Ctrl-C, -e or -n. Records of\n"
+    "open and aborted transactions are skipped. On a terminal, control characters are escaped.\n\n"
+    "Offsets (-o): where to start and stop\n"
+    "  start, end      the first record; only new records\n"
+    "  N, +N, -N       offset N; N after the start; the last N of each partition\n"
+    "  @TIME           from a time: 2026-11-22, 2026-11-22T08:30:00Z, 1795334400, -1h, now\n"
+    "  FROM:TO         up to but excluding TO; :TO reads from the start, FROM: never stops\n"
+    "                  such as 10:20, :end, -5:end, @-2h:-1h\n\n"
     "Formats (-f): the default is '%v\\n'\n"
     "  %t %p %o        topic, partition, offset        %k %v (or %s)  key, value\n"
     "  %d              timestamp in ms; %d{iso}, %d{strftime[%F %T]}\n"
-    "  %h              headers as NAME=VALUE,...; %h{%k=%v\\n} writes each\n"
+    "  %h              headers as NAME=VALUE,...; %h{%k=%v\\n} formats each header\n"
     "  %T %K %V %H     sizes of topic, key, value; count of headers\n"
     "  %i %[ %]        number of the record in this run; start and end of the log\n"
     "  %v{hex}         also base64, base64raw, json; numbers: hex64, big32, little16 ...\n"
     "  %% \\n \\t \\x00   a percent sign, escapes\n"
-    "  json            a line of JSON a record\n"
-    "With --kcat %s is the value, %S its size, %R the same as 4 bytes, %T the timestamp.\n"
-    "\n"
+    "  json            one line of JSON per record\n"
+    "With --kcat, %s is the value, %S its size, %R the size as 4 bytes, %T the timestamp.\n\n"
     "Examples:\n"
     "  leat consume orders\n"
     "  leat consume orders -o -10 -e -f '%p:%o %k = %v\\n'\n"
@@ -72,14 +66,15 @@ static enum cli_exit take_span(struct consuming *c, struct cli_span *span)
 {
     const char *text = cli_flags_text(&c->cli->flags, CLI_FLAG_OFFSET, "start");
     if (cli_span_parse(slice_text(text), cli_now_ms(), span))
-        return cli_fail(c->cli, CLI_USAGE,
-                        "such as start, end, 42, -10, 10:20, @-1h; leat consume --help explains it",
-                        "-o %s is not a place in a log", text);
+        return cli_fail(
+            c->cli, CLI_USAGE,
+            "use start, end, 42, -10, 10:20 or @-1h, for example; see leat consume --help",
+            "-o %s is not a valid offset or range", text);
     if (c->group && (span->to.kind != CLI_SPAN_NONE || span->from.number != 0 ||
                      (span->from.kind != CLI_SPAN_START && span->from.kind != CLI_SPAN_END)))
-        return cli_fail(c->cli, CLI_USAGE, "leat group seek moves a group to any place",
-                        "with -g only -o start and -o end can be said: where to begin when the "
-                        "group has no offset yet");
+        return cli_fail(
+            c->cli, CLI_USAGE, "leat group seek moves a group to any offset",
+            "with -g, -o must be start or end; it applies when the group has no committed offset");
     if (c->until_end && span->to.kind == CLI_SPAN_NONE)
         span->to = (struct cli_span_point){CLI_SPAN_END, 0};
     return CLI_OK;
@@ -297,7 +292,7 @@ static void take_error(struct consuming *c, const rd_kafka_message_t *message)
         complain(c->client, err, words, c);
         return;
     }
-    c->result = cli_fail(c->cli, cli_client_exit(err), NULL, "cannot read on: %s", words);
+    c->result = cli_fail(c->cli, cli_client_exit(err), NULL, "cannot continue reading: %s", words);
     c->stop = true;
 }
 
@@ -310,12 +305,12 @@ static void check_reachable(struct consuming *c)
     bool patient = waited_ms < c->cli->timeout_ms;
     if (err && !c->is_said && !c->until_end && waited_ms >= SAY_MS) {
         c->is_said = true;
-        cli_note(c->cli, "leat: %s; trying again", c->unreachable.words);
+        cli_note(c->cli, "leat: %s; retrying", c->unreachable.words);
     }
     if (!err || (err != RD_KAFKA_RESP_ERR__AUTHENTICATION && (patient || !c->until_end)))
         return;
-    c->result = cli_fail(c->cli, cli_client_exit(err), "leat doctor looks further",
-                         "cannot read on: %s", c->unreachable.words);
+    c->result = cli_fail(c->cli, cli_client_exit(err), "run leat doctor for a diagnosis",
+                         "cannot continue reading: %s", c->unreachable.words);
     c->stop = true;
 }
 
@@ -357,7 +352,7 @@ static enum cli_exit take_flags(struct consuming *c)
     if (cli->format == CLI_FORMAT_CSV || cli->format == CLI_FORMAT_YAML)
         return cli_fail(cli, CLI_USAGE,
                         "-f '%o,%k,%v\\n' puts commas between fields; --format json quotes them",
-                        "records come as text or JSON, not as %s",
+                        "records can be printed as text or JSON, not as %s",
                         cli_flags_text(&cli->flags, CLI_FLAG_FORMAT, ""));
     const char *format = cli_flags_text(&cli->flags, CLI_FLAG_FMT, json ? "json" : "%v\\n");
     bool kcat = cli_flags_has(&cli->flags, CLI_FLAG_KCAT);
@@ -367,11 +362,11 @@ static enum cli_exit take_flags(struct consuming *c)
     c->group = cli_flags_has(&cli->flags, CLI_FLAG_GROUP);
     c->until_end = cli_flags_has(&cli->flags, CLI_FLAG_EXIT);
     if (c->group && cli_flags_has(&cli->flags, CLI_FLAG_PARTITION))
-        return cli_fail(cli, CLI_USAGE, "a group shares out the partitions itself",
-                        "-g and -p do not go together");
+        return cli_fail(cli, CLI_USAGE, "a group assigns partitions automatically",
+                        "-g and -p cannot be combined");
     const char *count = cli_flags_text(&cli->flags, CLI_FLAG_COUNT, NULL);
     if (count && (!text_parse_i64(slice_text(count), &c->count_max) || c->count_max < 1))
-        return cli_fail(cli, CLI_USAGE, "a number from 1 on", "'%s' is not a number of records",
+        return cli_fail(cli, CLI_USAGE, "use a number of at least 1", "invalid record count '%s'",
                         count);
     return CLI_OK;
 }

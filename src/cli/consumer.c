@@ -1,4 +1,4 @@
-// leat consumer: what a consumer of JetStream waits for.
+// leat consumer: explains what a JetStream consumer is waiting for.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/consumer.h"
 
@@ -9,13 +9,13 @@
 #include "wire/nats_json.h"
 
 struct answer {
-    struct slice why;     /* null: an error */
-    struct slice fix;     /* null: nobody has to do anything */
-    struct slice problem; /* the description of an error */
+    struct slice why;     /* null if the response is an error */
+    struct slice fix;     /* null if no action is needed */
+    struct slice problem; /* description of the error */
     int64_t pending;
 };
 
-/* The server's JSON: all that matters has names of its own, at any depth. */
+/* Parses the server's JSON response. The relevant keys are unique, so nesting is ignored. */
 static bool read_answer(struct cli *cli, struct slice json_text, struct answer *out)
 {
     struct wire_nats_json json;
@@ -50,16 +50,16 @@ enum cli_exit cli_consumer_why(struct cli *cli)
     struct slice json;
     struct answer answer;
     if (strpbrk(stream, " .*>\t\r\n") || strpbrk(consumer, " .*>\t\r\n"))
-        return cli_fail(cli, CLI_USAGE, NULL, "'%s %s' are no names of a stream and its consumer",
+        return cli_fail(cli, CLI_USAGE, NULL, "'%s %s' is not a valid stream and consumer name",
                         stream, consumer);
     enum cli_exit result = cli_nats_request(
         cli, cli_words(cli, "$JS.API.CONSUMER.WHY.%s.%s", stream, consumer), SLICE_NULL, &json);
     if (result)
         return result;
     if (!read_answer(cli, json, &answer))
-        return cli_fail(cli, CLI_FAILED, NULL, "the server's answer is not valid");
+        return cli_fail(cli, CLI_FAILED, NULL, "the server's response is invalid");
     if (!answer.why.data)
-        return cli_fail(cli, CLI_NOT_FOUND, "nats consumer ls names those that are there",
+        return cli_fail(cli, CLI_NOT_FOUND, "nats consumer ls lists the existing consumers",
                         "%s > %s: %s", stream, consumer, cli_string(cli, answer.problem));
     if (cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE) {
         struct cli_doc *lines = cli_doc_list(cli);

@@ -1,4 +1,4 @@
-// The commands leat consumer.
+// The leat consumer commands.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -73,7 +73,7 @@ static void check_certificate(struct checkup *c, const struct cli_ask *ask,
                            address->port)
                : cli_words(c->cli, "the certificate of %s:%s expires in less than %" PRId64 " days",
                            address->host, address->port, left_ms / DAY_MS + 1),
-           "renew it; leatd takes new files while it runs");
+           "renew it; leatd reloads the files without a restart");
 }
 
 /* We came in without saying who we are, and no ACL holds for such clients. */
@@ -97,9 +97,10 @@ static void check_door(struct checkup *c, const struct cli_ask_address *address)
 {
     if (c->is_open && !cli_advice_is_loopback(address->host))
         report(c, CLI_ADVICE_WARNING,
-               cli_words(c->cli, "whoever reaches %s:%s may do everything: it asks for no login",
+               cli_words(c->cli,
+                         "%s:%s requires no login, so any client that reaches it has full access",
                          address->host, address->port),
-               "docs/security.md says how clients log in; a firewall helps until then");
+               "see docs/security.md to set up authentication; until then, use a firewall");
 }
 
 static void check_node(struct checkup *c, const struct cli_cluster_node *node)
@@ -140,8 +141,8 @@ static void check_node(struct checkup *c, const struct cli_cluster_node *node)
 }
 
 #define COORDINATOR_REMEDY                                                                         \
-    "restore the data folder from a backup, or go on without what groups and "                     \
-    "transactions had stored there"
+    "restore the data directory from a backup, or accept the loss of the group and "               \
+    "transaction state that was stored there"
 
 /* Topics that hold the server's state. A trim is refused there, or would delete intact state. */
 static const struct {
@@ -153,12 +154,11 @@ static const struct {
     {"__share_group_state", COORDINATOR_REMEDY},
     {"__jetstream",
      "JetStream consumers may be missing, so interest and work-queue streams keep all messages; "
-     "the server's log names these streams. For each, create the missing consumers, then run "
-     "nats req '$JS.API.STREAM.CONFIRM.NAME' '' (docs/jetstream.md)"},
-    {"_schemas",
-     "the registry serves the intact schemas and does not reuse the lost ids; register each lost "
-     "schema again with its former id in IMPORT mode (docs/schemas.md), or restore the data "
-     "folder from a backup"},
+     "the server's log lists these streams. For each, create the missing consumers, then run nats "
+     "req '$JS.API.STREAM.CONFIRM.NAME' '' (docs/jetstream.md)"},
+    {"_schemas", "the registry serves the intact schemas and does not reuse the lost ids; register "
+                 "each lost schema again with its former id in IMPORT mode (docs/schemas.md), or "
+                 "restore the data directory from a backup"},
     {"__audit_log", "readers skip the lost audit events; a backup may still have them"},
 };
 
@@ -170,8 +170,8 @@ static const char *damage_remedy(struct cli *cli, struct slice topic, int32_t pa
             return STATE_REMEDIES[i].remedy;
     return cli_words(
         cli,
-        "readers go on behind them; restore the data folder from a backup, or give up "
-        "these and all older ones: leat topic trim %s --partition %d --before %" PRId64,
+        "consumers skip these records; restore the data directory from a backup, or discard them "
+        "and all older records: leat topic trim %s --partition %d --before %" PRId64,
         cli_string(cli, topic), partition, next);
 }
 
@@ -199,8 +199,8 @@ static void check_damage(struct checkup *c,
     }
     if (count > NAMED_MAX)
         report(c, CLI_ADVICE_PROBLEM,
-               cli_words(cli, "%zu partitions more have damaged records", count - NAMED_MAX),
-               "leat_partition_damaged on /metrics names them all");
+               cli_words(cli, "%zu more partitions have damaged records", count - NAMED_MAX),
+               "leat_partition_damaged on /metrics lists all of them");
 }
 
 static void check_disks(struct checkup *c, int32_t node)
@@ -225,7 +225,7 @@ static void check_disks(struct checkup *c, int32_t node)
         enum cli_advice_level level = CLI_ADVICE_PROBLEM;
         if (folder->error_code) {
             text_add_format(&what, "has failed: %s", cli_error_of(folder->error_code)->what);
-            text_add_text(&fix, "look into the server's log and the kernel's (dmesg)");
+            text_add_text(&fix, "check the server's log and the kernel log (dmesg)");
         } else {
             level = cli_advice_disk(folder->total_bytes, folder->usable_bytes, &what, &fix);
         }
@@ -260,7 +260,7 @@ static void check_partitions(struct checkup *c)
         report(c, CLI_ADVICE_PROBLEM,
                cli_words(cli, "%zu of %zu partitions have no leader, such as %s partition %d",
                          offline, count, cli_string(cli, first->topic), first->partition),
-               "look into the log of the server that holds them: a failed write takes a partition "
+               "check the log of the server that hosts them: a failed write takes a partition "
                "offline until a restart recovers it");
     else
         report(c, CLI_ADVICE_OK,
@@ -268,9 +268,8 @@ static void check_partitions(struct checkup *c)
                          topics.topics_count),
                NULL);
     if (thin > 0)
-        report(c, CLI_ADVICE_WARNING,
-               cli_words(cli, "%zu partitions have fewer replicas in sync than they should", thin),
-               "a server is down or behind; leat topic describe TOPIC shows which");
+        report(c, CLI_ADVICE_WARNING, cli_words(cli, "%zu partitions are under-replicated", thin),
+               "a broker is down or lagging; leat topic describe TOPIC shows which");
     const struct cli_place *newest = NULL;
     if (count > 0 && !cli_topics_offsets(cli, places, count, false))
         for (size_t i = 0; i < count; i++)
@@ -282,15 +281,15 @@ static void check_partitions(struct checkup *c)
     struct text what;
     text_init(&what);
     if (ahead_ms <= AHEAD_MS) {
-        report(c, CLI_ADVICE_OK, "clocks: no record is from the future", NULL);
+        report(c, CLI_ADVICE_OK, "clocks: no record has a timestamp in the future", NULL);
     } else {
-        text_add_format(&what, "%s partition %d has a record whose time is ",
+        text_add_format(&what, "%s partition %d has a record whose timestamp is ",
                         cli_string(cli, newest->topic), newest->partition);
         duration_add(&what, ahead_ms);
         text_add_text(&what, " ahead of this machine's clock");
         report(c, CLI_ADVICE_WARNING, cli_string(cli, text_slice(&what)),
-               "compare the clocks of the producers with this one (NTP); retention by time and "
-               "offsets by time go by these timestamps");
+               "check the clocks of the producers and of this machine (NTP); time-based retention "
+               "and offset lookups use these timestamps");
     }
     text_deinit(&what);
 }
@@ -327,11 +326,12 @@ static void check_transactions(struct checkup *c)
     if (count == 0)
         report(c, CLI_ADVICE_OK, "no transaction is open for longer than 15 minutes", NULL);
     else
-        report(c, CLI_ADVICE_WARNING,
-               cli_words(cli, "%zu transaction%s open for longer than 15 minutes: %s%s", count,
-                         count == 1 ? " is" : "s are", cli_string(cli, text_slice(&names)),
-                         count > NAMED_MAX ? ", ..." : ""),
-               "readers of committed records wait for them; leat txn describe ID says where");
+        report(
+            c, CLI_ADVICE_WARNING,
+            cli_words(cli, "%zu transaction%s open for longer than 15 minutes: %s%s", count,
+                      count == 1 ? " is" : "s are", cli_string(cli, text_slice(&names)),
+                      count > NAMED_MAX ? ", ..." : ""),
+            "they block consumers of committed records; leat txn describe ID shows the partitions");
     text_deinit(&names);
 }
 
@@ -345,7 +345,7 @@ static void check_nats(struct checkup *c)
     char *line = cli_alloc(cli, NATS_LINE_SIZE_MAX, 1);
     if (!cli_nats_find(cli, &place)) {
         report(c, CLI_ADVICE_PROBLEM, cli_words(cli, "'%s' is not a NATS address", place.told),
-               "write it as HOST:PORT");
+               "use the form HOST:PORT");
         return;
     }
     struct cli_ask_address address = {.host = place.told ? place.host : c->dialled.host,
@@ -363,7 +363,7 @@ static void check_nats(struct checkup *c)
     else
         report(c, place.told ? CLI_ADVICE_PROBLEM : CLI_ADVICE_OK,
                cli_words(cli, "NATS clients are not served at %s (%s)", where, diag.text),
-               place.told ? "leatd --nats-listen ADDRESS says where it serves them" : NULL);
+               place.told ? "leatd --nats-listen ADDRESS sets the NATS address" : NULL);
 }
 
 /* What a server says must not steer the terminal. */
@@ -393,7 +393,7 @@ static void print_text(struct checkup *c)
             printf("%-8s Next: %s.\n", "", shown(cli, row->first->next->next->text));
     }
     if (c->problems == 0 && c->warnings == 0)
-        puts("\nAll is well.");
+        puts("\nNo problems found.");
     else
         printf("\n%zu problem%s, %zu warning%s.\n", c->problems, c->problems == 1 ? "" : "s",
                c->warnings, c->warnings == 1 ? "" : "s");
@@ -409,12 +409,12 @@ enum cli_exit cli_doctor_run(struct cli *cli)
                                &c.dialled))
         return cli_fail(cli, CLI_FAILED, NULL, "out of memory");
     report(&c, CLI_ADVICE_OK,
-           cli_words(cli, "%s answers as a Kafka server, with %zu APIs",
+           cli_words(cli, "%s responds as a Kafka server and supports %zu APIs",
                      cli->cluster->bootstrap_name,
                      cli_ask_versions(cli->cluster->bootstrap)->api_keys_count),
            NULL);
     if (cli->cluster->node_count == 0)
-        report(&c, CLI_ADVICE_PROBLEM, "the server names no brokers", "look into its log");
+        report(&c, CLI_ADVICE_PROBLEM, "the server reports no brokers", "check its log");
     c.is_open = is_open(cli);
     for (size_t i = 0; i < cli->cluster->node_count; i++)
         check_node(&c, &cli->cluster->nodes[i]);

@@ -24,13 +24,13 @@ enum key {
     KEY_HOME,
     KEY_END,
     KEY_DELETE,
-    KEY_GONE, /* the terminal */
+    KEY_GONE, /* the terminal was closed */
 };
 
 #define CONTROL(letter) ((letter)&0x1f)
 #define RUBOUT          127
 
-/* --- lists of texts --------------------------------------------------------------------------- */
+/* --- string lists ----------------------------------------------------------------------------- */
 
 static char *copy(struct slice text)
 {
@@ -78,7 +78,7 @@ static void remember(struct cli_editor *editor, struct slice line)
     push(&editor->lines, &editor->line_count, line);
 }
 
-/* ~/.local/state/leat/NAME, by the rules of freedesktop.org; folders are made. */
+/* Returns ~/.local/state/leat/NAME, following the XDG rules, and creates the directories. */
 static char *history_path(const char *name)
 {
     const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
@@ -119,7 +119,7 @@ void cli_editor_open(struct cli_editor *editor, const char *name)
 void cli_editor_close(struct cli_editor *editor)
 {
     size_t count = editor->line_count;
-    mode_t before = umask(077); /* queries may have what others shall not see */
+    mode_t before = umask(077); /* queries may contain secrets */
     FILE *file = editor->path ? fopen(editor->path, "we") : NULL;
     (void)umask(before);
     for (size_t i = count > CLI_EDITOR_HISTORY_MAX ? count - CLI_EDITOR_HISTORY_MAX : 0;
@@ -147,7 +147,8 @@ static bool begins(const char *word, struct slice start, bool is_exact)
                     : strncasecmp(word, (const char *)start.data, start.size) == 0;
 }
 
-/* "ord" is orders rather than ORDER BY; "sel" is SELECT if nothing else is there. */
+/* Case-sensitive matches win: "ord" completes to orders rather than ORDER BY, and "sel" to SELECT
+ * only if nothing else matches. */
 static bool has_exact(const struct cli_editor *editor, struct slice start)
 {
     for (size_t i = 0; i < editor->word_count; i++)
@@ -195,8 +196,8 @@ struct session {
     struct cli_editor *editor;
     const char *prompt;
     struct text *line;
-    size_t at;      /* byte of the cursor */
-    size_t history; /* the line that is shown; line_count: a new one */
+    size_t at;      /* byte offset of the cursor */
+    size_t history; /* index of the history line shown; line_count for a new line */
 };
 
 static void draw(const struct session *session)

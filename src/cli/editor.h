@@ -1,4 +1,4 @@
-// A line of input at a terminal, with history and completion.
+// A line editor for the terminal, with history and completion.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,26 +10,25 @@ enum cli_editor_limit {
 };
 
 struct cli_editor {
-    char **words; /* that Tab completes */
+    char **words; /* candidates for Tab completion */
     size_t word_count;
-    char **lines; /* of the history, the oldest first */
+    char **lines; /* history, oldest first */
     size_t line_count;
-    char *path; /* of the history; NULL: none is kept */
-    /* Called with the line before Tab completes it; may learn more words. May be NULL. */
+    char *path; /* history file; NULL if the history is not saved */
+    /* Called with the line before Tab completion, and may add candidates. May be NULL. */
     void (*on_tab)(void *arg, struct slice line);
     void *arg;
 };
 
-/* name: of the file of its history, in the folder where programs keep such things. */
+/* name is the name of the history file in the user's state directory. */
 void cli_editor_open(struct cli_editor *editor, const char *name);
 void cli_editor_close(struct cli_editor *editor);
-/* A word that may be completed; one in double quotes is found by what they hold. */
+/* Adds a completion candidate. A candidate in double quotes also matches without the quotes. */
 void cli_editor_learn(struct cli_editor *editor, struct slice word);
-/* Replaces line. False: the person is done. */
+/* Reads a line into line, replacing its contents. Returns false at the end of input. */
 bool cli_editor_read(struct cli_editor *editor, const char *prompt, struct text *line);
-/* What completes the word that ends text: the part that all words have in common, or all of it and
- * a blank for a single one. *out_start: where the word begins. Returns the number of words that
- * fit.
- */
+/* Completes the last word of text. out receives the common prefix of the matching candidates, or
+ * the only match followed by a space; *out_start receives the start of the word. Returns the number
+ * of matches. */
 size_t cli_editor_complete(const struct cli_editor *editor, struct slice text, size_t *out_start,
                            struct text *out);

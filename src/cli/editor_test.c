@@ -1,4 +1,4 @@
-// Tests of what Tab completes.
+// Tests of Tab completion.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>

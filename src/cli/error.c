@@ -8,7 +8,8 @@ static const struct cli_error rows[] = {
 #undef CLI_ERROR
 };
 
-static const struct cli_error unknown_row = {0, NULL, CLI_FAILED, "the server refuses it", NULL};
+static const struct cli_error unknown_row = {0, NULL, CLI_FAILED, "the server rejected the request",
+                                             NULL};
 
 const struct cli_error *cli_error_of(int16_t code)
 {

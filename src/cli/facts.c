@@ -232,7 +232,7 @@ static enum cli_exit ask_classic(struct gathering *g, struct slice group)
     if (result)
         return result;
     if (response.groups_count != 1)
-        return cli_fail(g->cli, CLI_FAILED, NULL, "the server's answer has no group");
+        return cli_fail(g->cli, CLI_FAILED, NULL, "the server's response contains no group");
     int16_t code = response.groups[0].error_code;
     if (code == COORDINATOR_LOADING)
         g->facts->why.state = GROUP_WHY_LOADING;
@@ -521,8 +521,9 @@ static enum cli_exit say_unreadable(struct cli *cli,
             strncasecmp((const char *)group->group_type.data, known[i], strlen(known[i])) == 0)
             return cli_fail(cli, CLI_FAILED, "try again",
                             "group '%s' is listed, but its coordinator does not describe it", name);
-    return cli_fail(cli, CLI_FAILED, "leat group list shows its state; use the tools of its kind",
-                    "group '%s' is of type %s, which leat does not know", name,
+    return cli_fail(cli, CLI_FAILED,
+                    "leat group list shows its state; use the tools for that group type",
+                    "group '%s' is of type %s, which leat does not support", name,
                     cli_string(cli, group->group_type));
 }
 
@@ -549,6 +550,6 @@ enum cli_exit cli_facts_missing(struct cli *cli, struct slice group)
     }
     const char *fix = nearest.best.data
                           ? cli_words(cli, "did you mean '%s'?", cli_string(cli, nearest.best))
-                          : "leat group list names those that are there";
-    return cli_fail(cli, CLI_NOT_FOUND, fix, "there is no group '%s'", cli_string(cli, group));
+                          : "leat group list shows the existing groups";
+    return cli_fail(cli, CLI_NOT_FOUND, fix, "group '%s' does not exist", cli_string(cli, group));
 }

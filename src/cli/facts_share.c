@@ -39,7 +39,7 @@ enum cli_exit cli_facts_share_offsets(struct cli *cli, struct slice group, int32
     if (result)
         return result;
     if (out->groups_count != 1)
-        return cli_fail(cli, CLI_FAILED, NULL, "the server's answer has no group");
+        return cli_fail(cli, CLI_FAILED, NULL, "the server's response contains no group");
     if (out->groups[0].error_code)
         return cli_error_say(cli, cli_string(cli, group), out->groups[0].error_code,
                              out->groups[0].error_message);

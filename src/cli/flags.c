@@ -94,10 +94,12 @@ static enum err unknown(struct parsing *p, struct slice name)
         if (cli_flags_is_global((enum cli_flag)i) || cli_flags_listed(p->names, (enum cli_flag)i))
             nearest_offer(&nearest, slice_text(flag_rows[i].name));
     if (nearest.best.data)
-        diag_set(p->diag, "there is no flag --%.*s here; did you mean --%.*s?", (int)name.size,
-                 (const char *)name.data, (int)nearest.best.size, (const char *)nearest.best.data);
+        diag_set(p->diag, "unknown flag --%.*s for this command; did you mean --%.*s?",
+                 (int)name.size, (const char *)name.data, (int)nearest.best.size,
+                 (const char *)nearest.best.data);
     else
-        diag_set(p->diag, "there is no flag --%.*s here", (int)name.size, (const char *)name.data);
+        diag_set(p->diag, "unknown flag --%.*s for this command", (int)name.size,
+                 (const char *)name.data);
     return ERR_INVALID;
 }
 
@@ -125,7 +127,7 @@ static enum err parse_letters(struct parsing *p, const char *letters)
     for (const char *at = letters; *at; at++) {
         enum cli_flag flag;
         if (!cli_flags_find_letter(*at, p->names, &flag)) {
-            diag_set(p->diag, "there is no flag -%c here", *at);
+            diag_set(p->diag, "unknown flag -%c for this command", *at);
             return ERR_INVALID;
         }
         if (flag_rows[flag].value)

@@ -48,10 +48,10 @@ static void test_flags(void **state)
         {"-bh:1 --format=json --format csv", "bootstrap=h:1 format=json format=csv ", true},
         {"-p 3 -- -p --yes", "partitions=3 |-p|--yes", true},
         {"-yq -y", "yes= quiet= yes= ", true},
-        {"-o -5", "there is no flag -o here", false},
+        {"-o -5", "unknown flag -o for this command", false},
         {"-", "|-", true},
-        {"--set a=b", "there is no flag --set here", false},
-        {"--yse", "there is no flag --yse here; did you mean --yes?", false},
+        {"--set a=b", "unknown flag --set for this command", false},
+        {"--yse", "unknown flag --yse for this command; did you mean --yes?", false},
         {"--yes=1", "--yes takes no value", false},
         {"x --bootstrap", "--bootstrap needs a value: --bootstrap HOST:PORT", false},
     };

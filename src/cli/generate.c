@@ -14,7 +14,7 @@ struct query {
     const char *legend;
 };
 
-/* A row of panels, when unit is NULL. */
+/* A panel, or a row heading if unit is NULL. */
 struct panel {
     const char *title;
     const char *unit;
@@ -53,7 +53,7 @@ static enum cli_exit print(struct cli *cli, struct text *text)
     if (text->failed)
         result = cli_fail(cli, CLI_FAILED, NULL, "out of memory");
     else if (fwrite(text->data, 1, text->size, stdout) != text->size)
-        result = cli_fail(cli, CLI_FAILED, NULL, "the output cannot be written");
+        result = cli_fail(cli, CLI_FAILED, NULL, "cannot write the output");
     text_deinit(text);
     return result;
 }
@@ -66,7 +66,7 @@ static void add_member(struct text *out, const char *name, const char *value)
     text_add_json(out, slice_text(value));
 }
 
-/* The query with the labels in place of each @. */
+/* Adds the query expression, replacing each @ with the label selector. */
 static void add_expression(struct text *out, const char *expression)
 {
     struct text whole;
@@ -140,7 +140,7 @@ enum cli_exit cli_generate_dashboard(struct cli *cli)
 
 /* --- alerts ----------------------------------------------------------------------------------- */
 
-/* JSON's strings are strings of YAML, too. */
+/* Quotes the value as a JSON string, which is also valid YAML. */
 static void add_line(struct text *out, const char *name, const char *value)
 {
     text_add_format(out, "%s: ", name);

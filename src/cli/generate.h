@@ -1,4 +1,4 @@
-// Files for the programs that watch a server: a dashboard for Grafana, alert rules for Prometheus.
+// leat generate: prints a Grafana dashboard and Prometheus alert rules.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

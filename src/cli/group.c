@@ -64,7 +64,7 @@ enum cli_exit cli_group_list(struct cli *cli)
     if (count > 1)
         qsort(all, count, sizeof(*all), compare_listed);
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = count > 0 ? "No group is in that state; without --state all are listed."
+    list->no_rows = count > 0 ? "No groups are in that state; omit --state to list all."
                               : "There are no groups.";
     for (size_t i = 0; i < count; i++) {
         if (!is_wanted(cli, all[i].group.group_state))
@@ -209,7 +209,7 @@ static enum cli_exit send_delete(struct cli *cli, struct slice group, int32_t no
         return cli_error_say(cli, name,
                              response.results_count == 1 ? response.results[0].error_code : -1,
                              SLICE_NULL);
-    cli_note(cli, "Group %s is deleted.", name);
+    cli_note(cli, "Deleted group %s.", name);
     return CLI_OK;
 }
 

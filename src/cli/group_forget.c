@@ -100,6 +100,6 @@ enum cli_exit cli_group_forget(struct cli *cli)
         return CLI_USAGE;
     result = (facts.why.share ? send_starts : send_offsets)(cli, &request, facts.coordinator);
     if (!result)
-        cli_note(cli, "The offsets of group %s are deleted.", cli->arguments[0]);
+        cli_note(cli, "Deleted the offsets of group %s.", cli->arguments[0]);
     return result;
 }

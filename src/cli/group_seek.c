@@ -149,7 +149,7 @@ static enum cli_exit check_places(struct cli *cli, const struct cli_place *place
 {
     if (count == 0)
         return cli_fail(cli, CLI_NOT_FOUND,
-                        "name the topic: leat group seek GROUP TOPIC --to WHERE",
+                        "specify the topic: leat group seek GROUP TOPIC --to WHERE",
                         "the group has no offsets yet");
     for (size_t i = 0; i < count; i++)
         if (places[i].error)
@@ -165,11 +165,11 @@ enum cli_exit cli_group_seek(struct cli *cli)
     const char *to = cli_flags_text(&cli->flags, CLI_FLAG_TO, NULL);
     struct cli_span_point point;
     if (!to)
-        return cli_fail(cli, CLI_USAGE, "such as --to start, --to end, --to 4711, --to @-1h",
-                        "--to says where");
+        return cli_fail(cli, CLI_USAGE, "for example --to start, --to end, --to 4711 or --to @-1h",
+                        "--to is required");
     if (cli_span_parse_point(slice_text(to), cli_now_ms(), &point))
-        return cli_fail(cli, CLI_USAGE, "such as --to start, --to end, --to 4711, --to @-1h",
-                        "'%s' is not a place in a log", to);
+        return cli_fail(cli, CLI_USAGE, "for example --to start, --to end, --to 4711 or --to @-1h",
+                        "invalid offset or time '%s'", to);
     struct cli_facts facts;
     struct kafka_metadata_response topics = {0};
     struct slice group = slice_text(cli->arguments[0]), *names;
@@ -180,8 +180,8 @@ enum cli_exit cli_group_seek(struct cli *cli)
         return result;
     if (facts.why.member_count > 0)
         return cli_fail(cli, CLI_FAILED,
-                        "stop them first, or they would overwrite it; leat group describe "
-                        "says where they run",
+                        "stop them first, or they will overwrite the new offsets; leat group "
+                        "describe shows their hosts",
                         "group %s has %zu running member%s", cli->arguments[0],
                         facts.why.member_count, facts.why.member_count == 1 ? "" : "s");
     size_t name_count = take_topics(cli, &facts, &names);

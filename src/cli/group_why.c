@@ -57,8 +57,8 @@ enum cli_exit cli_group_why(struct cli *cli)
     const char *watch_text = cli_flags_text(&cli->flags, CLI_FLAG_WATCH, "3s");
     int64_t watch_ms;
     if (!cli_stamp_parse_duration(slice_text(watch_text), &watch_ms) || watch_ms > WATCH_MAX_MS)
-        return cli_fail(cli, CLI_USAGE, "write it as 500ms, 3s or 1m; at most 10m",
-                        "'%s' is not a duration", watch_text);
+        return cli_fail(cli, CLI_USAGE, "use a duration such as 500ms, 3s or 1m, up to 10m",
+                        "invalid duration '%s'", watch_text);
     struct cli_facts facts;
     struct group_why_answer answer;
     enum cli_exit result = cli_facts_gather(cli, group, topic, &facts);

@@ -6,19 +6,17 @@
 
 #include "cli/doc.h"
 
-static const char head[] = "leat: the command line of Leat, and of any other Kafka server.\n"
-                           "\n"
-                           "usage: leat COMMAND [ARGUMENTS] [FLAGS]\n";
+static const char head[] = "leat: the command-line client for Leat and any other Kafka "
+                           "server.\n\nusage: leat COMMAND [ARGUMENTS] [FLAGS]\n";
 
-static const char tail[] =
-    "\n"
-    "The server is named with -b HOST:PORT or in LEAT_BOOTSTRAP, else it is 127.0.0.1:9092.\n"
-    "leat COMMAND --help explains a command.\n";
+static const char tail[] = "\nSpecify the server with -b HOST:PORT or LEAT_BOOTSTRAP; the default "
+                           "is 127.0.0.1:9092.\nleat COMMAND --help explains a command.\n";
 
 static const char exit_codes[] =
     "\n"
-    "Exit codes: 0 done, 1 failed, 2 usage, 3 not found, 4 denied, 5 unreachable or too late,\n"
-    "8 done in part. Data goes to stdout, everything else to stderr.\n";
+    "Exit codes: 0 success, 1 failure, 2 usage, 3 not found, 4 denied, 5 unreachable or "
+    "timed out,\n"
+    "8 partial success. Data goes to stdout, everything else to stderr.\n";
 
 static const char *bold(const struct cli *cli, bool on)
 {
@@ -111,7 +109,7 @@ enum cli_exit cli_help_command(struct cli *cli, const struct cli_command *comman
     for (int flag = 0; flag < CLI_FLAG_COUNT_ALL; flag++)
         if (cli_flags_listed(command->flags, (enum cli_flag)flag))
             add_flag(cli, (enum cli_flag)flag, &out);
-    text_add_format(&out, "\n%sFlags of every command%s\n", bold(cli, true), bold(cli, false));
+    text_add_format(&out, "\n%sGlobal flags%s\n", bold(cli, true), bold(cli, false));
     for (int flag = 0; flag < CLI_FLAG_COUNT_ALL; flag++)
         if (cli_flags_is_global((enum cli_flag)flag))
             add_flag(cli, (enum cli_flag)flag, &out);
@@ -167,7 +165,7 @@ enum cli_exit cli_help_show(struct cli *cli)
         is_noun ? cli_command_find(word, cli->arguments[1]) : cli_command_find("", word);
     if (!row)
         return cli_fail(cli, CLI_USAGE, "leat --help lists the commands",
-                        "there is no command '%s%s%s'", word, is_noun ? " " : "",
+                        "unknown command '%s%s%s'", word, is_noun ? " " : "",
                         is_noun ? cli->arguments[1] : "");
     return cli_help_command(cli, row);
 }

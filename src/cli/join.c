@@ -1,10 +1,10 @@
-// Plans which topics join, creates them in the cluster, and has the node bring their records.
+// Plans which topics join, creates them in the cluster, and has the node copy their records.
 // SPDX-License-Identifier: Apache-2.0
 //
-// For each topic: the node is told to expect it, so that nobody is served it yet; a controller
-// makes it with its only replicas on that node; committed offsets and further replicas are asked
-// for; then the node copies the records. Each step can be repeated: a command that was cut short is
-// run again.
+// For each topic, the command announces it to the node, which then does not serve it yet; creates
+// it through a controller with its only replicas on that node; commits its offsets and requests the
+// other replicas; and has the node copy the records. Each step is idempotent, so an interrupted
+// command can be run again.
 #include "cli/join.h"
 
 #include <inttypes.h>
@@ -24,20 +24,21 @@
 #define REPLICAS_MAX   1000
 #define ASK_ALLOWED_MS 60000
 #define DISK_SPARE     (INT64_C(1) << 30)
-#define NAME_FOR_TRIAL "leat-cluster-join" /* of a topic that nobody makes */
+#define NAME_FOR_TRIAL "leat-cluster-join" /* topic name that is only validated, never created */
 
 struct joining {
     struct cli *cli;
     struct cli_web web;
     struct cli_join_plan plan;
-    int64_t replicas; /* -1: as many as the cluster gives a new topic */
+    int64_t replicas; /* -1: the cluster's default replication factor */
     size_t joined;
     size_t failed;
 };
 
 /* --- the node --------------------------------------------------------------------------------- */
 
-/* Answers with the body; an error has been said unless why is not NULL: then it is there. */
+/* Sends a request to the node and stores the response body in *out. An error status is described in
+ * *why or, if why is NULL, printed. */
 static enum cli_exit ask_node(struct joining *joining, const char *path, struct slice *out,
                               const char **why)
 {
@@ -56,11 +57,10 @@ static enum cli_exit ask_node(struct joining *joining, const char *path, struct 
         return result;
     struct slice message = cli_web_text(cli, *out, "message");
     const char *words =
-        message.data ? cli_string(cli, message)
-        : status == 404
-            ? "it is no member of a cluster that holds partitions (leat.cluster.member=broker)"
-        : status == 401 ? "it asks for a login (-X sasl.username=NAME -X sasl.password=PASSWORD)"
-                        : cli_words(cli, "it answers with status %d", status);
+        message.data    ? cli_string(cli, message)
+        : status == 404 ? "it is not a broker of a cluster (leat.cluster.member=broker)"
+        : status == 401 ? "it requires a login (-X sasl.username=NAME -X sasl.password=PASSWORD)"
+                        : cli_words(cli, "it responded with HTTP status %d", status);
     if (why) {
         *why = words;
         return CLI_FAILED;
@@ -69,7 +69,7 @@ static enum cli_exit ask_node(struct joining *joining, const char *path, struct 
                     "the server at %s:%s: %s", joining->web.host, joining->web.port, words);
 }
 
-/* A path with the name of a topic, whose letters need no escapes. */
+/* Requests one step for a topic. Topic names need no escaping in a URL. */
 static enum cli_exit tell_node(struct joining *joining, const char *what,
                                const struct cli_join_topic *topic, struct slice *out,
                                const char **why)
@@ -84,7 +84,8 @@ static enum cli_exit plan_fetch(struct joining *joining)
     struct slice json;
     enum cli_exit result = ask_node(joining, "/api/v1/cluster/join", &json, NULL);
     if (!result && !cli_join_plan_read(joining->cli, json, &joining->plan))
-        result = cli_fail(joining->cli, CLI_FAILED, NULL, "the answer of the server is no plan");
+        result =
+            cli_fail(joining->cli, CLI_FAILED, NULL, "the server's response is not a valid plan");
     return result;
 }
 
@@ -98,7 +99,7 @@ static bool is_wanted(const struct cli *cli, struct slice name)
     return cli->argument_count == 0;
 }
 
-/* Topics that are not named are left out. */
+/* Restricts the plan to the topics named in the arguments, if any. */
 static enum cli_exit topics_choose(struct joining *joining)
 {
     struct cli *cli = joining->cli;
@@ -110,7 +111,7 @@ static enum cli_exit topics_choose(struct joining *joining)
             is_found |= slice_equal_text(plan->topics[t].name, cli->arguments[i]);
         if (!is_found)
             return cli_fail(cli, CLI_NOT_FOUND, "leat cluster join --dry-run lists its topics",
-                            "the node has no topic %s of its own", cli->arguments[i]);
+                            "the node has no local topic %s", cli->arguments[i]);
     }
     for (size_t t = 0; t < plan->topic_count; t++)
         if (is_wanted(cli, plan->topics[t].name))
@@ -166,21 +167,21 @@ static void judge(const struct joining *joining, struct cli_join_topic *topic,
     struct cli *cli = joining->cli;
     topic->replicas = replicas_of(joining, answer);
     if (answer->error_code == TOPIC_EXISTS)
-        refuse(topic, "taken", "the cluster has a topic of this name");
+        refuse(topic, "taken", "the cluster already has a topic with this name");
     else if (answer->error_code == BAD_REPLICAS)
         refuse(topic, "refused", "there are fewer brokers than replicas: see --replicas");
     else if (answer->error_code)
         refuse(topic, "refused", words_of(cli, answer->error_code, answer->error_message));
 }
 
-/* Asks the controllers what they would say to the topics. */
+/* Checks with a validate-only CreateTopics request whether the controllers accept the topics. */
 static enum cli_exit topics_validate(struct joining *joining)
 {
     struct cli *cli = joining->cli;
     struct cli_join_plan *plan = &joining->plan;
     struct kafka_create_topics_request request;
     struct kafka_create_topics_response response;
-    bool has_begun = false; /* an earlier command made a topic */
+    bool has_begun = false; /* an earlier run already created a topic */
     kafka_create_topics_request_init(&request);
     request.validate_only = true;
     request.topics = cli_alloc(cli, plan->topic_count + 1, sizeof(*request.topics));
@@ -191,9 +192,9 @@ static enum cli_exit topics_validate(struct joining *joining)
         if (topic->stays.size > 0)
             refuse(topic, "stays", cli_string(cli, topic->stays));
         else if (topic->is_taken)
-            refuse(topic, "taken", "the cluster has a topic of this name");
+            refuse(topic, "taken", "the cluster already has a topic with this name");
         else if (topic->bytes > plan->free_bytes - DISK_SPARE && plan->free_bytes > 0)
-            refuse(topic, "refused", "the disk has no room for a copy of it");
+            refuse(topic, "refused", "not enough disk space for a copy of the topic");
         has_begun |= !topic->why && topic->is_there && joining->replicas < 0;
         if (topic->why || topic->is_there)
             continue;
@@ -246,7 +247,7 @@ static bool create_here(struct joining *joining, struct cli_join_topic *topic)
         asked.assignments[i] = (struct kafka_create_topics_request_assignment){
             .partition_index = (int32_t)i, .broker_ids = node, .broker_ids_count = 1};
     if (create(joining, &request, &response) || response.topics_count != 1) {
-        topic->why = "no controller has answered";
+        topic->why = "no controller responded";
         return false;
     }
     if (response.topics[0].error_code)
@@ -254,7 +255,7 @@ static bool create_here(struct joining *joining, struct cli_join_topic *topic)
     return !response.topics[0].error_code;
 }
 
-/* The node leads; the others take turns. */
+/* Makes the node the leader and assigns the other replicas round-robin. */
 static void replicas_choose(const struct joining *joining, int64_t partition, int64_t count,
                             struct kafka_alter_partition_reassignments_request_partition *out)
 {
@@ -290,7 +291,7 @@ static bool spread(struct joining *joining, struct cli_join_topic *topic)
                                     .request = &request,
                                     .response = &response};
     if (cli_cluster_call(cli, &call)) {
-        topic->why = "no controller has answered";
+        topic->why = "no controller responded";
         return false;
     }
     if (response.error_code)
@@ -303,7 +304,7 @@ static bool spread(struct joining *joining, struct cli_join_topic *topic)
     return !topic->why;
 }
 
-/* Until all records are there; while the node waits for something, only so long. */
+/* Polls until all records are copied. The timeout applies only while the node is not copying. */
 static bool move(struct joining *joining, struct cli_join_topic *topic)
 {
     struct cli *cli = joining->cli;
@@ -335,7 +336,8 @@ static void join(struct joining *joining, struct cli_join_topic *topic)
     joining->joined += is_fine;
     joining->failed += !is_fine;
     if (is_fine)
-        cli_note(joining->cli, "%s has joined.", cli_string(joining->cli, topic->name));
+        cli_note(joining->cli, "Topic %s joined the cluster.",
+                 cli_string(joining->cli, topic->name));
 }
 
 /* --- the command ------------------------------------------------------------------------------ */
@@ -344,7 +346,7 @@ static enum cli_exit print(const struct joining *joining)
 {
     struct cli *cli = joining->cli;
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = "The node has no topics of its own.";
+    list->no_rows = "The node has no local topics.";
     for (size_t i = 0; i < joining->plan.topic_count; i++) {
         const struct cli_join_topic *topic = &joining->plan.topics[i];
         struct cli_doc *row = cli_doc_row(cli, list);
@@ -370,12 +372,12 @@ static enum cli_exit replicas_take(struct joining *joining)
     joining->replicas = -1;
     if (text && (!text_parse_i64(slice_text(text), &joining->replicas) || joining->replicas < 1 ||
                  joining->replicas > REPLICAS_MAX))
-        return cli_fail(joining->cli, CLI_USAGE, "a number from 1 on",
-                        "'%s' is not a number of replicas", text);
+        return cli_fail(joining->cli, CLI_USAGE, "use a number of at least 1",
+                        "invalid number of replicas '%s'", text);
     return CLI_OK;
 }
 
-/* The node and the server that is asked first are of one cluster. */
+/* Checks that the node belongs to the same cluster as the bootstrap server. */
 static enum cli_exit node_find(struct joining *joining)
 {
     struct cli *cli = joining->cli;
@@ -385,9 +387,10 @@ static enum cli_exit node_find(struct joining *joining)
             return CLI_OK;
     if (result)
         return result;
-    return cli_fail(cli, CLI_FAILED, "-b names a server of the cluster, --http the node",
-                    "broker %" PRId64 " is not among the brokers that live, says %s",
-                    joining->plan.node, cli->cluster->bootstrap_name);
+    return cli_fail(cli, CLI_FAILED,
+                    "-b must be a server of the cluster, and --http the joining node",
+                    "broker %" PRId64 " is not a live broker according to %s", joining->plan.node,
+                    cli->cluster->bootstrap_name);
 }
 
 enum cli_exit cli_join_run(struct cli *cli)
@@ -415,8 +418,9 @@ enum cli_exit cli_join_run(struct cli *cli)
         return result;
     }
     if (count > 0 &&
-        !cli_confirm(cli, cli_words(cli, "let %zu topic%s of broker %" PRId64 " join the cluster",
-                                    count, count == 1 ? "" : "s", joining.plan.node)))
+        !cli_confirm(cli,
+                     cli_words(cli, "move %zu local topic%s of broker %" PRId64 " into the cluster",
+                               count, count == 1 ? "" : "s", joining.plan.node)))
         return CLI_USAGE;
     for (size_t i = 0; i < joining.plan.topic_count; i++) {
         joining.failed += joining.plan.topics[i].why && joining.plan.topics[i].stays.size == 0;

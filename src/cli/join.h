@@ -1,4 +1,4 @@
-// leat cluster join: the topics that a node has for itself become topics of its cluster.
+// leat cluster join: turns a node's local topics into cluster topics.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -1,4 +1,4 @@
-// Commits offsets in the name of groups, as a client without membership does.
+// Commits offsets on behalf of groups, like a consumer that is not a group member.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/join_offsets.h"
 
@@ -8,7 +8,7 @@
 #include "wire/kafka_find_coordinator.h"
 #include "wire/kafka_offset_commit.h"
 
-#define BY_NAME 9 /* version 10 knows topics by id alone */
+#define BY_NAME 9 /* version 10 identifies topics only by id */
 #define WAIT_MS 100
 
 enum {
@@ -24,7 +24,8 @@ enum {
     STALE_EPOCH = 113,
 };
 
-/* The first question has __consumer_offsets made, and a new topic needs a moment to be known. */
+/* Returns true for a transient error: the first request creates __consumer_offsets, and the
+ * metadata of a new topic takes time to propagate. */
 static bool is_passing(int16_t code)
 {
     return code == UNKNOWN_TOPIC || code == LOADING || code == NOT_AVAILABLE ||
@@ -59,7 +60,7 @@ static int16_t coordinator_find(struct cli *cli, struct slice group, int32_t *ou
     return response.coordinators[0].error_code;
 }
 
-/* The first error of them; 0: none. */
+/* Sends the commit and returns the first error code, or 0. */
 static int16_t send(struct cli *cli, const struct kafka_offset_commit_request *request)
 {
     struct kafka_offset_commit_response response;
@@ -80,7 +81,7 @@ static int16_t send(struct cli *cli, const struct kafka_offset_commit_request *r
     return 0;
 }
 
-/* offsets: all that one group has in the topic. */
+/* Commits all offsets that one group has in the topic. */
 static bool commit(struct cli *cli, struct cli_join_topic *topic,
                    const struct cli_join_offset *offsets, size_t count)
 {
@@ -108,8 +109,9 @@ static bool commit(struct cli *cli, struct cli_join_topic *topic,
         cli_pause(WAIT_MS);
     const char *group = cli_string(cli, offsets[0].group);
     if (has_members(code)) {
-        cli_note(cli, "Group %s has members in the cluster: its offsets in %s stay behind.", group,
-                 cli_string(cli, topic->name));
+        cli_note(cli,
+                 "Group %s has members in the cluster, so its offsets in %s were not transferred.",
+                 group, cli_string(cli, topic->name));
         return true;
     }
     if (code)

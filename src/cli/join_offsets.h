@@ -1,10 +1,10 @@
-// Committed offsets of a topic that joins a cluster go to the coordinators of the cluster.
+// Transfers the committed offsets of a joining topic to the cluster's group coordinators.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "cli/join_plan.h"
 
-/* The cluster has the topic, and nobody reads it yet. Groups with members in the cluster keep what
- * they have, and are named. False: topic->why says what failed. */
+/* Call this when the topic exists in the cluster but is not served yet. A group with members in the
+ * cluster is skipped, with a note. Returns false on failure and sets topic->why. */
 NODISCARD bool cli_join_offsets(struct cli *cli, const struct cli_join_plan *plan,
                                 struct cli_join_topic *topic);

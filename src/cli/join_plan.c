@@ -1,4 +1,4 @@
-// Reads the plan from JSON, by tables of its members.
+// Parses the plan from JSON, driven by tables of object members.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/join_plan.h"
 
@@ -15,8 +15,8 @@ struct member {
     const char *name;
     enum kind kind;
     size_t at;
-    size_t count_at;          /* of a list */
-    const struct shape *item; /* likewise */
+    size_t count_at;          /* LIST only: offset of the count field */
+    const struct shape *item; /* LIST only: layout of an element */
 };
 
 struct shape {
@@ -78,7 +78,7 @@ struct reading {
 
 static bool read_object(struct reading *reading, const struct shape *shape, void *out);
 
-/* The array has begun. */
+/* Parses the rest of an array after its opening bracket. */
 static bool read_list(struct reading *reading, const struct member *member, void *out)
 {
     size_t count = 0, capacity = 0, size = member->item->size;
@@ -125,7 +125,7 @@ static bool read_value(struct reading *reading, const struct member *member,
     return false;
 }
 
-/* The object has begun. */
+/* Parses the rest of an object after its opening brace. */
 static bool read_object(struct reading *reading, const struct shape *shape, void *out)
 {
     struct wire_nats_json_token token, value;

@@ -1,4 +1,4 @@
-// What a node says of the topics that it has for itself, for leat cluster join.
+// A node's description of its local topics, for leat cluster join.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -14,20 +14,20 @@ struct cli_join_topic {
     int64_t partitions;
     int64_t records;
     int64_t bytes;
-    bool is_there;      /* the cluster has a topic of this name, */
-    bool is_taken;      /* which is another one */
-    struct slice stays; /* why it does not join; empty: it does */
+    bool is_there;      /* the cluster has a topic with this name */
+    bool is_taken;      /* the cluster's topic with this name is a different topic */
+    struct slice stays; /* reason why the topic cannot join; empty if it can */
     struct cli_join_setting *settings;
     size_t setting_count;
-    struct cli_join_setting *left_out; /* settings that the cluster does not know */
+    struct cli_join_setting *left_out; /* settings that the cluster does not support */
     size_t left_out_count;
-    /* the command's */
+    /* set by the command, not by the node */
     const char *state;
     const char *why;
     int64_t replicas;
 };
 
-/* A group's committed offset, which goes along with the topic. */
+/* A group's committed offset, which is transferred with the topic. */
 struct cli_join_offset {
     struct slice group;
     struct slice topic;
@@ -41,9 +41,9 @@ struct cli_join_plan {
     int64_t free_bytes;
     struct cli_join_topic *topics;
     size_t topic_count;
-    struct cli_join_offset *offsets; /* by topic, group and partition */
+    struct cli_join_offset *offsets; /* sorted by topic, group and partition */
     size_t offset_count;
 };
 
-/* False: the text is no plan. */
+/* Returns false if json is not a valid plan. */
 NODISCARD bool cli_join_plan_read(struct cli *cli, struct slice json, struct cli_join_plan *out);

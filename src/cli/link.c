@@ -1,4 +1,4 @@
-// Connects, and moves bytes with a deadline, with and without TLS.
+// Connects, sends and receives with deadlines, over TCP or TLS.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/link.h"
 
@@ -22,7 +22,7 @@ int64_t cli_link_now_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* Waits for events; ERR_TIMEOUT at the deadline. */
+/* Waits for the poll events; returns ERR_TIMEOUT at the deadline. */
 static enum err await(int fd, short events, int64_t deadline_ms)
 {
     for (;;) {
@@ -82,7 +82,7 @@ enum err cli_link_connect(const struct cli_ask_address *address, int timeout_ms,
     if (err == ERR_CLOSED)
         diag_set(diag, "connection refused: no server listens there");
     else if (err == ERR_TIMEOUT)
-        diag_set(diag, "no answer in %d ms", timeout_ms);
+        diag_set(diag, "no response within %d ms", timeout_ms);
     else if (err)
         diag_set(diag, "%s", strerror(errno));
     freeaddrinfo(found);
@@ -97,7 +97,7 @@ void cli_link_close(struct cli_link *link)
     *link = (struct cli_link){.fd = -1};
 }
 
-/* After a step of OpenSSL that did not succeed: waits for what it needs. */
+/* After an incomplete OpenSSL call, waits for the I/O that the call needs. */
 static enum err await_secure(const struct cli_link *link, int result, int64_t deadline_ms)
 {
     switch (SSL_get_error(link->ssl, result)) {
@@ -122,9 +122,9 @@ enum err cli_link_secure(struct cli_link *link, const struct cli_ask_address *ad
     while (!err && (result = SSL_do_handshake(link->ssl)) != 1)
         err = await_secure(link, result, deadline_ms);
     if (err == ERR_CLOSED)
-        diag_set(diag, "no TLS connection: %s", cli_secure_why(link->ssl));
+        diag_set(diag, "TLS handshake failed: %s", cli_secure_why(link->ssl));
     else if (err)
-        diag_set(diag, "the server does not answer over TLS: %s", err_text(err));
+        diag_set(diag, "the server did not complete the TLS handshake: %s", err_text(err));
     return err;
 }
 

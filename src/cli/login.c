@@ -30,12 +30,12 @@ enum cli_exit cli_login_open(struct cli *cli, struct cli_login **out)
     for (size_t i = 0; i < COUNT_OF(mechanisms); i++)
         if (strcasecmp(mechanism, mechanisms[i]) == 0)
             login->mechanism = mechanisms[i];
-    if (!login->mechanism) /* librdkafka alone knows it: produce and consume */
+    if (!login->mechanism) /* only librdkafka (produce and consume) implements this mechanism */
         return CLI_OK;
     if (!*name || !*password)
         return cli_fail(cli, CLI_USAGE,
                         "-X sasl.username=NAME -X sasl.password=PASSWORD, or LEAT_PROPERTIES",
-                        "a login needs a name and a password");
+                        "SASL requires a user name and a password");
     login->name = slice_text(name);
     login->password = slice_text(password);
     *out = login;
@@ -53,7 +53,7 @@ static enum err say(struct cli_ask *ask, struct arena *arena, struct slice bytes
                                 .arena = arena};
     enum err err = bytes.data ? cli_ask_call(ask, &call, diag) : ERR_PROTOCOL;
     if (err == ERR_PROTOCOL)
-        diag_set(diag, "the server's part of the login is malformed");
+        diag_set(diag, "the server's SASL response is malformed");
     if (err)
         return err;
     *out_answer = response.auth_bytes;
@@ -99,7 +99,8 @@ static enum err by_scram(const struct cli_login *login, struct cli_ask *ask, str
     if (!err)
         err = say(ask, arena, security_scram_client_final(client, answer), &answer, diag);
     if (!err && !security_scram_client_trusts(client, answer)) {
-        diag_set(diag, "the server does not know the user's password: it may be another's");
+        diag_set(diag,
+                 "the server's SCRAM signature is invalid: it may not be the intended server");
         err = ERR_ACCESS;
     }
     return err;
@@ -117,7 +118,8 @@ enum err cli_login_run(const struct cli_login *login, struct cli_ask *ask, struc
                                 .arena = &arena};
     enum err err = cli_ask_call(ask, &call, diag);
     if (!err && response.error_code) {
-        diag_set(diag, "the server does not let clients log in by SASL %s here", login->mechanism);
+        diag_set(diag, "the server does not accept SASL mechanism %s on this listener",
+                 login->mechanism);
         err = ERR_ACCESS;
     }
     if (!err)

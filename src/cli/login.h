@@ -1,4 +1,4 @@
-// Logins by SASL of the commands that ask servers themselves, told by librdkafka's settings.
+// SASL authentication for commands that do not use librdkafka, configured by its settings.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,9 +11,10 @@ struct cli_login {
     struct slice password;
 };
 
-/* NULL: the settings ask for none, or for one that only librdkafka knows. A setting that is wrong
- * is told. */
+/* Sets *out to NULL if the settings select no SASL, or a mechanism that only librdkafka implements.
+ * Prints an error for an invalid setting. */
 enum cli_exit cli_login_open(struct cli *cli, struct cli_login **out);
-/* On a new connection. ERR_ACCESS: the server says no; what cli_ask_call returns. */
+/* Authenticates a new connection. Errors: ERR_ACCESS if the server rejects the login, and the
+ * errors of cli_ask_call(). */
 NODISCARD enum err cli_login_run(const struct cli_login *login, struct cli_ask *ask,
                                  struct diag *diag);

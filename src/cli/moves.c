@@ -1,4 +1,4 @@
-// Plans where the replicas of a broker go, and has the controllers move them.
+// Plans the reassignment of a broker's replicas and submits it to the controllers.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/moves.h"
 
@@ -12,16 +12,16 @@
 #include "wire/kafka_alter_partition_reassignments.h"
 #include "wire/kafka_list_partition_reassignments.h"
 
-#define ASK_PARTITIONS 1000 /* the controllers take so many at once */
+#define ASK_PARTITIONS 1000 /* maximum number of partitions in one request */
 #define NOBODY         (-1)
 
-/* A partition with a replica on the broker. */
+/* A partition with a replica on the source broker. */
 struct place {
     const struct kafka_metadata_response_topic *topic;
     int32_t partition;
-    int32_t *replicas; /* that it is to have; now, or when a move that is under way is over */
+    int32_t *replicas; /* target replica set, after any reassignment in progress */
     size_t replica_count;
-    int32_t to; /* NOBODY: it stays, why says so */
+    int32_t to; /* target broker; -1 if the replica stays, for the reason in why */
     const char *state;
     const char *why;
 };
@@ -29,14 +29,14 @@ struct place {
 struct moves {
     struct cli *cli;
     int32_t from;
-    int32_t to; /* NOBODY: every broker gets its share */
+    int32_t to; /* -1: spread the replicas over all other brokers */
     struct kafka_metadata_response topics;
     struct place *places;
     size_t count;
-    int64_t *loads; /* replicas of each of the cluster's nodes */
+    int64_t *loads; /* number of replicas on each node of the cluster */
     size_t done;
     size_t refused;
-    bool is_chosen; /* some topics alone */
+    bool is_chosen; /* the command line restricts the move to some topics */
 };
 
 static bool lists(const int32_t *ids, size_t count, int32_t id)
@@ -55,7 +55,7 @@ static size_t node_index(const struct cli_cluster *cluster, int32_t id)
     return i;
 }
 
-/* --- what there is ---------------------------------------------------------------------------- */
+/* --- current assignment ----------------------------------------------------------------------- */
 
 static void place_add(struct moves *moves, const struct kafka_metadata_response_topic *topic,
                       const struct kafka_metadata_response_partition *partition,
@@ -99,7 +99,7 @@ static enum cli_exit moving_fetch(struct moves *moves, struct cli_lookup *lookup
     if (result)
         return result;
     if (out->error_code)
-        return cli_error_say(moves->cli, "moves that are under way", out->error_code,
+        return cli_error_say(moves->cli, "reassignments in progress", out->error_code,
                              out->error_message);
     for (size_t t = 0; t < out->topics_count; t++)
         for (size_t p = 0; p < out->topics[t].partitions_count; p++)
@@ -134,7 +134,7 @@ static enum cli_exit places_find(struct moves *moves)
 
 /* --- the plan --------------------------------------------------------------------------------- */
 
-/* Whether another replica of the partition is in the rack already. */
+/* Returns true if another replica of the partition is already in the rack. */
 static bool has_rack(const struct moves *moves, const struct place *place, struct slice rack)
 {
     const struct cli_cluster *cluster = moves->cli->cluster;
@@ -147,7 +147,8 @@ static bool has_rack(const struct moves *moves, const struct place *place, struc
     return false;
 }
 
-/* The broker with the fewest replicas, in a rack of its own if there is one. */
+/* Returns the broker with the fewest replicas, preferring a rack that the partition does not
+ * use. */
 static int32_t choose(const struct moves *moves, const struct place *place)
 {
     const struct cli_cluster *cluster = moves->cli->cluster;
@@ -169,7 +170,8 @@ static int32_t choose(const struct moves *moves, const struct place *place)
     return cluster->nodes[best].id;
 }
 
-/* The new replica takes the place of the old one, so that the same broker leads by preference. */
+/* The new replica takes the old one's position in the list, which preserves the leader
+ * preference. */
 static void plan(struct moves *moves)
 {
     for (size_t i = 0; i < moves->count; i++) {
@@ -180,8 +182,8 @@ static void plan(struct moves *moves)
         place->to = moves->to == NOBODY ? choose(moves, place) : has_it ? NOBODY : moves->to;
         place->state = place->to == NOBODY ? "stays" : "moves";
         if (place->to == NOBODY) {
-            place->why = has_it ? "the broker has a replica already"
-                                : "every other broker has a replica already";
+            place->why = has_it ? "the target broker already has a replica"
+                                : "every other broker already has a replica";
             moves->refused++;
             continue;
         }
@@ -201,7 +203,7 @@ static void refuse(struct moves *moves, struct place *place, int16_t code, struc
     moves->done--;
 }
 
-/* One request for all chosen places, which are in order of topics. */
+/* Sends one request for all chosen partitions, which are ordered by topic. */
 static enum cli_exit ask(struct moves *moves, struct place **chosen, size_t count)
 {
     struct cli *cli = moves->cli;
@@ -310,8 +312,8 @@ static enum cli_exit run(struct moves *moves, const char *what)
         return result;
     if (moves->done > 0)
         cli_note(cli,
-                 "The brokers copy the records now; broker %" PRId32 " keeps its own until then. "
-                 "leat cluster status shows how far they are.",
+                 "The brokers are copying the records; broker %" PRId32
+                 " keeps its replicas until they finish. leat cluster status shows the progress.",
                  moves->from);
     return moves->refused == 0 ? CLI_OK : moves->done > 0 ? CLI_PARTIAL : CLI_FAILED;
 }
@@ -321,12 +323,12 @@ static enum cli_exit broker_take(struct cli *cli, size_t argument, int32_t *out)
     int64_t id;
     const char *text = cli->arguments[argument];
     if (!text_parse_i64(slice_text(text), &id) || id < 0 || id > INT32_MAX)
-        return cli_fail(cli, CLI_USAGE, NULL, "'%s' is not the number of a broker", text);
+        return cli_fail(cli, CLI_USAGE, NULL, "invalid broker id '%s'", text);
     *out = (int32_t)id;
     return CLI_OK;
 }
 
-/* A broker that is gone has replicas, too; who gets them must be there. */
+/* The source broker may be down, but the target broker must be live. */
 enum cli_exit cli_moves_move(struct cli *cli)
 {
     struct moves moves = {.cli = cli, .to = NOBODY};
@@ -338,15 +340,16 @@ enum cli_exit cli_moves_move(struct cli *cli)
     if (!result)
         result = broker_take(cli, 1, &moves.to);
     if (!result && moves.from == moves.to)
-        return cli_fail(cli, CLI_USAGE, "leat cluster leave chooses the brokers itself",
-                        "broker %" PRId32 " cannot take over from itself", moves.to);
+        return cli_fail(cli, CLI_USAGE,
+                        "leat cluster leave chooses the target brokers automatically",
+                        "broker %" PRId32 " is both the source and the target", moves.to);
     moves.is_chosen = count > 0;
     if (!result)
         result = count > 0 ? cli_topics_require(cli, names, count, &moves.topics)
                            : cli_topics_fetch(cli, NULL, 0, &moves.topics);
     if (!result && node_index(cli->cluster, moves.to) == cli->cluster->node_count)
-        return cli_fail(cli, CLI_NOT_FOUND, "leat cluster info lists those that are there",
-                        "there is no broker %" PRId32, moves.to);
+        return cli_fail(cli, CLI_NOT_FOUND, "leat cluster info lists the live brokers",
+                        "broker %" PRId32 " was not found", moves.to);
     return result ? result : run(&moves, cli_words(cli, "broker %" PRId32, moves.to));
 }
 

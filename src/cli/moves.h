@@ -1,4 +1,4 @@
-// The commands leat cluster move and leave: replicas go from one broker to others.
+// leat cluster move and leave: reassign replicas from one broker to others.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

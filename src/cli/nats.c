@@ -1,4 +1,4 @@
-// Connects to a NATS server, logs in, and asks one thing.
+// Connects to a NATS server, authenticates and sends one request.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/nats.h"
 
@@ -12,9 +12,9 @@
 #define LINE_SIZE_MAX   ((size_t)64 << 10)
 #define ANSWER_SIZE_MAX ((uint64_t)64 << 20)
 
-/* --- where ------------------------------------------------------------------------------------ */
+/* --- address ---------------------------------------------------------------------------------- */
 
-/* Takes "nats://" or "tls://", and the login in front of '@'. */
+/* Strips "nats://" or "tls://", and extracts the credentials before '@'. */
 static struct slice take_login(struct cli *cli, struct slice text, struct cli_nats_place *out)
 {
     static const char *const schemes[] = {"nats://", "tls://"};
@@ -53,7 +53,7 @@ bool cli_nats_find(struct cli *cli, struct cli_nats_place *out)
     return true;
 }
 
-/* --- the talk --------------------------------------------------------------------------------- */
+/* --- protocol --------------------------------------------------------------------------------- */
 
 struct talk {
     struct cli *cli;
@@ -66,12 +66,13 @@ struct talk {
 static enum cli_exit unreachable(const struct talk *talk, const char *why)
 {
     const char *fix =
-        talk->place.told ? NULL : "--nats HOST:PORT or the variable NATS_URL names another address";
-    return cli_fail(talk->cli, CLI_UNREACHABLE, fix, "cannot ask the NATS server at %s:%s: %s",
-                    talk->place.host, talk->place.port, why);
+        talk->place.told ? NULL : "specify another address with --nats HOST:PORT or NATS_URL";
+    return cli_fail(talk->cli, CLI_UNREACHABLE, fix,
+                    "request to the NATS server at %s:%s failed: %s", talk->place.host,
+                    talk->place.port, why);
 }
 
-/* Whether the server's INFO has the flag. */
+/* Returns true if the named boolean field of the server's INFO is true. */
 static bool tells(struct slice info, const char *name)
 {
     struct wire_nats_json json;
@@ -105,7 +106,7 @@ static enum cli_exit greet(struct talk *talk)
     talk->deadline_ms = cli_link_now_ms() + cli->timeout_ms;
     enum err err = cli_link_read_line(&talk->link, talk->deadline_ms, talk->line, LINE_SIZE_MAX);
     if (err || strncmp(talk->line, "INFO ", 5) != 0)
-        return unreachable(talk, err == ERR_TIMEOUT ? "it does not answer"
+        return unreachable(talk, err == ERR_TIMEOUT ? "no response"
                                                     : "the response is not from a NATS server");
     if (!tells(slice_text(talk->line + 5), "tls_required"))
         return CLI_OK;
@@ -140,7 +141,7 @@ static enum cli_exit ask(struct talk *talk, const char *subject, struct slice bo
     return err ? unreachable(talk, err_text(err)) : CLI_OK;
 }
 
-/* "MSG subject sid size" or "HMSG subject sid headers size". */
+/* Reads the reply after its line "MSG subject sid size" or "HMSG subject sid headers size". */
 static enum cli_exit read_answer(struct talk *talk, struct slice *out)
 {
     bool has_header = talk->line[0] == 'H';
@@ -152,8 +153,8 @@ static enum cli_exit read_answer(struct talk *talk, struct slice *out)
     enum err err = cli_link_receive(&talk->link, data, size + 2, talk->deadline_ms);
     if (err)
         return unreachable(talk, err_text(err));
-    if (has_header) /* it has no payload that somebody asked for */
-        return unreachable(talk, "it has no JetStream, or none for this login");
+    if (has_header) /* a status reply (no responders), without a payload */
+        return unreachable(talk, "JetStream is not enabled on the server, or not for this account");
     *out = slice_make(data, size);
     return CLI_OK;
 }
@@ -164,17 +165,17 @@ static enum cli_exit listen(struct talk *talk, struct slice *out)
         enum err err =
             cli_link_read_line(&talk->link, talk->deadline_ms, talk->line, LINE_SIZE_MAX);
         if (err)
-            return unreachable(talk, err == ERR_TIMEOUT ? "it does not answer" : err_text(err));
+            return unreachable(talk, err == ERR_TIMEOUT ? "no response" : err_text(err));
         if (strncmp(talk->line, "MSG ", 4) == 0 || strncmp(talk->line, "HMSG ", 5) == 0)
             return read_answer(talk, out);
         if (strncmp(talk->line, "-ERR ", 5) == 0)
-            return cli_fail(talk->cli, CLI_DENIED,
-                            "--nats nats://USER:PASSWORD@HOST:PORT logs in, or the same in the "
-                            "variable NATS_URL",
-                            "the NATS server refuses: %s", talk->line + 5);
+            return cli_fail(
+                talk->cli, CLI_DENIED,
+                "give credentials with --nats nats://USER:PASSWORD@HOST:PORT, or in NATS_URL",
+                "the NATS server reported an error: %s", talk->line + 5);
         if (strcmp(talk->line, "PING") == 0 &&
             cli_link_send(&talk->link, SLICE_LITERAL("PONG\r\n"), talk->deadline_ms))
-            return unreachable(talk, "the connection is lost");
+            return unreachable(talk, "the connection was lost");
     }
 }
 
@@ -183,7 +184,7 @@ enum cli_exit cli_nats_request(struct cli *cli, const char *subject, struct slic
 {
     struct talk talk = {.cli = cli, .link = {.fd = -1}, .line = cli_alloc(cli, LINE_SIZE_MAX, 1)};
     if (!cli_nats_find(cli, &talk.place))
-        return cli_fail(cli, CLI_USAGE, "write it as HOST:PORT or nats://USER:PASSWORD@HOST:PORT",
+        return cli_fail(cli, CLI_USAGE, "use the form HOST:PORT or nats://USER:PASSWORD@HOST:PORT",
                         "'%s' is not a NATS address", talk.place.told);
     enum cli_exit result = greet(&talk);
     if (!result)

@@ -1,21 +1,21 @@
-// One question to a NATS server: a request goes out, its answer comes back.
+// A minimal NATS client: sends one request and waits for the reply.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "cli/cli.h"
 
-/* Where NATS is served, by --nats, NATS_URL, or the bootstrap's host. */
+/* The NATS address, from --nats, NATS_URL or the bootstrap host. */
 struct cli_nats_place {
     const char *host;
     const char *port;
-    struct slice user; /* null: none */
+    struct slice user; /* null if not given */
     struct slice password;
     struct slice token;
-    const char *told; /* by --nats or NATS_URL; NULL: neither */
+    const char *told; /* the value of --nats or NATS_URL; NULL if neither is set */
 };
-/* False: told is no address. */
+/* Returns false if the address from --nats or NATS_URL is invalid. */
 NODISCARD bool cli_nats_find(struct cli *cli, struct cli_nats_place *out);
 
-/* The payload of the answer, in the arena. */
+/* Sends a request and stores the payload of the reply, allocated in the arena, in *out. */
 enum cli_exit cli_nats_request(struct cli *cli, const char *subject, struct slice body,
                                struct slice *out);

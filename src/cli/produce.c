@@ -16,25 +16,25 @@
 #define PROGRESS_MS    500
 
 const char cli_produce_details[] =
-    "Each line of stdin is a record, or each VALUE when there are some. Records are written with\n"
-    "acks=all by an idempotent producer: when the command is done, they are on disk. Keys choose\n"
-    "the partition as Java clients do (murmur2).\n"
-    "\n"
-    "Formats (-f) say how a record stands in the input; the default is '%v\\n'.\n"
-    "  %k %v      key, value: up to the text behind, or of the size read before\n"
-    "  %K %V      their sizes: a number and a text, or {big32}, {little16}, {byte} and so on\n"
-    "  %p %d      partition (-p goes before it), timestamp in milliseconds\n"
-    "  %k{hex}    written in hex; also {base64}\n"
+    "Writes one record per VALUE or, without any, per line of stdin. An idempotent "
+    "producer writes\n"
+    "with acks=all, so the records are on disk when the command returns. Keys select "
+    "the partition\n"
+    "as in Java clients (murmur2).\n\n"
+    "Formats (-f) describe a record in the input; the default is '%v\\n'.\n"
+    "  %k %v      key, value: up to the delimiter that follows, or of the size read before\n"
+    "  %K %V      their sizes: digits and a delimiter, or {big32}, {little16}, {byte} and so on\n"
+    "  %p %d      partition (-p overrides it), timestamp in milliseconds\n"
+    "  %k{hex}    encoded in hex; also {base64}\n"
     "  json       a line of JSON with key, value, headers, timestamp, partition, as\n"
     "             leat consume -f json writes it\n"
-    "--report takes the letters of leat consume.\n"
-    "\n"
+    "--report takes the formats of leat consume.\n\n"
     "Examples:\n"
     "  echo hello | leat produce greetings\n"
     "  leat produce greetings hello world -k friend\n"
     "  leat produce orders -f '%k\\t%v\\n' -F orders.tsv -z zstd\n"
     "  leat consume orders -f json -e | leat produce copy -f json -p 0\n"
-    "                        without -p copy needs all partitions that orders has\n"
+    "                        without -p, copy needs as many partitions as orders\n"
     "  leat produce orders -k 42 -Z ''                  a tombstone\n";
 
 struct producing {
@@ -96,7 +96,7 @@ static void delivered(rd_kafka_t *client, const rd_kafka_message_t *message, voi
         p->missing_partition = message->partition;
     p->trouble = !gave_up             ? cli_words(p->cli, "%s", rd_kafka_err2str(message->err))
                  : p->unreachable.err ? p->unreachable.words
-                                      : cli_words(p->cli, "the server took none for %d s",
+                                      : cli_words(p->cli, "the server accepted no records for %d s",
                                                   MAX(p->cli->timeout_ms, 1000) / 1000);
     p->err = gave_up ? RD_KAFKA_RESP_ERR__TIMED_OUT : message->err;
     p->result = cli_client_exit(gave_up && p->unreachable.err ? p->unreachable.err : p->err);
@@ -115,7 +115,7 @@ static enum cli_exit take_header(struct producing *p, const char *text)
 {
     const char *mark = strpbrk(text, "=:");
     if (!mark || mark == text)
-        return cli_fail(p->cli, CLI_USAGE, "write it as -H NAME=VALUE", "'%s' is not a header",
+        return cli_fail(p->cli, CLI_USAGE, "use the form -H NAME=VALUE", "invalid header '%s'",
                         text);
     if (!p->headers)
         p->headers = rd_kafka_headers_new(8);
@@ -134,7 +134,7 @@ static enum cli_exit check_word(struct cli *cli, enum cli_flag flag, const char 
             return CLI_OK;
         at++;
     }
-    return given ? cli_fail(cli, CLI_USAGE, cli_words(cli, "it is one of %s", words),
+    return given ? cli_fail(cli, CLI_USAGE, cli_words(cli, "use one of %s", words),
                             "--%s cannot be '%s'", cli_flags_row(flag)->name, given)
                  : CLI_OK;
 }
@@ -154,7 +154,7 @@ static enum cli_exit take_flags(struct producing *p)
         return cli_fail(cli, CLI_USAGE, "leat produce --help explains formats", "-f %s: %s", format,
                         diag.text);
     if (report && cli_template_parse(slice_text(report), kcat, &cli->arena, &p->report, &diag))
-        return cli_fail(cli, CLI_USAGE, "leat consume --help lists the letters", "--report %s: %s",
+        return cli_fail(cli, CLI_USAGE, "leat consume --help explains formats", "--report %s: %s",
                         report, diag.text);
     p->reports = report != NULL;
     p->null_values = cli_flags_has(&cli->flags, CLI_FLAG_TOMBSTONE);
@@ -165,7 +165,8 @@ static enum cli_exit take_flags(struct producing *p)
     int64_t number = -1;
     if (partition &&
         (!text_parse_i64(slice_text(partition), &number) || number < 0 || number > INT32_MAX))
-        return cli_fail(cli, CLI_USAGE, "a number from 0 on", "'%s' is not a partition", partition);
+        return cli_fail(cli, CLI_USAGE, "use a number of at least 0", "invalid partition '%s'",
+                        partition);
     p->given.partition = (int32_t)number;
     size_t position = 0;
     const char *text;
@@ -218,10 +219,9 @@ static enum cli_exit check_txn(struct producing *p, rd_kafka_error_t *error, con
 {
     if (!error)
         return CLI_OK;
-    enum cli_exit result =
-        cli_fail(p->cli, cli_client_exit(rd_kafka_error_code(error)),
-                 "nothing was written, as far as readers of committed records see", "%s: %s", what,
-                 rd_kafka_error_string(error));
+    enum cli_exit result = cli_fail(p->cli, cli_client_exit(rd_kafka_error_code(error)),
+                                    "consumers of committed records see none of the records",
+                                    "%s: %s", what, rd_kafka_error_string(error));
     rd_kafka_error_destroy(error);
     return result;
 }
@@ -231,7 +231,8 @@ static enum cli_exit begin_txn(struct producing *p)
     enum cli_exit result = check_txn(p, rd_kafka_init_transactions(p->client, p->cli->timeout_ms),
                                      "cannot use transactions");
     if (!result)
-        result = check_txn(p, rd_kafka_begin_transaction(p->client), "cannot begin");
+        result =
+            check_txn(p, rd_kafka_begin_transaction(p->client), "cannot begin the transaction");
     return result;
 }
 
@@ -239,8 +240,9 @@ static enum cli_exit end_txn(struct producing *p, bool commit)
 {
     if (commit)
         return check_txn(p, rd_kafka_commit_transaction(p->client, p->cli->timeout_ms),
-                         "cannot commit");
-    return check_txn(p, rd_kafka_abort_transaction(p->client, p->cli->timeout_ms), "cannot abort");
+                         "cannot commit the transaction");
+    return check_txn(p, rd_kafka_abort_transaction(p->client, p->cli->timeout_ms),
+                     "cannot abort the transaction");
 }
 
 /* --- writing --- */
@@ -383,7 +385,7 @@ static enum cli_exit send_all(struct producing *p)
     if (!p->input)
         return send_arguments(p);
     if (p->cli->in_is_terminal)
-        cli_note(p->cli, "Each line is a record; Ctrl-D ends.");
+        cli_note(p->cli, "Type one record per line; press Ctrl-D to finish.");
     return send_input(p);
 }
 
@@ -395,22 +397,22 @@ static enum cli_exit say_result(struct producing *p)
         if (p->missing_partition >= 0) {
             p->trouble =
                 cli_words(cli, "%s has no partition %d", cli->arguments[0], p->missing_partition);
-            fix = cli_words(
-                cli, "leat topic grow %s COUNT adds partitions; -p N takes them all into one",
-                cli->arguments[0]);
+            fix = cli_words(cli,
+                            "leat topic grow %s COUNT adds partitions; -p N writes all records to "
+                            "one partition",
+                            cli->arguments[0]);
         } else if (p->result == CLI_NOT_FOUND)
-            fix = cli_words(cli, "leat topic create %s makes the topic", cli->arguments[0]);
+            fix = cli_words(cli, "leat topic create %s creates the topic", cli->arguments[0]);
         else if (p->err == RD_KAFKA_RESP_ERR_INVALID_RECORD)
             fix = "a compacted topic needs keys: -k KEY, or -f '%k:%v\\n'; a JetStream stream "
                   "may be full or sealed";
         else if (p->err == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE)
             fix = cli_words(cli,
-                            "leat topic config %s max.message.bytes=10mib takes larger ones; for a "
-                            "JetStream stream, nats stream edit %s --max-msg-size",
+                            "leat topic config %s max.message.bytes=10mib raises the limit; for a "
+                            "JetStream stream, use nats stream edit %s --max-msg-size",
                             cli->arguments[0], cli->arguments[0]);
         else if (p->err == RD_KAFKA_RESP_ERR__TIMED_OUT)
-            fix =
-                "leat doctor looks for the reason, such as a full disk; --timeout 1m waits longer";
+            fix = "leat doctor checks for causes such as a full disk; --timeout 1m waits longer";
         enum cli_exit result = p->done > 0 ? CLI_PARTIAL : p->result;
         return cli_fail(cli, result, fix, "%" PRId64 " of %" PRId64 " records were not written: %s",
                         p->failed, p->failed + p->done, p->trouble);
@@ -441,7 +443,7 @@ enum cli_exit cli_produce_run(struct cli *cli)
         enum cli_exit said = p.failed > 0 || !result ? say_result(&p) : CLI_OK;
         if (result && p.failed == 0 && !txn)
             cli_note(cli, "%" PRId64 " record%s before that %s written.", p.done,
-                     p.done == 1 ? "" : "s", p.done == 1 ? "is" : "are");
+                     p.done == 1 ? "" : "s", p.done == 1 ? "was" : "were");
         result = result ? result : said;
         if (txn) {
             enum cli_exit ended = end_txn(&p, !result);

@@ -1,4 +1,4 @@
-// Reads settings of librdkafka from the environment and the command line.
+// Reads librdkafka settings from the environment and the command line.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/property.h"
 

@@ -1,17 +1,17 @@
-// Settings of librdkafka that the person gave, for librdkafka and for the other commands alike.
+// The user's librdkafka settings, which also configure the commands that do not use librdkafka.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "cli/cli.h"
 
-/* {0}: at the beginning. */
+/* Iterator over the settings; initialize it with {0}. */
 struct cli_property_walk {
-    size_t used; /* of LEAT_PROPERTIES */
+    size_t used; /* bytes of LEAT_PROPERTIES consumed */
     size_t flag;
 };
 
-/* The next "KEY=VALUE", those of LEAT_PROPERTIES before those of -X, which replace them; NULL:
- * there are no more. */
+/* Returns the next "KEY=VALUE", or NULL at the end. Settings from LEAT_PROPERTIES come first, so
+ * that -X overrides them. */
 const char *cli_property_next(struct cli *cli, struct cli_property_walk *walk);
-/* The value that counts, or otherwise. */
+/* Returns the effective value of a setting, or otherwise if it is not set. */
 const char *cli_property_get(struct cli *cli, const char *name, const char *otherwise);

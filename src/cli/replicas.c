@@ -1,4 +1,4 @@
-// leat cluster status: replicas that are not in sync, partitions without a leader, and why.
+// leat cluster status: out-of-sync replicas and leaderless partitions, with the reasons.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/replicas.h"
 
@@ -15,11 +15,11 @@
 #define STORAGE_ERROR  56
 #define TIERED_STORAGE 109 /* OFFSET_MOVED_TO_TIERED_STORAGE */
 
-/* What the broker of a replica says of it. */
+/* The state of a replica, as reported by its broker. */
 struct lag {
-    int64_t records;   /* that it lacks; -1: not known */
-    int64_t behind_ms; /* since it had all; -1: not known */
-    int16_t error;     /* with which the leader refuses it */
+    int64_t records;   /* number of records it lacks; -1 if unknown */
+    int64_t behind_ms; /* time since it was last caught up; -1 if unknown */
+    int16_t error;     /* error code with which the leader rejects its fetches */
     bool is_damaged;
 };
 
@@ -27,8 +27,8 @@ struct place {
     const struct kafka_metadata_response_topic *topic;
     const struct kafka_metadata_response_partition *partition;
     int64_t in_sync_min;
-    bool is_tiered;   /* in the place of a topic's first partition */
-    struct lag *lags; /* of its replicas, in their order */
+    bool is_tiered;   /* set only in the entry of a topic's first partition */
+    struct lag *lags; /* one per replica, in replica order */
 };
 
 struct status {
@@ -60,7 +60,7 @@ static bool is_there(const struct status *status, int32_t broker)
     return false;
 }
 
-/* --- questions -------------------------------------------------------------------------------- */
+/* --- requests --------------------------------------------------------------------------------- */
 
 static void places_fill(struct status *status)
 {
@@ -86,7 +86,7 @@ static void places_fill(struct status *status)
     }
 }
 
-/* at: the place of the topic's first partition. */
+/* at is the index of the topic's first partition in the status. */
 static void setting_take(struct status *status, size_t at, struct slice name, struct slice text)
 {
     int64_t value;
@@ -165,15 +165,16 @@ static void lags_ask(struct status *status, int32_t broker)
                          &response.results[i].topics[t].partitions[p]);
 }
 
-/* --- what a stop would mean ------------------------------------------------------------------- */
+/* --- safety of stopping a broker -------------------------------------------------------------- */
 
-/* -1: the partition goes on without this broker already. */
+/* Returns the number of other in-sync replicas, or -1 if the broker is not in the ISR. */
 static int64_t others_in_sync(const struct place *place, int32_t broker)
 {
     return is_in_sync(place, broker) ? (int64_t)place->partition->isr_nodes_count - 1 : -1;
 }
 
-/* NULL: a stop is safe. What nobody could read is named before what nobody could write. */
+/* Returns why stopping the broker is unsafe, or NULL if it is safe. A partition that would go
+ * offline is reported in preference to one that would only reject writes. */
 static const char *stop_judge(const struct status *status, int32_t broker)
 {
     const char *why = NULL;
@@ -184,18 +185,18 @@ static const char *stop_judge(const struct status *status, int32_t broker)
         struct slice name = place->topic->name;
         int32_t index = place->partition->partition_index;
         if (others == 0)
-            return cli_words(status->cli, "no other broker has all of %.*s-%d", (int)name.size,
-                             (const char *)name.data, index);
+            return cli_words(status->cli, "no other broker has an in-sync replica of %.*s-%d",
+                             (int)name.size, (const char *)name.data, index);
         if (others > 0 && others < wanted && !why)
             why = cli_words(
                 status->cli,
-                "%.*s-%d would have %" PRId64 " in sync, and min.insync.replicas is %" PRId64,
+                "%.*s-%d would have %" PRId64 " in sync, but min.insync.replicas is %" PRId64,
                 (int)name.size, (const char *)name.data, index, others, place->in_sync_min);
     }
     return why;
 }
 
-/* --- the answer ------------------------------------------------------------------------------- */
+/* --- output ----------------------------------------------------------------------------------- */
 
 static enum cli_doc_kind known(int64_t number, enum cli_doc_kind kind)
 {
@@ -234,16 +235,16 @@ static void add_broker(const struct status *status, const struct cli_cluster_nod
 static const char *lag_explain(struct cli *cli, struct lag lag)
 {
     if (lag.error == TIERED_STORAGE)
-        return "the records that it lacks are in tiered storage, which Leat cannot read";
+        return "the missing records are in tiered storage, which Leat cannot read";
     if (lag.error == STORAGE_ERROR)
-        return "the leader cannot read the records that it lacks";
+        return "the leader cannot read the missing records";
     if (lag.error)
-        return cli_words(cli, "the leader refuses it with error %d", lag.error);
+        return cli_words(cli, "the leader rejects its fetches with error %d", lag.error);
     if (lag.is_damaged)
-        return "it has damaged records, and is being repaired";
-    return lag.records > 0    ? "it catches up"
-           : lag.records == 0 ? "it has all, and is about to be in sync"
-                              : "the broker does not say how far it is";
+        return "it has damaged records and is being repaired";
+    return lag.records > 0    ? "it is catching up"
+           : lag.records == 0 ? "it has caught up and is about to rejoin the ISR"
+                              : "the broker does not report its lag";
 }
 
 static void add_missing(const struct status *status, const struct place *place, int32_t broker,
@@ -252,8 +253,8 @@ static void add_missing(const struct status *status, const struct place *place, 
     struct cli *cli = status->cli;
     struct cli_doc *row = cli_doc_row(cli, list);
     bool has_leader = place->partition->leader_id >= 0;
-    const char *why = !is_there(status, broker) ? "the broker is not there"
-                      : !has_leader             ? "there is no leader to copy from"
+    const char *why = !is_there(status, broker) ? "the broker is down"
+                      : !has_leader             ? "there is no leader to fetch from"
                                                 : lag_explain(cli, lag);
     cli_doc_add_text(cli, row, "topic", place->topic->name);
     cli_doc_add(cli, row, "partition", CLI_DOC_NUMBER, place->partition->partition_index);
@@ -265,7 +266,8 @@ static void add_missing(const struct status *status, const struct place *place, 
     cli_doc_add_text(cli, row, "why", slice_text(why));
 }
 
-/* A partition without a leader needs one of those that were in sync last. */
+/* All replicas of a leaderless partition are listed: it needs a member of its last ISR to
+ * return. */
 static void add_places(const struct status *status, struct cli_doc *record)
 {
     struct cli *cli = status->cli;
@@ -281,7 +283,7 @@ static void add_places(const struct status *status, struct cli_doc *record)
     }
 }
 
-/* The list is left out when it is empty. */
+/* The list is omitted if it is empty. */
 static void add_warnings(const struct status *status, struct cli_doc *record)
 {
     struct cli *cli = status->cli;
@@ -325,8 +327,8 @@ static enum cli_exit answer(const struct status *status, int64_t only)
         why_not = only >= 0 ? why : NULL;
     }
     if (!is_known)
-        return cli_fail(cli, CLI_NOT_FOUND, "leat cluster status lists those that are there",
-                        "there is no broker %" PRId64, only);
+        return cli_fail(cli, CLI_NOT_FOUND, "leat cluster status lists the live brokers",
+                        "broker %" PRId64 " was not found", only);
     add_places(status, record);
     add_warnings(status, record);
     enum cli_exit result = cli_doc_print(cli, record);
@@ -339,8 +341,7 @@ enum cli_exit cli_replicas_status(struct cli *cli)
     int64_t only = -1;
     if (cli->argument_count > 0 &&
         (!text_parse_i64(slice_text(cli->arguments[0]), &only) || only < 0))
-        return cli_fail(cli, CLI_USAGE, NULL, "'%s' is not the number of a broker",
-                        cli->arguments[0]);
+        return cli_fail(cli, CLI_USAGE, NULL, "invalid broker id '%s'", cli->arguments[0]);
     enum cli_exit result = cli_topics_fetch(cli, NULL, 0, &status.topics);
     if (result)
         return result;

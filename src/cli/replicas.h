@@ -1,4 +1,4 @@
-// The command leat cluster status: what is missing, and what the stop of a broker would mean.
+// leat cluster status: shows replication health and whether a broker is safe to stop.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -1,4 +1,4 @@
-// Makes OpenSSL's context from the settings that librdkafka has for the same.
+// Creates an OpenSSL context from librdkafka's TLS settings.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/secure.h"
 
@@ -22,8 +22,8 @@ static enum cli_exit fail(struct cli *cli, const char *name, const char *file)
 {
     unsigned long error = ERR_peek_error();
     const char *why = error ? ERR_reason_error_string(error) : NULL;
-    return cli_fail(cli, CLI_USAGE, "name a file in PEM", "%s=%s: %s", name, file,
-                    why ? why : "it cannot be read");
+    return cli_fail(cli, CLI_USAGE, "specify a file in PEM format", "%s=%s: %s", name, file,
+                    why ? why : "the file cannot be read");
 }
 
 static enum cli_exit trust(struct cli *cli, SSL_CTX *context)
@@ -62,8 +62,8 @@ enum cli_exit cli_secure_open(struct cli *cli, struct cli_secure **out)
     if (strcasecmp(protocol, "plaintext") == 0 || strcasecmp(protocol, "sasl_plaintext") == 0)
         return CLI_OK;
     if (strcasecmp(protocol, "ssl") != 0 && strcasecmp(protocol, "sasl_ssl") != 0)
-        return cli_fail(cli, CLI_USAGE, "it is plaintext, ssl, sasl_plaintext or sasl_ssl",
-                        "there is no security.protocol '%s'", protocol);
+        return cli_fail(cli, CLI_USAGE, "use one of plaintext, ssl, sasl_plaintext, sasl_ssl",
+                        "unknown security.protocol '%s'", protocol);
     struct cli_secure *secure = cli_alloc(cli, 1, sizeof(*secure));
     const char *names = cli_property_get(cli, "ssl.endpoint.identification.algorithm", "https");
     secure->checks_name = strcasecmp(names, "https") == 0;
@@ -110,11 +110,12 @@ const char *cli_secure_why(const SSL *ssl)
     if (result == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
         result == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
         result == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT)
-        return "an unknown authority has signed the server's certificate: name its own one with "
-               "-X ssl.ca.location=FILE";
+        return "the server's certificate is signed by an unknown authority: specify the CA "
+               "certificate with -X ssl.ca.location=FILE";
     if (result != X509_V_OK)
         return X509_verify_cert_error_string(result);
     const char *why = error ? ERR_reason_error_string(error) : NULL;
     bool is_end = ERR_GET_REASON(error) == SSL_R_UNEXPECTED_EOF_WHILE_READING;
-    return why && !is_end ? why : "the server closed the connection, as one without TLS does";
+    return why && !is_end ? why
+                          : "the server closed the connection; it may not use TLS on this port";
 }

@@ -1,4 +1,4 @@
-// TLS of the commands that ask servers themselves, told by librdkafka's settings.
+// TLS for commands that do not use librdkafka, configured by its settings.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,13 +8,14 @@
 
 struct cli_secure {
     SSL_CTX *context;
-    bool checks_name; /* the certificate has to name the host */
+    bool checks_name; /* verify that the certificate matches the host name */
 };
 
-/* NULL: the settings ask for none. A setting that is wrong or not served is told. */
+/* Sets *out to NULL if the settings select no TLS. Prints an error for an invalid or unsupported
+ * setting. */
 enum cli_exit cli_secure_open(struct cli *cli, struct cli_secure **out);
 void cli_secure_close(struct cli_secure *secure); /* NULL is allowed */
-/* For a connection to host; NULL: out of memory. */
+/* Creates the TLS state for a connection to host. Returns NULL if out of memory. */
 SSL *cli_secure_start(const struct cli_secure *secure, int fd, const char *host);
-/* Why the last handshake failed. */
+/* Returns the reason why the last handshake failed. */
 const char *cli_secure_why(const SSL *ssl);

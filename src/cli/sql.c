@@ -1,4 +1,4 @@
-// Asks a server with SQL, once or as often as a person likes.
+// Runs SQL queries on a server, either one query or an interactive session.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/sql.h"
 
@@ -15,14 +15,12 @@
 #define QUERY_SIZE_MAX ((size_t)1 << 20)
 
 const char cli_sql_details[] =
-    "Topics are tables: the columns _topic, _partition, _offset, _timestamp, _key, _value,\n"
-    "_headers, _subject and _size, and the fields of JSON values. What the server knows is in\n"
+    "Each topic is a table with the columns _topic, _partition, _offset, _timestamp, _key,\n"
+    "_value, _headers, _subject and _size, plus the fields of JSON values. Server state is in\n"
     "sys.topics, sys.partitions, sys.settings, sys.groups, sys.lag and sys.connections.\n"
-    "Without a QUERY it asks for one after another on a terminal, else it reads stdin.\n"
-    "\n"
-    "Text cuts long values, --format wide does not. Logins and certificates are those of the\n"
-    "other commands (-X sasl.username=..., -X ssl.ca.location=...).\n"
-    "\n"
+    "Without a QUERY, the command prompts for queries on a terminal, or reads one from stdin.\n\n"
+    "Text output truncates long values; --format wide does not. Credentials and certificates\n"
+    "are given as for other commands (-X sasl.username=..., -X ssl.ca.location=...).\n\n"
     "Examples:\n"
     "  leat sql 'SELECT * FROM orders ORDER BY _offset DESC LIMIT 10'\n"
     "  leat sql \"SELECT status, count(*) FROM orders GROUP BY status\" --format csv\n"
@@ -34,17 +32,17 @@ struct asking {
     struct cli_web web;
     struct cli_sql_table table;
     bool is_table;
-    bool is_first; /* JSON: no row was printed yet */
-    bool is_read;  /* by somebody */
+    bool is_first; /* JSON: no row has been printed yet */
+    bool is_read;  /* stdout still has a reader */
     bool is_interactive;
-    bool is_endless;    /* EMIT CHANGES: rows are shown as they come */
-    const char *limits; /* a member of each request, or "" */
-    struct diag error;  /* that came behind rows */
+    bool is_endless;    /* EMIT CHANGES: print rows as they arrive */
+    const char *limits; /* the "limits" member of each request, or "" */
+    struct diag error;  /* an error that arrived after some rows */
 };
 
 /* --- errors ----------------------------------------------------------------------------------- */
 
-/* The line of the query that has the mistake, and a mark below it. */
+/* Prints the query line that contains the error, with a caret below the position. */
 static void point_at(struct cli *cli, struct slice query, uint64_t offset)
 {
     size_t start = MIN((size_t)offset, query.size), end = start;
@@ -65,7 +63,7 @@ static void point_at(struct cli *cli, struct slice query, uint64_t offset)
     text_deinit(&before);
 }
 
-/* Tells why the server does not answer; body is what it says instead. */
+/* Prints the error from the body of an error response. */
 static enum cli_exit explain(struct asking *asking, struct slice query, struct slice body)
 {
     struct cli *cli = asking->cli;
@@ -75,10 +73,10 @@ static enum cli_exit explain(struct asking *asking, struct slice query, struct s
     int status = asking->web.status;
     if (status == 401)
         return cli_fail(cli, CLI_DENIED, "-X sasl.username=NAME -X sasl.password=PASSWORD",
-                        "the server asks for a login");
+                        "the server requires a login");
     if (!message.data)
-        return cli_fail(cli, CLI_FAILED, NULL, "the server answers with status %d%s", status,
-                        status == 404 ? ": it does not know SQL" : "");
+        return cli_fail(cli, CLI_FAILED, NULL, "the server responded with HTTP status %d%s", status,
+                        status == 404 ? ": it does not support SQL" : "");
     if (place.data && text_parse_u64(place, &offset))
         point_at(cli, query, offset);
     return cli_fail(cli, status == 403 ? CLI_DENIED : CLI_FAILED, NULL, "%s",
@@ -134,13 +132,13 @@ static void take_line(struct asking *asking, struct slice line)
         if (line.size <= sizeof(columns) || memcmp(line.data, columns, sizeof(columns) - 1) != 0)
             print_json(asking, line);
     } else if (!cli_sql_table_add(&asking->table, line)) {
-        diag_set(&asking->error, "a row of the answer is not valid");
+        diag_set(&asking->error, "the response contains an invalid row");
     } else if (asking->table.count == CLI_SQL_TABLE_ROWS) {
         asking->is_read = cli_sql_table_print(&asking->table);
     }
 }
 
-/* Whole lines; what is left of the last one stays. */
+/* Processes the complete lines and leaves a trailing partial line in text. */
 static void take_lines(struct asking *asking, struct text *text)
 {
     size_t at = 0;
@@ -191,7 +189,7 @@ static enum cli_exit read_rows(struct asking *asking)
 
 /* --- limits ----------------------------------------------------------------------------------- */
 
-/* "" or the member "limits" of a request, with a comma before it. */
+/* Builds the "limits" member of a request, with a leading comma, or "" if there are no limits. */
 static enum cli_exit take_limits(struct asking *asking)
 {
     static const struct {
@@ -206,7 +204,7 @@ static enum cli_exit take_limits(struct asking *asking)
         if (!told)
             continue;
         if (!text_parse_u64(slice_text(told), &number) || number == 0 || number > INT64_MAX)
-            return cli_fail(cli, CLI_USAGE, NULL, "--max-%s is a whole number from 1 on, not %s",
+            return cli_fail(cli, CLI_USAGE, NULL, "--max-%s must be a positive integer, not %s",
                             limits[i].name, told);
         members = cli_words(cli, "%s%s\"%s\":%" PRIu64, members, members[0] ? "," : "",
                             limits[i].name, number);
@@ -250,14 +248,14 @@ static enum cli_exit ask_stdin(struct asking *asking)
     text_init(&text);
     while (text.size <= QUERY_SIZE_MAX && (got = fread(part, 1, sizeof(part), stdin)) > 0)
         text_add(&text, slice_make(part, got));
-    enum cli_exit result = text.size > QUERY_SIZE_MAX
-                               ? cli_fail(asking->cli, CLI_USAGE, NULL, "a query has at most 1 MiB")
-                               : ask(asking, text_slice(&text));
+    enum cli_exit result = text.size > QUERY_SIZE_MAX ? cli_fail(asking->cli, CLI_USAGE, NULL,
+                                                                 "the query is larger than 1 MiB")
+                                                      : ask(asking, text_slice(&text));
     text_deinit(&text);
     return result;
 }
 
-/* --- a person --------------------------------------------------------------------------------- */
+/* --- interactive session ---------------------------------------------------------------------- */
 
 static bool is_any(struct slice line, const char *const *words)
 {
@@ -270,9 +268,8 @@ static bool is_any(struct slice line, const char *const *words)
 
 static void note_help(struct cli *cli)
 {
-    cli_note(cli,
-             "SELECT name FROM sys.topics lists the topics; each is a table: SELECT * FROM orders "
-             "LIMIT 5.\nA query ends with the line. Tab completes, Ctrl-D leaves.");
+    cli_note(cli, "SELECT name FROM sys.topics lists the topics; each is a table: SELECT * FROM "
+                  "orders LIMIT 5.\nEnter one query per line. Tab completes names; Ctrl-D exits.");
 }
 
 static enum cli_exit talk(struct asking *asking)
@@ -286,7 +283,8 @@ static enum cli_exit talk(struct asking *asking)
     cli_editor_open(&editor, "sql_history");
     cli_sql_words_open(&words, &asking->web, &editor);
     asking->is_interactive = true;
-    cli_note(asking->cli, "A query ends with the line. Tab completes, help explains, exit leaves.");
+    cli_note(asking->cli,
+             "Enter one query per line. Tab completes names. Type help for help, or exit to quit.");
     while (cli_editor_read(&editor, "sql> ", &line) && !is_any(text_slice(&line), leave)) {
         if (is_any(text_slice(&line), help))
             note_help(asking->cli);

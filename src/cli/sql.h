@@ -1,4 +1,4 @@
-// The command leat sql.
+// The leat sql command.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

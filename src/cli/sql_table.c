@@ -1,4 +1,4 @@
-// Lays out rows for people: names as they are, numbers to the right, long texts cut.
+// Formats rows as a table: names unchanged, numbers right-aligned, long strings truncated.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/sql_table.h"
 
@@ -24,7 +24,7 @@ void cli_sql_table_deinit(struct cli_sql_table *table)
     *table = (struct cli_sql_table){0};
 }
 
-/* Escaped, and cut to its width. */
+/* Returns the string escaped and truncated to the maximum cell width. */
 static struct slice cell_text(struct cli_sql_table *table, struct slice text)
 {
     struct text safe;
@@ -61,7 +61,7 @@ static struct cli_sql_cell *cells_grow(struct cli_sql_cell *cells, size_t count)
     return grown;
 }
 
-/* Bytes come as {"base64": "..."}; its token is the object's first. */
+/* Parses the value that starts with token. Binary values arrive as {"base64": "..."}. */
 static struct cli_sql_cell cell_of(struct cli_sql_table *table, struct wire_nats_json *json,
                                    struct wire_nats_json_token token)
 {
@@ -82,7 +82,7 @@ static struct cli_sql_cell cell_of(struct cli_sql_table *table, struct wire_nats
     return cell;
 }
 
-/* [{"name":"total","type":"REAL"}] */
+/* Parses the column list, such as [{"name":"total","type":"REAL"}]. */
 static void add_columns(struct cli_sql_table *table, struct wire_nats_json *json)
 {
     struct wire_nats_json_token token;

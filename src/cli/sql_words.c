@@ -1,4 +1,4 @@
-// Asks the server for names of topics and columns, as a person types them.
+// Fetches topic and column names from the server while the user types.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/sql_words.h"
 
@@ -6,7 +6,7 @@
 
 #include "wire/nats_json.h"
 
-/* Names that SQL would take apart stand in double quotes. */
+/* Adds a name as a candidate, in double quotes unless it is a plain SQL identifier. */
 static void learn_name(struct cli_sql_words *words, struct slice name)
 {
     bool is_plain = name.size > 0 && !isdigit(name.data[0]);
@@ -33,7 +33,8 @@ static void learn_line(struct cli_sql_words *words, struct slice line)
     }
 }
 
-/* Every member "name" of the answer: rows of sys.topics and descriptions of columns have one. */
+/* Runs the query and adds every "name" member of the response. Both the rows of sys.topics and
+ * column descriptions have one. */
 static void learn(struct cli_sql_words *words, const char *query)
 {
     struct cli_web web = *words->web;
@@ -57,7 +58,7 @@ static void learn(struct cli_sql_words *words, const char *query)
     text_deinit(&text);
 }
 
-/* The columns of the table behind FROM. */
+/* Adds the columns of the table that follows FROM. */
 static void learn_columns(void *arg, struct slice line)
 {
     struct cli_sql_words *words = arg;
@@ -65,7 +66,7 @@ static void learn_columns(void *arg, struct slice line)
     const char *from = strcasestr(cli_string(cli, line), "from ");
     size_t size = from ? strcspn(from + 5, " ,;)") : 0;
     struct slice table = slice_make(from ? from + 5 : "", size);
-    /* one that is being typed is no table yet */
+    /* Ignore a table name that is still being typed. */
     if (size == 0 || from[5 + size] == '\0' || slice_equal(table, words->table))
         return;
     words->table = table;

@@ -1,4 +1,4 @@
-// What a person may want to type next in leat sql: words of SQL, tables and their columns.
+// Completion candidates for leat sql: SQL keywords, tables and their columns.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,9 +8,10 @@
 struct cli_sql_words {
     const struct cli_web *web;
     struct cli_editor *editor;
-    struct slice table; /* whose columns were asked for last */
+    struct slice table; /* the table whose columns were fetched last */
 };
 
-/* Teaches the editor, and goes on with each Tab. All three live equally long. */
+/* Adds the initial candidates to the editor, and more on each Tab. All three arguments must have
+ * the same lifetime. */
 void cli_sql_words_open(struct cli_sql_words *words, const struct cli_web *web,
                         struct cli_editor *editor);

@@ -68,7 +68,8 @@ static enum err parse_escape(struct parsing *p)
             return ERR_OK;
         }
     }
-    diag_set(p->diag, "\\%c is no escape; there are \\n \\t \\r \\0 \\e \\\\ \\xNN", c ? c : ' ');
+    diag_set(p->diag, "unknown escape \\%c; valid escapes are \\n \\t \\r \\0 \\e \\\\ \\xNN",
+             c ? c : ' ');
     return ERR_INVALID;
 }
 
@@ -204,7 +205,8 @@ static enum err parse_letter(struct parsing *p)
     struct cli_template_piece piece = {.kind = CLI_TEMPLATE_LITERAL};
     if (!find_letter(p, letter, &piece)) {
         bool untold = letter && strchr("eaxy|", letter);
-        diag_set(p->diag, untold ? "%%%c is not told by the client library" : "%%%c means nothing",
+        diag_set(p->diag,
+                 untold ? "%%%c is not provided by the client library" : "unknown placeholder %%%c",
                  letter ? letter : ' ');
         return ERR_INVALID;
     }
@@ -215,8 +217,8 @@ static enum err parse_letter(struct parsing *p)
     if (!err && piece.kind == CLI_TEMPLATE_HEADERS)
         err = parse_headers(p, inside, &piece);
     else if (!err && inside.data && !parse_as(inside, &piece)) {
-        diag_set(p->diag, "%%%c{%.*s} means nothing", letter, (int)MIN(inside.size, (size_t)100),
-                 (const char *)inside.data);
+        diag_set(p->diag, "unknown modifier in %%%c{%.*s}", letter,
+                 (int)MIN(inside.size, (size_t)100), (const char *)inside.data);
         err = ERR_INVALID;
     }
     if (!err)

@@ -189,8 +189,9 @@ enum err cli_template_check_read(const struct cli_template *format, struct diag 
             return ERR_INVALID;
         }
         if (!sized && !is_delimited(format, i) && i + 1 < format->count) {
-            diag_set(diag, "nothing says where a field ends: put a text behind it, or its size "
-                           "before it");
+            diag_set(
+                diag,
+                "the end of a field is ambiguous: put a delimiter after it, or its size before it");
             return ERR_INVALID;
         }
     }
@@ -232,7 +233,7 @@ static enum err take_bytes(struct reading *r, size_t at, struct slice *out)
         enum mark_place place = last ? MARK_OR_END : lines ? MARK_IN_LINE : MARK_ANYWHERE;
         err = find_mark(r->input, r->used, mark, place, &size);
         if (err == ERR_NOT_FOUND || (err == ERR_TRUNCATED && lines)) {
-            diag_set(r->diag, "the line has no '%.*s', which -f asks for", (int)mark.size,
+            diag_set(r->diag, "the line has no '%.*s', which -f requires", (int)mark.size,
                      (const char *)mark.data);
             return ERR_INVALID;
         }
@@ -344,8 +345,8 @@ static enum err read_json(struct reading *r)
     struct slice line = arena_copy(r->arena, slice_make(held(r->input, 0).data, size));
     r->used = MIN(size + 1, held(r->input, 0).size);
     if (line.data && !text_is_utf8(line)) {
-        diag_set(r->diag, "the line is not UTF-8, as JSON has to be: other bytes go under "
-                          "key_base64 and value_base64");
+        diag_set(r->diag, "the line is not UTF-8, which JSON requires; use key_base64 and "
+                          "value_base64 for binary data");
         return ERR_INVALID;
     }
     return line.data ? cli_template_read_json(line, r->arena, r->record) : ERR_NO_MEMORY;
@@ -364,8 +365,8 @@ static enum err skip_mark(struct cli_template_input *input, struct diag *diag)
     if (start.size < 2 ||
         (memcmp(start.data, "\xff\xfe", 2) != 0 && memcmp(start.data, "\xfe\xff", 2) != 0))
         return ERR_OK;
-    diag_set(diag, "the input is UTF-16: save it as UTF-8, or send it through iconv -f UTF-16 -t "
-                   "UTF-8");
+    diag_set(diag,
+             "the input is UTF-16: save it as UTF-8, or pipe it through iconv -f UTF-16 -t UTF-8");
     return ERR_INVALID;
 }
 
@@ -388,7 +389,7 @@ enum err cli_template_read(const struct cli_template *format, struct cli_templat
     if (err == ERR_TRUNCATED)
         diag_set(diag, "the input ends in the middle of a record");
     else if (err == ERR_INVALID)
-        diag_set(diag, "a record is not as the format says");
+        diag_set(diag, "a record does not match the format");
     else if (err == ERR_TOO_LARGE)
         diag_set(diag, "a record is too long");
     else if (err)

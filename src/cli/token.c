@@ -1,4 +1,4 @@
-// Create-, Renew-, Expire- and DescribeDelegationToken.
+// Implements leat token with the Create-, Renew-, Expire- and DescribeDelegationToken APIs.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/token.h"
 
@@ -19,7 +19,7 @@ static enum cli_exit ask(struct cli *cli, int16_t key, const void *request, void
     return cli_cluster_call(cli, &call);
 }
 
-/* What a program logs in with. */
+/* Returns the token's SCRAM password, which is its HMAC in base64. */
 static struct slice password_of(struct cli *cli, struct slice hmac)
 {
     uint8_t *text = cli_alloc(cli, base64_size(hmac.size) + 1, 1);
@@ -40,7 +40,7 @@ enum cli_exit cli_token_list(struct cli *cli)
     struct kafka_describe_delegation_token_response response;
     enum cli_exit result = describe(cli, &response);
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = "There are no delegation tokens that you may see.";
+    list->no_rows = "No delegation tokens are visible to you.";
     for (size_t i = 0; !result && i < response.tokens_count; i++) {
         const struct kafka_describe_delegation_token_response_token *token = &response.tokens[i];
         struct cli_doc *row = cli_doc_row(cli, list);
@@ -81,7 +81,7 @@ enum cli_exit cli_token_create(struct cli *cli)
     return cli_doc_print(cli, doc);
 }
 
-/* --- those that are there --------------------------------------------------------------------- */
+/* --- renew and delete ------------------------------------------------------------------------- */
 
 static enum cli_exit renew(struct cli *cli, const char *name, struct slice hmac)
 {
@@ -104,7 +104,7 @@ static enum cli_exit expire(struct cli *cli, const char *name, struct slice hmac
                : result;
 }
 
-/* The HMACs of the arguments, in their order: requests name tokens by them. */
+/* Looks up the HMAC of each token in the arguments, because requests identify tokens by HMAC. */
 static enum cli_exit find_all(struct cli *cli, struct slice *out)
 {
     struct kafka_describe_delegation_token_response known;
@@ -115,8 +115,8 @@ static enum cli_exit find_all(struct cli *cli, struct slice *out)
             if (slice_equal_text(known.tokens[j].token_id, cli->arguments[i]))
                 out[i] = known.tokens[j].hmac;
         if (!out[i].data)
-            result = cli_fail(cli, CLI_NOT_FOUND, "leat token list shows those that you may see",
-                              "there is no token %s", cli->arguments[i]);
+            result = cli_fail(cli, CLI_NOT_FOUND, "leat token list shows the tokens visible to you",
+                              "token %s was not found", cli->arguments[i]);
     }
     return result;
 }

@@ -1,4 +1,4 @@
-// leat token: delegation tokens, with which programs log in as their owners.
+// leat token: manages delegation tokens, which let programs log in as the token's owner.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

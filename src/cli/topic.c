@@ -50,7 +50,7 @@ enum cli_exit cli_topic_list(struct cli *cli)
     size_t size_count;
     struct cli_topic_sizes *sizes = cli_topics_sizes(cli, &size_count);
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = "There are no topics yet. leat topic create NAME makes one.";
+    list->no_rows = "There are no topics yet. Create one with leat topic create NAME.";
     size_t place = 0;
     for (size_t t = 0; t < topics.topics_count; t++) {
         const struct kafka_metadata_response_topic *topic = &topics.topics[t];
@@ -129,7 +129,7 @@ static enum cli_exit describe_one(struct cli *cli, struct cli_doc *list,
     add_partitions(cli, record, topic, places);
     struct cli_config_query query = {.kind = CLI_CONFIG_TOPIC, .name = topic->name};
     struct cli_doc *settings = cli_doc_add_list(cli, record, "settings");
-    settings->no_rows = "All settings are the defaults.";
+    settings->no_rows = "All settings have their default values.";
     return cli_config_add(cli, &query, settings);
 }
 

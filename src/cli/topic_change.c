@@ -31,8 +31,8 @@ static enum cli_exit take_count(struct cli *cli, enum cli_flag flag, int64_t *ou
     if (!text)
         return CLI_OK;
     if (!text_parse_i64(slice_text(text), out) || *out < 1 || *out > COUNT_MAX)
-        return cli_fail(cli, CLI_USAGE, "a number from 1 on", "'%s' is not a number of %s", text,
-                        cli_flags_row(flag)->name);
+        return cli_fail(cli, CLI_USAGE, "use a number of at least 1",
+                        "'%s' is not a valid number of %s", text, cli_flags_row(flag)->name);
     return CLI_OK;
 }
 
@@ -102,7 +102,7 @@ static enum cli_exit say_created(struct cli *cli, const struct kafka_create_topi
                                     ? cli_words(cli, " with %d partition%s", topic->num_partitions,
                                                 topic->num_partitions == 1 ? "" : "s")
                                     : "";
-            cli_note(cli, "Topic %s%s %s.", name, count, dry ? "would be made" : "is made");
+            cli_note(cli, "%s topic %s%s.", dry ? "This would create" : "Created", name, count);
             done++;
         }
     }
@@ -170,7 +170,7 @@ static enum cli_exit send_delete(struct cli *cli, const struct slice *names, siz
             result = cli_error_say(cli, name, topic->error_code, topic->error_message);
             failed++;
         } else {
-            cli_note(cli, "Topic %s is deleted.", name);
+            cli_note(cli, "Deleted topic %s.", name);
         }
     }
     return sum_up(response.responses_count - failed, failed, result);
@@ -236,7 +236,7 @@ static enum cli_exit send_grow(struct cli *cli, struct slice name, int32_t count
         return cli_error_say(cli, cli_string(cli, name), response.results[0].error_code,
                              response.results[0].error_message);
     cli_note(cli, "Topic %s %s %d partitions.", cli_string(cli, name),
-             request.validate_only ? "would have" : "has", count);
+             request.validate_only ? "would have" : "now has", count);
     return CLI_OK;
 }
 
@@ -253,14 +253,14 @@ enum cli_exit cli_topic_grow(struct cli *cli)
         count_text = slice_make(count_text.data + 1, count_text.size - 1);
     int64_t count;
     if (!text_parse_i64(count_text, &count) || count < 1 || count > COUNT_MAX)
-        return cli_fail(cli, CLI_USAGE, "the new number of partitions, or +N for N more",
-                        "'%s' is not a number of partitions", cli->arguments[1]);
+        return cli_fail(cli, CLI_USAGE, "give the new number of partitions, or +N to add N",
+                        "'%s' is not a valid number of partitions", cli->arguments[1]);
     int64_t now = (int64_t)topics.topics[0].partitions_count;
     if (more)
         count += now;
     if (count <= now)
         return cli_fail(cli, CLI_USAGE, "partitions can only be added",
-                        "topic %s has %" PRId64 " partition%s already", cli->arguments[0], now,
+                        "topic %s already has %" PRId64 " partition%s", cli->arguments[0], now,
                         now == 1 ? "" : "s");
     return send_grow(cli, name, (int32_t)count);
 }
@@ -290,7 +290,7 @@ static enum cli_exit send_trim(struct cli *cli, const struct cli_place *place)
                        : -1;
     if (code)
         return cli_error_say(cli, name, code, SLICE_NULL);
-    cli_note(cli, "%s starts at offset %" PRId64 ".", name,
+    cli_note(cli, "%s now starts at offset %" PRId64 ".", name,
              response.topics[0].partitions[0].low_watermark);
     return CLI_OK;
 }
@@ -301,8 +301,9 @@ enum cli_exit cli_topic_trim(struct cli *cli)
     const char *before = cli_flags_text(&cli->flags, CLI_FLAG_BEFORE, NULL);
     struct cli_span_point point;
     if (!before || cli_span_parse_point(slice_text(before), cli_now_ms(), &point))
-        return cli_fail(cli, CLI_USAGE, "such as --before 4711, --before -1000, --before @-7d",
-                        before ? "'%s' is not a place in a log" : "--before%s says up to where",
+        return cli_fail(cli, CLI_USAGE,
+                        "for example --before 4711, --before -1000 or --before @-7d",
+                        before ? "invalid offset or time '%s'" : "--before%s is required",
                         before ? before : "");
     struct kafka_metadata_response topics;
     enum cli_exit result = cli_topics_require(cli, &name, 1, &topics);

@@ -45,13 +45,12 @@ static enum cli_exit missing(struct cli *cli, struct slice name)
         nearest_offer(&nearest, all.topics[i].name);
     const char *fix =
         nearest.best.data
-            ? cli_words(cli, "did you mean '%s'? leat topic list has all of them",
+            ? cli_words(cli, "did you mean '%s'? leat topic list shows all topics",
                         cli_string(cli, nearest.best))
             : cli_words(cli,
-                        "leat topic list has those that are there; leat topic create %s "
-                        "makes it",
+                        "leat topic list shows all topics; leat topic create %s creates this one",
                         cli_string(cli, name));
-    return cli_fail(cli, CLI_NOT_FOUND, fix, "there is no topic '%s'", cli_string(cli, name));
+    return cli_fail(cli, CLI_NOT_FOUND, fix, "topic '%s' does not exist", cli_string(cli, name));
 }
 
 enum cli_exit cli_topics_require(struct cli *cli, const struct slice *names, size_t count,
@@ -92,7 +91,7 @@ enum cli_exit cli_topics_touch(struct cli *cli, struct slice name)
         if (result)
             return result;
         if (cli_topics_find(&found, name)) {
-            cli_note(cli, "Topic %s is new.", cli_string(cli, name));
+            cli_note(cli, "Created topic %s.", cli_string(cli, name));
             return CLI_OK;
         }
         cli_pause(TOUCH_PAUSE_MS);
@@ -164,13 +163,14 @@ static enum cli_exit check_wanted(struct cli *cli, const struct kafka_metadata_r
     while ((text = cli_flags_next(&cli->flags, CLI_FLAG_PARTITION, &position)) != NULL) {
         int64_t number;
         if (!text_parse_i64(slice_text(text), &number) || number < 0)
-            return cli_fail(cli, CLI_USAGE, "a number from 0 on", "'%s' is not a partition", text);
+            return cli_fail(cli, CLI_USAGE, "use a number of at least 0", "invalid partition '%s'",
+                            text);
         bool found = false;
         for (size_t t = 0; t < topics->topics_count; t++)
             found |= number < (int64_t)topics->topics[t].partitions_count;
         if (!found)
-            return cli_fail(cli, CLI_NOT_FOUND, "leat topic describe TOPIC lists them",
-                            "there is no partition %s", text);
+            return cli_fail(cli, CLI_NOT_FOUND, "leat topic describe TOPIC lists the partitions",
+                            "partition %s does not exist", text);
     }
     return CLI_OK;
 }

@@ -46,15 +46,15 @@ enum cli_exit cli_txn_list(struct cli *cli)
     enum cli_exit result = cli_cluster_open(cli);
     struct cli_doc *list = cli_doc_list(cli);
     list->no_rows = request.state_filters_count > 0
-                        ? "No transactional id is in that state; without --state all are listed."
+                        ? "No transactional ids are in that state; omit --state to list all."
                         : "There are no transactional ids.";
     for (size_t n = 0; !result && n < cli->cluster->node_count; n++) {
         int32_t node = cli->cluster->nodes[n].id;
         result = list_on(cli, node, &request, false, &response);
         for (size_t i = 0; !result && i < response.unknown_state_filters_count; i++)
-            result = cli_fail(cli, CLI_USAGE, "such as Empty, Ongoing, CompleteCommit",
-                              "there is no state '%s'",
-                              cli_string(cli, response.unknown_state_filters[i]));
+            result =
+                cli_fail(cli, CLI_USAGE, "use a state such as Empty, Ongoing or CompleteCommit",
+                         "unknown state '%s'", cli_string(cli, response.unknown_state_filters[i]));
         for (size_t i = 0; !result && i < response.transaction_states_count; i++) {
             const struct kafka_list_transactions_response_state *found =
                 &response.transaction_states[i];
@@ -86,7 +86,7 @@ static void add_state(struct cli *cli, struct cli_doc *record,
     cli_doc_add(cli, record, "open_for_ms", open ? CLI_DOC_DURATION : CLI_DOC_NULL,
                 MAX(cli_now_ms() - start, 0));
     struct cli_doc *list = cli_doc_add_list(cli, record, "partitions");
-    list->no_rows = "It holds no partitions.";
+    list->no_rows = "The transaction has no partitions.";
     for (size_t t = 0; t < state->topics_count; t++) {
         for (size_t p = 0; p < state->topics[t].partitions_count; p++) {
             struct cli_doc *row = cli_doc_row(cli, list);
@@ -143,8 +143,9 @@ static enum cli_exit fetch_producers(struct cli *cli, const struct cli_place *pl
     if (result)
         return result;
     if (response.topics_count != 1 || response.topics[0].partitions_count != 1)
-        return quiet ? CLI_FAILED
-                     : cli_fail(cli, CLI_FAILED, NULL, "the server's answer has no producers");
+        return quiet
+                   ? CLI_FAILED
+                   : cli_fail(cli, CLI_FAILED, NULL, "the server's response contains no producers");
     *out = response.topics[0].partitions[0];
     if (!out->error_code)
         return CLI_OK;
@@ -163,7 +164,7 @@ enum cli_exit cli_txn_producers(struct cli *cli)
     if (!result)
         result = cli_topics_places(cli, &topics, &places, &count);
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = "No producer with an id has written there lately.";
+    list->no_rows = "No idempotent or transactional producer has written to this topic recently.";
     for (size_t i = 0; !result && i < count; i++) {
         struct kafka_describe_producers_response_partition found = {0};
         result = fetch_producers(cli, &places[i], false, &found);

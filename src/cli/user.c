@@ -1,4 +1,4 @@
-// DescribeUserScramCredentials and AlterUserScramCredentials.
+// Implements leat user with DescribeUserScramCredentials and AlterUserScramCredentials.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/user.h"
 
@@ -44,7 +44,8 @@ enum cli_exit cli_user_list(struct cli *cli)
     struct kafka_describe_user_scram_credentials_response response;
     enum cli_exit result = describe(cli, &response);
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = "There are no SCRAM users; those of the server's configuration are not listed.";
+    list->no_rows =
+        "There are no SCRAM users. Users from the server's configuration are not listed.";
     for (size_t i = 0; !result && i < response.results_count; i++) {
         const struct kafka_describe_user_scram_credentials_response_result *user =
             &response.results[i];
@@ -83,7 +84,7 @@ static enum cli_exit alter(struct cli *cli,
     return result;
 }
 
-/* One line from stdin; a person at a terminal does not see it. */
+/* Reads one line from stdin, with echo disabled on a terminal. */
 static enum cli_exit read_password(struct cli *cli, char out[PASSWORD_SIZE_MAX])
 {
     struct termios before, hidden;
@@ -105,10 +106,10 @@ static enum cli_exit read_password(struct cli *cli, char out[PASSWORD_SIZE_MAX])
     if (size > 0 && size < PASSWORD_SIZE_MAX - 1)
         return CLI_OK;
     return cli_fail(cli, CLI_USAGE, "leat user create NAME < FILE, or type it at the terminal",
-                    "a password of 1 to %d bytes is expected on stdin", PASSWORD_SIZE_MAX - 2);
+                    "expected a password of 1 to %d bytes on stdin", PASSWORD_SIZE_MAX - 2);
 }
 
-/* The server gets the salted password, never the password. */
+/* Salts the password, so that the server never receives it in clear text. */
 static void salt(struct cli *cli, struct slice password, enum security_scram_hash hash,
                  struct kafka_alter_user_scram_credentials_request_upsertion *out)
 {
@@ -150,7 +151,7 @@ enum cli_exit cli_user_create(struct cli *cli)
     request.upsertions_count = HASH_COUNT;
     result = alter(cli, &request);
     if (!result)
-        cli_note(cli, "%s can log in by SCRAM-SHA-256, SCRAM-SHA-512 and PLAIN.",
+        cli_note(cli, "User %s can now log in with SCRAM-SHA-256, SCRAM-SHA-512 and PLAIN.",
                  cli->arguments[0]);
     return result;
 }
@@ -172,8 +173,8 @@ enum cli_exit cli_user_delete(struct cli *cli)
             if (slice_equal(known.results[j].user, name))
                 user = &known.results[j];
         if (!user)
-            return cli_fail(cli, CLI_NOT_FOUND, "leat user list has them all",
-                            "there is no SCRAM user %s", cli->arguments[i]);
+            return cli_fail(cli, CLI_NOT_FOUND, "leat user list shows all users",
+                            "SCRAM user %s does not exist", cli->arguments[i]);
         for (size_t j = 0; j < user->credential_infos_count; j++)
             request.deletions[request.deletions_count++] =
                 (struct kafka_alter_user_scram_credentials_request_deletion){

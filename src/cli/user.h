@@ -1,4 +1,4 @@
-// leat user: people who log in at Kafka's listeners by SCRAM.
+// leat user: manages the SCRAM users of the Kafka listeners.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -1,4 +1,4 @@
-// Speaks HTTP/1.1 with leatd, with TLS and a login where there is one.
+// An HTTP/1.1 client for leatd, with optional TLS and Basic authentication.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/web.h"
 
@@ -14,7 +14,7 @@
 #define LINE_SIZE_MAX  ((size_t)8 << 10)
 #define PIECE_SIZE_MAX ((uint64_t)1 << 30)
 
-/* --- where ------------------------------------------------------------------------------------ */
+/* --- address ---------------------------------------------------------------------------------- */
 
 static bool take_scheme(struct slice *text, const char *scheme)
 {
@@ -59,27 +59,27 @@ enum cli_exit cli_web_find(struct cli *cli, struct cli_web *out)
         out->login = basic(cli, slice_text(cli_words(cli, "%s:%s", name, password)));
     }
     if (!cli_ask_parse_address(text, "8222", &cli->arena, &address))
-        return cli_fail(cli, CLI_USAGE, "write it as HOST:PORT or https://USER:PASSWORD@HOST:PORT",
+        return cli_fail(cli, CLI_USAGE, "use the form HOST:PORT or https://USER:PASSWORD@HOST:PORT",
                         "'%s' is not an HTTP address", told ? told : cli->bootstrap);
     out->host = address.host;
     out->port = told && *told ? address.port : "8222";
     return CLI_OK;
 }
 
-/* --- the talk --------------------------------------------------------------------------------- */
+/* --- request ---------------------------------------------------------------------------------- */
 
 static enum cli_exit unreachable(const struct cli_web *web, const char *why)
 {
     return cli_fail(web->cli, CLI_UNREACHABLE,
-                    "the setting http of leatd opens the port; --http HOST:PORT or the variable "
-                    "LEAT_HTTP names another address",
-                    "cannot ask the server at http%s://%s:%s: %s", web->is_secure ? "s" : "",
-                    web->host, web->port, why);
+                    "leatd's http setting opens this port; specify another address with --http "
+                    "HOST:PORT or LEAT_HTTP",
+                    "request to http%s://%s:%s failed: %s", web->is_secure ? "s" : "", web->host,
+                    web->port, why);
 }
 
 static enum cli_exit lost(const struct cli_web *web, enum err err)
 {
-    return unreachable(web, err == ERR_TIMEOUT  ? "it does not answer"
+    return unreachable(web, err == ERR_TIMEOUT  ? "no response"
                             : err == ERR_CLOSED ? "the connection was closed"
                                                 : err_text(err));
 }
@@ -97,16 +97,15 @@ static enum cli_exit greet(struct cli_web *web)
     enum cli_exit result = cli_secure_open(cli, &secure);
     if (!result && !secure)
         result = cli_fail(cli, CLI_USAGE, "add -X security.protocol=ssl -X ssl.ca.location=FILE",
-                          "nothing says which certificates to trust");
+                          "HTTPS requires TLS settings, but none are given");
     address.secure = secure;
     if (!result && cli_link_secure(&web->link, &address, cli->timeout_ms, &diag))
-        result =
-            cli_fail(cli, CLI_UNREACHABLE,
-                     cli_words(cli,
-                               "the setting https of leatd turns on TLS for this port; if the port "
-                               "has no TLS, add --http http://HOST:%s",
-                               web->port),
-                     "cannot ask the server at https://%s:%s: %s", web->host, web->port, diag.text);
+        result = cli_fail(cli, CLI_UNREACHABLE,
+                          cli_words(cli,
+                                    "leatd's https setting enables TLS on this port; if the port "
+                                    "has no TLS, add --http http://HOST:%s",
+                                    web->port),
+                          "request to https://%s:%s failed: %s", web->host, web->port, diag.text);
     cli_secure_close(secure);
     return result;
 }
@@ -157,14 +156,14 @@ enum cli_exit cli_web_post(struct cli_web *web, const char *path, struct slice b
     enum cli_exit result = greet(web);
     if (!result)
         result = send_all(web, path, body);
-    /* a query may take long: only a limit that somebody has set counts */
+    /* A query may take a long time, so only an explicit --timeout applies. */
     web->deadline_ms = cli_flags_has(&web->cli->flags, CLI_FLAG_TIMEOUT)
                            ? cli_link_now_ms() + web->cli->timeout_ms
                            : INT64_MAX;
     return result ? result : read_head(web);
 }
 
-/* --- the answer ------------------------------------------------------------------------------- */
+/* --- response --------------------------------------------------------------------------------- */
 
 static enum cli_exit read_bytes(struct cli_web *web, uint64_t size, struct text *out)
 {
@@ -203,7 +202,7 @@ enum cli_exit cli_web_read(struct cli_web *web, struct text *out, bool *out_is_o
         uint64_t size = web->left;
         *out_is_over = size == 0;
         web->left = 0;
-        return size > PIECE_SIZE_MAX ? unreachable(web, "its answer is too long")
+        return size > PIECE_SIZE_MAX ? unreachable(web, "the response is too long")
                                      : read_bytes(web, size, out);
     }
     enum err err = cli_link_read_line(&web->link, web->deadline_ms, line, sizeof(line));

@@ -290,7 +290,7 @@ class CommandTest(BackupCase):
         target = self.folder / "with a blank" / "data"
         done = self.leat_both("backup", str(target), "--data", str(self.server.data),
                               code=command.NOT_FOUND)
-        self.assertIn("parent folder of", done.err)
+        self.assertIn("parent directory of", done.err)
         target.parent.mkdir()
         found = self.leat_json("backup", str(target), "--data", str(self.server.data))
         self.assertEqual((found["backup"], found["server_ran"]), (str(target), True))
@@ -300,11 +300,11 @@ class CommandTest(BackupCase):
                          [(0, None, b"a"), (1, None, b"b")])
         self.assertIn("is not empty", self.backup(target, command.USAGE).err)
         done = self.backup(self.server.data / "logs" / "inside", command.USAGE)
-        self.assertIn("lies in the data folder", done.err)
+        self.assertIn("is inside the data directory", done.err)
         self.assertFalse((self.server.data / "logs" / "inside").exists())
         done = self.leat_both("backup", str(self.folder / "x"), "--data", str(self.folder),
                               code=command.NOT_FOUND)
-        self.assertIn("is not a data folder", done.err)
+        self.assertIn("is not a leatd data directory", done.err)
         self.assertFalse((self.folder / "x").exists())
 
     def test_a_terminal_shows_how_far_it_is(self):

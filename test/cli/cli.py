@@ -64,14 +64,14 @@ class TopicsTest(command.CommandCase):
         self.leat("produce", name, "a")
         done = self.leat_both("produce", name, "b", "--timeout", "2s", "-X",
                               "security.protocol=ssl", code=command.UNREACHABLE)
-        self.assertIn("as one without TLS does", done.err)
+        self.assertIn("it may not use TLS on this port", done.err)
         sasl = ("-X", "security.protocol=sasl_plaintext", "-X", "sasl.mechanisms=PLAIN",
                 "-X", "sasl.username=u", "-X", "sasl.password=p")
         done = self.leat_both("consume", name, *sasl, code=command.DENIED)
         self.assertIn("SASL", done.err)
         done = self.leat_both("consume", name, "-e", "--timeout", "2s", "-X",
                               "security.protocol=ssl", code=command.UNREACHABLE)
-        self.assertIn("as one without TLS does", done.err)
+        self.assertIn("it may not use TLS on this port", done.err)
         done = command.run("127.0.0.1:1," + self.server.address, "consume", name, "-e")
         self.assertEqual((done.code, done.out, done.err), (0, "a\n", ""))
 
@@ -108,11 +108,12 @@ class TopicsTest(command.CommandCase):
                      ("show", "topic", name, "retenton.ms"),
                      ("show", "broker", "default", "log.retenton.ms")):
             done = self.leat_both("config", *args, code=command.USAGE)
-            self.assertRegex(done.err, r"(?s)no setting '.*did you mean (log.)?retention.ms\?")
+            self.assertRegex(done.err,
+                             r"(?s)unknown setting '.*did you mean (log.)?retention.ms\?")
         self.leat("config", "show", "broker", "default", "log.retention.ms")
         for args in (("-z", "zst"), ("-z", ""), ("--acks", "2")):
             done = self.leat_both("produce", name, "x", *args, code=command.USAGE)
-            self.assertIn("it is one of", done.err)
+            self.assertIn("use one of", done.err)
         self.leat("topic", "create", "keyed", "-c", "cleanup.policy=compact")
         done = self.leat_both("produce", "keyed", "no key", code=command.FAILED)
         self.assertIn("-k KEY", done.err)
@@ -139,7 +140,7 @@ class RecordsTest(command.CommandCase):
 
     def test_a_topic_is_made_where_the_server_does_so(self):
         name = self.topic_name()
-        self.assertIn(f"Topic {name} is new.", self.leat_both("produce", name, "first").err)
+        self.assertIn(f"Created topic {name}.", self.leat_both("produce", name, "first").err)
         self.assertEqual(self.leat("consume", name, "-e"), "first\n")
 
     def test_keys_headers_and_formats(self):
@@ -222,7 +223,7 @@ class RecordsTest(command.CommandCase):
         done = self.leat_both("produce", name, "-f", "%k,%v\\n", stdin="a,1\nb\nc,3\n",
                               code=command.FAILED)
         self.assertIn("record 2: the line has no ','", done.err)
-        self.assertIn("1 record before that is written", done.err)
+        self.assertIn("1 record before that was written", done.err)
         self.assertEqual(self.leat("consume", name, "-e", "-f", "%k=%v\\n"), "a=1\n")
 
     def test_no_topic_is_made_for_a_file_that_is_not_there(self):
@@ -291,7 +292,7 @@ class RestTest(command.CommandCase):
         (broker,) = found["brokers"]
         self.assertEqual((found["under_replicated"], found["not_in_sync"]), (0, []))
         self.assertFalse(broker["safe_to_stop"])  # nobody else has its topics
-        self.assertIn("no other broker has all of ", broker["why_not"])
+        self.assertIn("no other broker has an in-sync replica of ", broker["why_not"])
         self.leat("cluster", "status", str(broker["broker"]), code=command.FAILED)
         self.leat("cluster", "status", "4711", code=command.NOT_FOUND)
         self.leat("cluster", "status", "x", code=command.USAGE)
@@ -300,13 +301,13 @@ class RestTest(command.CommandCase):
     def test_doctor(self):
         text = self.leat("doctor", "--nats", f"127.0.0.1:{self.server.nats_port}")
         self.assertIn(f"NATS clients are served at 127.0.0.1:{self.server.nats_port}", text)
-        self.assertIn("All is well.", text)
-        self.assertIn(f"advertises 127.0.0.1:{self.server.port}, which answers", text)
+        self.assertIn("No problems found.", text)
+        self.assertIn(f"advertises 127.0.0.1:{self.server.port}, which is reachable", text)
 
     def test_the_wrong_port_is_explained(self):
         done = command.run(f"127.0.0.1:{self.server.nats_port}", "topic", "list")
         self.assertEqual(done.code, command.UNREACHABLE)
-        self.assertIn("a NATS server answers there", done.err)
+        self.assertIn("this is a NATS port", done.err)
         done = command.run(f"127.0.0.1:{leatd.free_port()}", "topic", "list")
         self.assertEqual(done.code, command.UNREACHABLE)
         self.assertIn("no server listens there", done.err)

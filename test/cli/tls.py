@@ -42,7 +42,7 @@ class TlsTest(case.ServerCase):
     def test_what_is_wrong_is_said(self):
         self.assertIn("add -X security.protocol=ssl",
                       self.leat("topic", "list", properties="", code=5))
-        self.assertIn("an unknown authority has signed the server's certificate",
+        self.assertIn("the server's certificate is signed by an unknown authority",
                       self.leat("topic", "list", properties="security.protocol=ssl", code=5))
 
     def test_the_certificate_names_the_host(self):
@@ -55,7 +55,7 @@ class TlsTest(case.ServerCase):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             threading.Thread(target=self.shake_hands, args=(listener, context), daemon=True).start()
             given = f"security.protocol=ssl ssl.ca.location={authority.certificate}"
-            self.assertIn("no TLS connection: hostname mismatch",
+            self.assertIn("TLS handshake failed: hostname mismatch",
                           self.leat("topic", "list", port=listener.getsockname()[1],
                                     properties=given, code=5))
 
@@ -85,7 +85,7 @@ class TlsTest(case.ServerCase):
             self.assertIn(alice["days_left"], (396, 397))
             self.assertEqual(alice["issuer"], authority["subject"])
             self.assertIn("alice.key: File exists", run(leat, "cert", "create", "alice", code=1))
-            self.assertIn("cannot stand", run(leat, "cert", "create", "../alice", code=2))
+            self.assertIn("not a valid name", run(leat, "cert", "create", "../alice", code=2))
             self.assertIn("no certificate", run(leat, "cert", "show", "ca.key", code=2))
             self.assertEqual(len(os.listdir(folder)), 6)
 
