@@ -1,11 +1,12 @@
-// Recognises words of other dialects where the syntax is wrong.
+// Recognises keywords of other SQL dialects at a syntax error.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/advice.h"
 
 #include <ctype.h>
 #include <strings.h>
 
-enum place { FIRST, HERE, BEFORE }; /* of the word: as FIRST, it begins the query */
+/* Position of the keyword: first in the query, at the error, or just before the error. */
+enum place { FIRST, HERE, BEFORE };
 
 struct advice {
     const char *word;
@@ -14,14 +15,14 @@ struct advice {
 };
 
 static const struct advice syntax[] = {
-    {"show", FIRST, "The topics are in a table: SELECT name FROM sys.topics."},
+    {"show", FIRST, "To list the topics, use SELECT name FROM sys.topics."},
     {"describe", FIRST, "SELECT * FROM topic LIMIT 1 shows the columns of a topic."},
     {"desc", FIRST, "SELECT * FROM topic LIMIT 1 shows the columns of a topic."},
-    {"changes", HERE, "EMIT CHANGES is the end of a query, and goes without LIMIT."},
+    {"changes", HERE, "EMIT CHANGES must end the query and cannot be combined with LIMIT."},
     {"interval", BEFORE, QUERY_ADVICE_TIME},
-    {"top", BEFORE, "LIMIT at the end says how many rows there are."},
-    {"from", BEFORE, "A topic of that name stands in double quotes."},
-    {"join", BEFORE, "A topic of that name stands in double quotes."},
+    {"top", BEFORE, "Use LIMIT at the end of the query to limit the number of rows."},
+    {"from", BEFORE, "If this is a topic name, put it in double quotes."},
+    {"join", BEFORE, "If this is a topic name, put it in double quotes."},
 };
 
 static const char *const time_functions[] = {

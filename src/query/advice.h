@@ -1,4 +1,4 @@
-// What helps people who know another dialect of SQL.
+// Hints in error messages for users of other SQL dialects.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,7 +7,7 @@
 #define QUERY_ADVICE_TIME                                                                          \
     "Times are milliseconds since 1970: unixepoch('now', '-1 hour') * 1000 is an hour ago."
 
-/* About the place at which the syntax is wrong. NULL: nothing. */
+/* Returns a hint for the syntax error at byte offset at, or NULL. */
 const char *query_advice_syntax(struct slice sql, size_t at);
-/* About a function that SQLite does not have. NULL: nothing. */
+/* Returns a hint for a function that SQLite does not have, or NULL. */
 const char *query_advice_function(struct slice name);

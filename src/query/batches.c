@@ -1,4 +1,4 @@
-// Finds the visible batches in the pieces of a read.
+// Finds the visible batches in the chunks of a read.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/batches.h"
 
@@ -34,7 +34,7 @@ static enum err batch_take(struct query_batches *batches, const struct query_bat
                                                                          : ERR_OK;
 }
 
-/* Takes whole batches off the piece. */
+/* Adds the complete batches in piece to the list. */
 static enum err piece_take(struct query_batches *batches, struct slice piece, bool is_checked,
                            const struct query_batches_source *source)
 {
@@ -66,7 +66,7 @@ static enum err file_get(struct os *os, const struct store_chunk *chunk, uint64_
     return ERR_OK;
 }
 
-/* --- all bytes in a row ----------------------------------------------------------------------- */
+/* --- contiguous copy -------------------------------------------------------------------------- */
 
 static enum err row_fill(struct query_batches *batches, struct os *os,
                          const struct store_read *store)
@@ -92,9 +92,9 @@ static enum err row_fill(struct query_batches *batches, struct os *os,
     return err;
 }
 
-/* --- headers alone ---------------------------------------------------------------------------- */
+/* --- headers only ----------------------------------------------------------------------------- */
 
-/* Whether the whole of what was read counts. */
+/* Returns true if everything that was read is within the range. */
 static bool is_inside(const struct query_batches_source *source)
 {
     const struct broker_read *read = source->read;
@@ -114,7 +114,7 @@ static enum err headers_take(struct query_batches *batches, const struct store_c
         if (!err)
             err = batch_header_read(slice_make(bytes, sizeof(bytes)), &batch.header);
         if (!err && batch.header.base_offset < source->range.low)
-            err = ERR_CORRUPT; /* the first batch counts in part only */
+            err = ERR_CORRUPT; /* the first batch is only partly in the range */
         if (!err && source->counts_times && !(batch.header.attributes & BATCH_LOG_APPEND_TIME))
             err = ERR_NOT_FOUND;
         if (!err)
@@ -133,7 +133,8 @@ static void batches_clear(struct query_batches *batches)
     batches->first_base = INT64_MAX;
 }
 
-/* ERR_TRUNCATED: a batch lies across two pieces, or a piece in a file. */
+/* Returns ERR_TRUNCATED if a contiguous copy is needed: a batch spans two chunks, or a chunk is in
+ * a file. */
 static enum err pieces_take(struct query_batches *batches,
                             const struct query_batches_source *source)
 {

@@ -1,4 +1,4 @@
-// Steps through a query's rows, and stops where its reader is slower.
+// Steps through a query's rows, and suspends the query when its client is slow.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/call.h"
 
@@ -8,9 +8,9 @@
 #include "query/json.h"
 #include "query/tail.h"
 
-#define PIECE_SIZE    ((size_t)64 << 10) /* of output */
+#define PIECE_SIZE    ((size_t)64 << 10) /* size of an output chunk */
 #define PIECE_TIME_NS UINT64_C(100000000)
-#define TURN_NS       UINT64_C(50000000) /* then others go on */
+#define TURN_NS       UINT64_C(50000000) /* time slice before other queries run */
 
 static enum err call_fail(struct query_call *call, enum err err, const char *words)
 {
@@ -61,7 +61,7 @@ static int bind_value(struct query_call *call, int index, struct slice value)
     return result;
 }
 
-/* ":name" has the value of the member "name". */
+/* Binds each parameter ":name" to the member "name" of the request's parameters. */
 static enum err bind_all(struct query_call *call)
 {
     int count = sqlite3_bind_parameter_count(call->statement);
@@ -79,7 +79,7 @@ static enum err bind_all(struct query_call *call)
 
 /* --- output ----------------------------------------------------------------------------------- */
 
-/* On core 0. */
+/* Runs on core 0. */
 static void piece_arrives(struct core *core, struct core_message *message)
 {
     struct query_call *call = CONTAINER_OF(message, struct query_call, piece_message);
@@ -91,7 +91,7 @@ static void piece_arrives(struct core *core, struct core_message *message)
         call->request.output(call->request.arg, text_slice(&call->piece));
 }
 
-/* Gives core 0 what is ready. False: it has a piece already. */
+/* Hands the pending output to core 0. Returns false if core 0 still has the previous chunk. */
 static bool piece_send(struct query_call *call)
 {
     struct text *text = &call->output.text;
@@ -108,7 +108,8 @@ static bool piece_send(struct query_call *call)
     return true;
 }
 
-/* False: the query now waits for its reader, and may be running again. */
+/* Returns false if the query has to wait for its client. It may then be rescheduled at any
+ * moment. */
 static bool piece_flush(struct query_call *call)
 {
     int out = QUERY_CALL_OUT;
@@ -118,7 +119,7 @@ static bool piece_flush(struct query_call *call)
     return true;
 }
 
-/* Who follows the tail has limits only if it wants them. */
+/* An EMIT CHANGES query has no limits unless the request sets them. */
 static void take_limits(struct query_call *call)
 {
     const struct query_limits *limits = &call->request.limits;
@@ -128,7 +129,7 @@ static void take_limits(struct query_call *call)
                                             : QUERY_BYTES_MAX;
 }
 
-/* --- the course of a query -------------------------------------------------------------------- */
+/* --- query lifecycle -------------------------------------------------------------------------- */
 
 static enum err begin(struct query_call *call)
 {
@@ -139,7 +140,8 @@ static enum err begin(struct query_call *call)
     call->engine.meter = &call->meter;
     call->engine.caller = &call->caller;
     call->engine.is_tail = call->is_tail;
-    /* CSV has no place for an error: a query that fails at once gets an error status instead. */
+    /* CSV cannot carry an error. Delay the first output so that an early failure gets an error
+     * status. */
     if (call->request.format == QUERY_FORMAT_CSV)
         call->sent_ns = call->meter.os->ops->mono_ns(call->meter.os);
     enum err err = query_engine_open(&call->engine);
@@ -181,7 +183,7 @@ static void add_end(struct query_call *call)
     }
 }
 
-/* The rows are over, or there is an error: SQLite is not needed any more. */
+/* Records the result and closes SQLite, after the last row or an error. */
 static void finish(struct query_call *call)
 {
     if (call->meter.err && !call->end.has_begun)
@@ -195,7 +197,7 @@ static void finish(struct query_call *call)
     query_meter_settle(call->meter.memory);
 }
 
-/* One row. True: there may be more. */
+/* Produces one row. Returns true if there may be more. */
 static bool step(struct query_call *call)
 {
     query_meter_set_current(&call->meter);
@@ -205,8 +207,8 @@ static bool step(struct query_call *call)
         return false;
     if (result == SQLITE_ROW && call->rows == call->rows_max) {
         diag_set(&call->meter.diag,
-                 "The query has more rows than its limit of %" PRIu64
-                 ". LIMIT makes it shorter; limits.rows (leat sql --max-rows) allows more.",
+                 "The query returns more rows than its limit of %" PRIu64
+                 ". Add a LIMIT, or raise limits.rows (leat sql --max-rows).",
                  call->rows_max);
         call->meter.err = ERR_LIMIT;
     } else if (result == SQLITE_ROW) {
@@ -221,7 +223,7 @@ static bool step(struct query_call *call)
     return false;
 }
 
-/* Rows that are there do not wait for those that take long. */
+/* Sends pending output periodically, so that finished rows do not wait for slow ones. */
 static void send_soon(struct query_meter *meter, uint64_t now_ns)
 {
     struct query_call *call = CONTAINER_OF(meter, struct query_call, meter);
@@ -229,7 +231,7 @@ static void send_soon(struct query_meter *meter, uint64_t now_ns)
         call->sent_ns = now_ns;
 }
 
-/* False: it waits for its reader or its next turn. */
+/* Produces rows. Returns false if the query has to wait for its client or its next time slice. */
 static bool go_on(struct query_call *call)
 {
     struct os *os = call->meter.os;
@@ -250,7 +252,7 @@ static bool go_on(struct query_call *call)
     return true;
 }
 
-/* False: the reader has not taken everything yet. */
+/* Returns false if the client has not yet consumed all output. */
 static bool drain(struct query_call *call)
 {
     int out = QUERY_CALL_OUT;
@@ -259,7 +261,7 @@ static bool drain(struct query_call *call)
     return !atomic_compare_exchange_strong(&call->piece_state, &out, QUERY_CALL_AWAITED);
 }
 
-/* Works for a turn. False: the query has more to do. */
+/* Runs the query for one time slice. Returns false if it has more to do. */
 static bool take_turn(struct query_call *call)
 {
     struct os *os = call->meter.os;

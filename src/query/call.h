@@ -1,4 +1,4 @@
-// One query from its start to its end, in turns of the query thread.
+// The execution of one query, in time slices on a query thread.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,26 +9,26 @@
 enum query_call_phase {
     QUERY_CALL_NEW,
     QUERY_CALL_WORKS,
-    QUERY_CALL_FLUSHES, /* EMIT CHANGES: all new records were read, and their rows leave */
-    QUERY_CALL_RESTS,   /* until there are more */
-    QUERY_CALL_ENDS,    /* all that remains is output */
+    QUERY_CALL_FLUSHES, /* EMIT CHANGES: all new records are read; their rows are being sent */
+    QUERY_CALL_RESTS,   /* EMIT CHANGES: waiting for new records */
+    QUERY_CALL_ENDS,    /* only the remaining output is left to send */
 };
 
-/* The piece of output that core 0 has. */
+/* State of the output chunk that is handed to core 0. */
 enum query_call_piece {
-    QUERY_CALL_FREE,    /* none */
-    QUERY_CALL_OUT,     /* its reader has not continued */
-    QUERY_CALL_AWAITED, /* likewise, and the query waits for that */
+    QUERY_CALL_FREE,    /* core 0 has no chunk */
+    QUERY_CALL_OUT,     /* core 0 has a chunk; the client has not called query_continue() */
+    QUERY_CALL_AWAITED, /* the same, and the query is suspended until it does */
 };
 
 struct query_call {
-    struct os_work work;     /* in the thread's queue, or on the thread */
-    struct os_queue *todo;   /* the thread's queue */
-    size_t *lane_count;      /* core 0: of the thread's queries */
-    bool has_piece_arrived;  /* on core 0, and awaits query_continue */
-    bool has_dropped_output; /* on core 0, after a cancellation */
+    struct os_work work;     /* queued for the thread, or running on it */
+    struct os_queue *todo;   /* the thread's work queue */
+    size_t *lane_count;      /* core 0: number of queries on the thread */
+    bool has_piece_arrived;  /* core 0: a chunk is waiting for query_continue() */
+    bool has_dropped_output; /* core 0: a chunk was dropped after cancellation */
     struct query *query;
-    struct list node; /* core 0: of all queries */
+    struct list node; /* core 0: entry in the list of all queries */
     struct query_request request;
     struct broker_caller caller;
     struct core_message piece_message;
@@ -36,22 +36,22 @@ struct query_call {
     _Atomic int piece_state; /* enum query_call_piece */
     struct text piece;
     struct query_end end;
-    /* the query thread's */
+    /* owned by the query thread */
     struct query_desk *desk;
     struct query_meter meter;
     struct query_engine engine;
     struct query_output output;
     sqlite3_stmt *statement;
-    uint64_t left_ns; /* of the time limit */
+    uint64_t left_ns; /* remainder of the time limit */
     uint64_t spent_ns;
-    uint64_t sent_ns; /* when output was sent last */
+    uint64_t sent_ns; /* time when output was last sent */
     uint64_t rows;
     uint64_t rows_max;
     enum query_call_phase phase;
     bool is_tail;            /* EMIT CHANGES */
-    struct query_tail *tail; /* core 0: while the query rests */
+    struct query_tail *tail; /* core 0: set while the query waits for new records */
 };
 
-/* On the query thread: goes on until the query has ended, waits for its reader or has had its turn.
- */
+/* Runs the query until it ends, has to wait for its client, or uses up its time slice. Runs on the
+ * query thread. */
 void query_call_run(struct query_call *call);

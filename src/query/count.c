@@ -1,9 +1,9 @@
-// Recognises queries that only count, by the program that SQLite makes of them.
+// Recognises count-only queries by inspecting SQLite's bytecode.
 // SPDX-License-Identifier: Apache-2.0
 //
-// SQLite gives count(*) every row, which takes most of the time of counting. Its program says what
-// it would do with a row: where that is nothing but to count, a row can stand for many. A version
-// of SQLite that writes other programs counts row by row.
+// SQLite passes every row to count(*), which takes most of the time of a count. If the bytecode
+// does nothing with a row but count it, one row can represent many records. With a SQLite version
+// that generates different bytecode, the query falls back to counting row by row.
 #include "query/count.h"
 
 #include <string.h>
@@ -11,17 +11,18 @@
 #include "base/text.h"
 
 struct count_loop {
-    struct text row; /* the names of the steps that a row takes; aggregates in a row are one */
+    /* names of the opcodes executed per row; consecutive aggregates count as one */
+    struct text row;
     struct query_count *asked;
-    int begin; /* where a row begins in the program; 0: not yet */
+    int begin; /* address of the loop body; 0 if not seen yet */
     bool has_ended;
     int table_count;
-    int sum_count; /* steps that aggregate, */
-    int row_sums;  /* and those that a row takes */
-    bool is_other; /* the query does not only count */
+    int sum_count; /* aggregate opcodes in the whole program */
+    int row_sums;  /* aggregate opcodes in the loop body */
+    bool is_other; /* the query does more than count */
 };
 
-/* --- the program ------------------------------------------------------------------------------ */
+/* --- bytecode --------------------------------------------------------------------------------- */
 
 /* Columns of EXPLAIN. */
 enum { STEP_ADDRESS, STEP_NAME, STEP_P1, STEP_P2, STEP_P3, STEP_P4 };
@@ -81,7 +82,7 @@ static void step_take(struct count_loop *loop, sqlite3_stmt *program)
     loop->is_other |= is_any(name, others) || (is_sum && (!text || !is_any(text, counts)));
     if (strcmp(name, "VFilter") == 0) {
         loop->begin = sqlite3_column_int(program, STEP_ADDRESS) + 1;
-        loop->is_other |= text && strstr(text, "SELECT"); /* query/recent.h */
+        loop->is_other |= text && strstr(text, "SELECT"); /* a plan of query/recent.h */
     } else if (strcmp(name, "VNext") == 0) {
         loop->has_ended = true;
         loop->is_other |= p2 != loop->begin;
@@ -90,7 +91,7 @@ static void step_take(struct count_loop *loop, sqlite3_stmt *program)
     }
 }
 
-/* In groups, the second row finds what the first one left, and changes the count alone. */
+/* With GROUP BY, each further row of a group finds the group's state and changes only the count. */
 static bool is_counting(const struct count_loop *loop)
 {
     static const char *const rows[] = {
@@ -118,7 +119,7 @@ bool query_count_is_all(sqlite3 *db, const char *sql, struct query_count *count)
     return is_all;
 }
 
-/* --- the sum ---------------------------------------------------------------------------------- */
+/* --- weighted count --------------------------------------------------------------------------- */
 
 static void sum_step(sqlite3_context *context, int count, sqlite3_value **values)
 {

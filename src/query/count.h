@@ -1,4 +1,4 @@
-// Queries that only count, or ask for times: few rows stand for the records of a partition.
+// Fast path for queries that only count or ask for times: a row represents many records.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,12 +7,12 @@
 #include "base/slice.h"
 
 struct query_count {
-    int column;      /* groups may be made by it */
-    int time_column; /* min() and max() may be taken of it */
-    bool has_times;  /* out: they are */
+    int column;      /* the only column allowed in GROUP BY */
+    int time_column; /* the only column allowed in min() and max() */
+    bool has_times;  /* out: the query uses min() or max() of time_column */
 };
-/* Whether the text has one table, and all that happens for each of its rows is count(*), min() and
- * max(), perhaps in groups. The text ends with a zero. */
+/* Returns true if the query has one table and only computes count(*), min() and max() over its
+ * rows, optionally in groups. sql is NUL-terminated. */
 bool query_count_is_all(sqlite3 *db, const char *sql, struct query_count *count);
-/* From now on count(*) adds up what weight says when it comes to a row. */
+/* Replaces count() with a version that adds the current value of *weight for each row. */
 NODISCARD int query_count_weigh(sqlite3 *db, int64_t *weight);

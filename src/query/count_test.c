@@ -1,4 +1,4 @@
-// Tests which queries only count, and that their rows have weight.
+// Tests the detection of count-only queries, and the weighted count.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 
 #include "query/count.h"
 
-/* Of json_each: key and value. */
+/* The columns key and value of json_each. */
 static struct query_count asked = {.column = 0, .time_column = 1};
 
 static sqlite3 *db;

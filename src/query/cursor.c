@@ -1,4 +1,4 @@
-// Reads partitions one after another or merged by offset, as the plan wants it.
+// Reads partitions sequentially or merged by offset, as the plan requires.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/cursor.h"
 
@@ -54,7 +54,8 @@ void query_cursor_deinit(struct query_cursor *cursor)
 
 /* --- partitions ------------------------------------------------------------------------------- */
 
-/* What is older lies before, but for records in disorder. */
+/* Skips older records with the time index. Out-of-order records after that offset may still be
+ * older. */
 static enum err find_time(const struct query_cursor *cursor, int32_t partition,
                           struct query_range *range)
 {
@@ -121,7 +122,7 @@ static uint32_t partition_end(const struct query_cursor *cursor)
     return (uint32_t)MAX(MIN(count, cursor->plan.partitions.high), (int64_t)0);
 }
 
-/* --- one after another ------------------------------------------------------------------------ */
+/* --- sequential scan -------------------------------------------------------------------------- */
 
 static enum err next_in_turn(struct query_cursor *cursor)
 {
@@ -159,7 +160,7 @@ static enum err part_count(struct query_cursor *cursor, struct query_cursor_part
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
-/* The next partition that has records, as one row, or as two if their times matter. */
+/* Returns the next non-empty partition as one row, or as two rows if its timestamps are needed. */
 static enum err next_counted(struct query_cursor *cursor)
 {
     struct query_cursor_part *part = &cursor->parts[0];
@@ -189,7 +190,7 @@ static enum err next_counted(struct query_cursor *cursor)
     return ERR_OK;
 }
 
-/* --- merged ----------------------------------------------------------------------------------- */
+/* --- merged scan ------------------------------------------------------------------------------ */
 
 static enum err merge_part(struct query_cursor *cursor, struct query_cursor_part *part)
 {
@@ -228,7 +229,7 @@ static enum err next_merged(struct query_cursor *cursor)
     return ERR_OK;
 }
 
-/* --- the value at hand ------------------------------------------------------------------------ */
+/* --- the current value ------------------------------------------------------------------------ */
 
 static struct slice value_of(struct query_cursor *cursor)
 {
@@ -247,7 +248,7 @@ static struct slice field_of(struct query_cursor *cursor, size_t index)
     return cursor->wanted.values[cursor->places[index]];
 }
 
-/* False: SQLite would leave the record out. It looks again at the others. */
+/* Returns false if SQLite would reject the record. SQLite rechecks the records that pass. */
 static bool field_fits(struct query_cursor *cursor)
 {
     struct slice value = field_of(cursor, (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
@@ -321,9 +322,9 @@ static enum err equal_fill(struct query_cursor *cursor)
     return cursor->has_equal ? bytes_copy(plan->equal, &cursor->equal) : ERR_OK;
 }
 
-/* --- what was copied -------------------------------------------------------------------------- */
+/* --- rows from a lookup index ----------------------------------------------------------------- */
 
-/* A lookup also finds the keys that are the same number, and SQLite may not check them again. */
+/* A lookup also matches keys that are numerically equal, and SQLite might not recheck them. */
 static bool found_fits(const struct query_cursor *cursor)
 {
     if (!cursor->plan.is_key_exact)
@@ -346,7 +347,8 @@ static enum err found_next(struct query_cursor *cursor)
                                    : query_engine_fail(cursor->topic->engine, result);
 }
 
-/* Whether the records come from a lookup, which is there once a join has asked often enough. */
+/* Returns true if the rows come from a lookup index, which is built after a join has scanned the
+ * topic repeatedly. */
 static bool lookup_start(struct query_cursor *cursor, enum err *out_err)
 {
     const struct query_plan *plan = &cursor->plan;
@@ -442,7 +444,7 @@ int64_t query_cursor_row(const struct query_cursor *cursor)
 
 /* --- columns ---------------------------------------------------------------------------------- */
 
-/* Most texts are ASCII. */
+/* Validates UTF-8, with a fast path for ASCII. */
 static bool is_text(struct slice bytes)
 {
     size_t at = 0;
@@ -549,7 +551,8 @@ static void give_time_types(struct query_cursor *cursor, sqlite3_context *contex
     give_bytes(context, types.data && !slice_equal(types, value) ? types : SLICE_NULL);
 }
 
-/* Streams keep the subject in the key, key-value buckets without its beginning. */
+/* A stream stores the subject in the record key; a key-value bucket stores it without its
+ * prefix. */
 static struct slice stream_subject(struct query_cursor *cursor, const struct record *record)
 {
     uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
@@ -588,7 +591,7 @@ static void give_subject(struct query_cursor *cursor, sqlite3_context *context)
     struct slice subject = stream_subject(cursor, &record);
     if (!subject.data && !broker_tenant_is(cursor->topic->source.caller->principal))
         subject = broker_subject_of(&place, &record, scratch);
-    give_bytes(context, subject); /* topics of accounts have no subjects, but for streams */
+    give_bytes(context, subject); /* an account's topics have subjects only if they are streams */
 }
 
 /* An unsigned 64-bit number above SQLite's integers is an id or a hash: TEXT keeps its digits. */

@@ -1,4 +1,4 @@
-// Asks the schema registry for the schemas that records name.
+// Fetches the schemas that records refer to from the schema registry.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/decode.h"
 
@@ -51,7 +51,7 @@ static struct schemas_reader *find(struct query_decode *decode, const struct sch
     search->errand.run = search_run;
     query_errand_send(decode->desk, &search->errand);
     if (!query_errand_wait(&search->errand))
-        return NULL; /* the server has stopped, and its memory stays */
+        return NULL; /* the server has stopped; search must not be freed */
     struct schemas_reader *reader = search->reader;
     free(search);
     return reader;
@@ -79,8 +79,8 @@ static const struct schemas_reader *reader_of(struct query_decode *decode,
     return known->reader;
 }
 
-/* The value of the last header with this name; null: there is none. Most records have too few
- * bytes after their value for such a header, and are not parsed again. */
+/* Returns the value of the last header with this name, or null. Most records have too few bytes
+ * after their value for such a header, and are not parsed again. */
 static struct slice header_find(const struct record *record, struct slice name)
 {
     struct slice whole = record->whole;
@@ -101,7 +101,7 @@ static struct slice header_find(const struct record *record, struct slice name)
     return found;
 }
 
-/* False: no schema reads the key or value. */
+/* Returns false if no schema decodes the key or value. */
 static bool part_decode(struct query_decode *decode, const struct record *record, bool is_key,
                         bool names_times, struct text *out)
 {

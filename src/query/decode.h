@@ -1,4 +1,4 @@
-// Keys and values that were written with a schema of the registry, as JSON.
+// Decodes keys and values that were written with a registry schema into JSON.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,9 +9,9 @@
 #include "schemas/reader.h"
 
 enum query_decode_limit {
-    QUERY_DECODE_SCHEMAS_MAX = 64, /* kept at the same time */
-    /* After this many unknown ids the topic is taken to hold other binary data, and the registry
-     * is not asked again. Schemas that were found stay in use. */
+    QUERY_DECODE_SCHEMAS_MAX = 64, /* size of the cache */
+    /* After this many unknown ids the topic is assumed to hold other binary data, and the registry
+     * is not queried again. Schemas already found stay in use. */
     QUERY_DECODE_UNKNOWN_MAX = 16,
 };
 
@@ -19,17 +19,17 @@ enum query_decode_limit {
 struct query_decode_cache {
     struct query_decode_known {
         struct schemas_decode_id id;
-        struct schemas_reader *reader; /* NULL: unknown */
+        struct schemas_reader *reader; /* NULL if the id is unknown */
     } known[QUERY_DECODE_SCHEMAS_MAX];
     size_t count;
-    size_t next; /* to be replaced */
+    size_t next; /* next entry to replace */
     unsigned unknown;
 };
 
-/* Of one topic, on the query thread. */
+/* Decoder state for one topic, used on the query thread. */
 struct query_decode {
     const struct query_options *options;
-    const struct security_principal *principal; /* whose registry it is */
+    const struct security_principal *principal; /* selects the registry */
     struct query_desk *desk;
     const struct query_source *source; /* the topic's name selects the registry's context */
     struct query_decode_cache keys;
@@ -41,13 +41,14 @@ void query_decode_deinit(struct query_decode *decode);
  * from query_skim_record(). */
 struct slice query_decode_value(struct query_decode *decode, const struct record *record,
                                 struct text *scratch);
-/* The value's JSON with the name of the type in place of each date or timestamp. Null: no schema
- * reads the value. */
+/* Returns the value's JSON with each date or timestamp replaced by the name of its type, or null if
+ * no schema decodes the value. */
 struct slice query_decode_time_types(struct query_decode *decode, const struct record *record,
                                      struct text *scratch);
 /* As query_decode_value, for the key. A key that is a string has no quotes, like a key without a
  * schema. */
 struct slice query_decode_key(struct query_decode *decode, const struct record *record,
                               struct text *scratch);
-/* Adds the schema id or GUID that a header holds, as a JSON string. False: it is another header. */
+/* Appends the schema id or GUID in a schema header as a JSON string. Returns false for any other
+ * header. */
 bool query_decode_header(const struct record_header *header, struct text *out);

@@ -1,4 +1,4 @@
-// Opens SQLite, lets queries read and nothing else, and makes tables on demand.
+// Opens SQLite, restricts queries to reading, and creates tables on demand.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/engine.h"
 
@@ -15,11 +15,11 @@
 #include "query/tables.h"
 #include "query/topic.h"
 
-#define PROGRESS_STEPS 200 /* of SQLite's machine, between checks for cancellation */
-#define PROGRESS_CALLS 10  /* of those checks for each check of the limits */
+#define PROGRESS_STEPS 200 /* SQLite VM instructions between checks for cancellation */
+#define PROGRESS_CALLS 10  /* cancellation checks per check of the limits */
 #define NAME_SIZE_MAX  256
-#define SORT_SHARE     4   /* of the memory of all queries */
-#define SORT_PAGES_MIN 250 /* SQLite gathers as many before it uses files */
+#define SORT_SHARE     4   /* a sort may use this fraction (1/n) of the memory for queries */
+#define SORT_PAGES_MIN 250 /* SQLite buffers at least this many pages before it spills to files */
 #define PAGE_SIZE_MIN  ((size_t)4096)
 #define PAGE_SIZE_MAX  ((size_t)65536)
 
@@ -70,7 +70,8 @@ static void set_limits(sqlite3 *db)
     sqlite3_limit(db, SQLITE_LIMIT_WORKER_THREADS, 0);
 }
 
-/* What a sort gathers in memory before it goes on in files, which it reads and writes by pages. */
+/* Sets how much a sort buffers in memory before it spills to files, and the page size of those
+ * files. */
 static int set_sort_size(struct query_engine *engine)
 {
     char sql[96];
@@ -91,11 +92,11 @@ static int configure(struct query_engine *engine)
     sqlite3_set_authorizer(db, authorize, engine);
     sqlite3_progress_handler(db, PROGRESS_STEPS, progress, engine);
     int result = sqlite3_db_config(db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
-    /* "paid" is a column, never a text: a mistyped name must not become one silently */
+    /* Treat "paid" as a column, never as a string, so that a mistyped name is an error. */
     if (!result)
         result = sqlite3_db_config(db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
     if (!result)
-        result = sqlite3_drop_modules(db, modules); /* all but these */
+        result = sqlite3_drop_modules(db, modules); /* keeps only these modules */
     if (!result)
         result = query_functions_bound(db, engine->meter);
     if (!result)
@@ -104,7 +105,8 @@ static int configure(struct query_engine *engine)
         result = sqlite3_create_module(db, "leat_system", &query_system_module, engine);
     if (!result)
         result = execute(engine, "ATTACH ':memory:' AS sys; PRAGMA temp_store = FILE;"
-                                 /* they make themselves on first use, which queries may not */
+                                 /* these tables create themselves on first use, which a query may
+                                  * not do */
                                  "SELECT 1 FROM json_each('[]'), json_tree('[]')");
     return result ? result : set_sort_size(engine);
 }
@@ -143,17 +145,18 @@ static enum err fail(struct query_engine *engine, enum err err)
 enum err query_engine_fail(struct query_engine *engine, int result)
 {
     struct query_meter *meter = engine->meter;
-    if (meter->err) /* a table or the progress handler knows more */
+    if (meter->err) /* a table or the progress handler has set a more specific error */
         return meter->err;
     int at = sqlite3_error_offset(engine->db);
     engine->error_at = at < 0 ? SIZE_MAX : (size_t)at;
     switch (result & 0xff) {
     case SQLITE_NOMEM:
-        diag_set(&meter->diag, "The query needs more memory than queries may use. Fewer columns "
-                               "or groups need less.");
+        diag_set(
+            &meter->diag,
+            "The query exceeded the memory limit for queries. Select fewer columns or groups.");
         return fail(engine, ERR_NO_MEMORY);
     case SQLITE_FULL:
-        diag_set(&meter->diag, "The query sorts more than the folder for sorts may hold.");
+        diag_set(&meter->diag, "The query exceeded the disk space limit for sorting.");
         return fail(engine, ERR_LIMIT);
     case SQLITE_INTERRUPT:
         diag_set(&meter->diag, "The query was cancelled.");
@@ -191,8 +194,8 @@ static enum err make_system(struct query_engine *engine, const char *name)
     const struct query_table *table = find_system(engine, name);
     if (!table) {
         diag_set(&engine->meter->diag,
-                 "There is no table sys.%s. There are topics, partitions, settings, groups, lag, "
-                 "connections, users, acls, metrics, history and errors.",
+                 "There is no table sys.%s. The system tables are topics, partitions, settings, "
+                 "groups, lag, connections, users, acls, metrics, history and errors.",
                  name);
         return fail(engine, ERR_INVALID);
     }
@@ -233,8 +236,8 @@ static enum err make_topic(struct query_engine *engine, const char *name)
     (void)snprintf(real, sizeof(real), "%s", name);
     if (spelling < engine->spelling_count)
         real[0] = engine->spellings[spelling];
-    if (is_made(engine, name)) { /* orders.eu is table eu of the schema orders */
-        diag_set(&engine->meter->diag, "Write the topic in double quotes: \"%s\".", name);
+    if (is_made(engine, name)) { /* SQLite reads orders.eu as table eu in schema orders */
+        diag_set(&engine->meter->diag, "Put the topic name in double quotes: \"%s\".", name);
         return fail(engine, ERR_INVALID);
     }
     enum query_source_fault fault = query_topic_open(engine, slice_text(real), name, &topic);
@@ -257,7 +260,8 @@ static enum err remake_topic(struct query_engine *engine, struct query_topic *to
     return err ? err : make_table(engine, "main", topic->table, "leat_topic");
 }
 
-/* The column that SQLite's message misses, without its table; null: it has another complaint. */
+/* Returns the unqualified name of the column that SQLite reports as missing, or null for any other
+ * message. */
 static struct slice missing_column(const struct query_engine *engine, const char *message)
 {
     static const char missing[] = "no such column: ", joined[] = "cannot join using column ";
@@ -318,15 +322,15 @@ static enum err check_statement(struct query_engine *engine, sqlite3_stmt *state
                            : SQLITE_OK;
     sqlite3_finalize(more);
     if (!statement)
-        diag_set(&meter->diag, "There is no query.");
+        diag_set(&meter->diag, "The query is empty.");
     else if (more || result)
-        diag_set(&meter->diag, "Only one query at a time.");
+        diag_set(&meter->diag, "Only one statement is allowed per query.");
     else
         return ERR_OK;
     return fail(engine, ERR_INVALID);
 }
 
-/* Whether the statement is to be prepared again, for rows that stand for many records. */
+/* Returns true if the query only counts and must be prepared again with the weighted count(). */
 static bool begins_counting(struct query_engine *engine)
 {
     bool may = !engine->is_counting && engine->topics && !engine->topics->next &&

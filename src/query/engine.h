@@ -1,4 +1,4 @@
-// SQLite for one query: a database in memory whose tables are topics and what the server knows.
+// The in-memory SQLite database of one query, whose tables are topics and system tables.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,41 +10,42 @@
 #include "query/spelling.h"
 
 enum query_engine_limit {
-    QUERY_ENGINE_TABLES_MAX = 64, /* of one query */
+    QUERY_ENGINE_TABLES_MAX = 64, /* per query */
     QUERY_ENGINE_SQL_SIZE_MAX = 1 << 20,
 };
 
-/* On the query thread alone. */
+/* Used only on the query thread. */
 struct query_engine {
     const struct query_options *options;
     struct query_desk *desk;
     struct query_meter *meter;
     const struct broker_caller *caller;
     bool is_tail; /* EMIT CHANGES */
-    /* the engine's own */
+    /* private to the engine */
     sqlite3 *db;
-    char *text; /* of the query; names in it may change */
+    char *text; /* copy of the query text; table names in it may be rewritten */
     struct slice sql;
     char spellings[QUERY_SPELLING_MAX];
     size_t spelling_count;
-    size_t error_at;            /* byte of the text; SIZE_MAX: unknown */
-    struct query_topic *topics; /* those that the text names, the newest first */
-    const struct query_table *systems[QUERY_ENGINE_TABLES_MAX]; /* likewise, in their order */
+    size_t error_at;            /* byte offset in the text; SIZE_MAX if unknown */
+    struct query_topic *topics; /* topics that the query uses, last opened first */
+    /* system tables used, in order of creation */
+    const struct query_table *systems[QUERY_ENGINE_TABLES_MAX];
     size_t system_count;
-    size_t table_count; /* of both kinds */
-    bool is_counting;   /* the query only counts: a row stands for many records (query/count.h) */
-    bool counts_times;  /* then: its rows have the least and the greatest time of a partition */
-    int64_t row_count;  /* for how many the current one does */
-    struct diag note;   /* why rows are missing that nobody could say; empty: none are */
+    size_t table_count; /* topics plus system tables */
+    bool is_counting;   /* count-only query: a row represents many records (query/count.h) */
+    bool counts_times;  /* the rows also carry a partition's minimum and maximum timestamp */
+    int64_t row_count;  /* number of records that the current row represents */
+    struct diag note;   /* warning that the result may be incomplete; empty if none */
     unsigned progress_count;
-    bool is_trusted; /* a statement of the engine itself may do everything */
+    bool is_trusted; /* the engine's own statements bypass the authorizer */
 };
 
-/* Errors of all functions: the meter's err and diag say what is wrong. */
+/* On an error, all these functions set the meter's err and diag. */
 NODISCARD enum err query_engine_open(struct query_engine *engine);
 void query_engine_close(struct query_engine *engine);
-/* Makes tables of the topics that the text names. Once an engine. */
+/* Prepares the query, creating a table for each topic that it uses. Call it once per engine. */
 NODISCARD enum err query_engine_prepare(struct query_engine *engine, struct slice sql,
                                         sqlite3_stmt **out);
-/* After a step with this result. */
+/* Converts a failed SQLite result code into the meter's error, and returns that error. */
 enum err query_engine_fail(struct query_engine *engine, int result);

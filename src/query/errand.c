@@ -1,4 +1,4 @@
-// Carries errands to core 0 and their answers back to the query thread.
+// Passes calls to core 0, and their replies back to the query thread.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/errand.h"
 

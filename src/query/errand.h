@@ -1,37 +1,39 @@
-// Errands: the query thread has core 0 do things, and waits for the answers.
+// Core calls: a query thread runs a function on core 0 and waits for the reply.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "reactor/reactor.h"
 
-/* Where answers arrive. One query thread uses it. */
+/* The reply queue of one query thread. */
 struct query_desk {
-    struct core *core;        /* runs the errands */
-    struct os_queue *answers; /* of struct query_errand.answer */
-    struct os_work over;      /* arrives behind the last answer */
-    unsigned out_count;       /* errands under way */
+    struct core *core;        /* the core that runs the calls */
+    struct os_queue *answers; /* holds the reply member of each finished struct query_errand */
+    struct os_work over;      /* sentinel queued after the last reply */
+    unsigned out_count;       /* calls in flight */
     bool is_over;
-    unsigned running_count; /* core 0: errands that have arrived and not ended */
-    bool is_abandoned;      /* core 0: errands are not run any more */
+    unsigned running_count; /* core 0: calls that have arrived and not finished */
+    bool is_abandoned;      /* core 0: calls are no longer run */
 };
 
 struct query_errand {
     struct core_message message;
     struct os_work answer;
-    void (*run)(struct core *core, struct query_errand *errand); /* ends with query_errand_end */
+    void (*run)(struct core *core, struct query_errand *errand); /* must call query_errand_end() */
     struct query_desk *desk;
-    bool is_out; /* for the query thread: under way */
+    bool is_out; /* query thread: the call is in flight */
 };
 
 NODISCARD enum err query_errand_open(struct query_desk *desk, struct core *core);
-/* From any thread, after the reactor has stopped: every wait ends. */
+/* Ends all waits. Call it from any thread, after the reactor has stopped. */
 void query_errand_stop(struct query_desk *desk);
-/* After the query thread has ended. False: errands are still under way, and the desk must stay. */
+/* Call this after the query thread has exited. Returns false if calls are still in flight; the
+ * reply queue must then not be freed. */
 NODISCARD bool query_errand_close(struct query_desk *desk);
 
-/* On the query thread. The errand stays where it is until query_errand_wait has returned true. */
+/* Sends a call from the query thread. Its memory must stay valid until query_errand_wait() returns
+ * true. */
 void query_errand_send(struct query_desk *desk, struct query_errand *errand);
-/* False: the server has stopped, and the errand's memory must never be freed. */
+/* Returns false if the server has stopped; the call's memory must then never be freed. */
 NODISCARD bool query_errand_wait(struct query_errand *errand);
-/* On core 0, once an errand. */
+/* Sends the reply. Call it on core 0, once per call. */
 void query_errand_end(struct query_errand *errand);

@@ -1,4 +1,4 @@
-// Says what SQLite says in whole sentences, and suggests names.
+// Rewrites SQLite's error messages as complete sentences, and suggests names.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/fault.h"
 
@@ -9,14 +9,14 @@
 #include "query/tables.h"
 #include "query/topic.h"
 
-/* What follows the beginning; NULL: the message begins otherwise. */
+/* Returns the rest of message after the prefix, or NULL if it does not start with the prefix. */
 static const char *behind(const char *message, const char *beginning)
 {
     size_t size = strlen(beginning);
     return strncmp(message, beginning, size) == 0 ? message + size : NULL;
 }
 
-/* "name TEXT, size INTEGER" has the columns name and size. */
+/* Offers the column names in a declaration such as "name TEXT, size INTEGER". */
 static void offer_words(struct nearest *nearest, const char *columns)
 {
     while (*columns) {
@@ -40,7 +40,7 @@ static void offer_columns(const struct query_engine *engine, struct nearest *nea
         offer_words(nearest, engine->systems[i]->columns);
 }
 
-/* " in orders" where the query has one table. */
+/* Appends, for example, " in orders" if the query has only one table. */
 static void add_table(const struct query_engine *engine, struct text *out)
 {
     const struct query_topic *topic = engine->topics;
@@ -51,7 +51,7 @@ static void add_table(const struct query_engine *engine, struct text *out)
         text_add_format(out, " in sys.%s", engine->systems[0]->name);
 }
 
-/* "customer.name" and "customer -> name" are customer ->> 'name'. */
+/* Suggests customer ->> 'name' for "customer.name" and "customer -> name". */
 static bool explain_path(const struct query_engine *engine, const char *column, const char *point,
                          struct text *out)
 {
@@ -60,14 +60,14 @@ static bool explain_path(const struct query_engine *engine, const char *column, 
         at--;
     if (engine->error_at < engine->sql.size && at > 1 && engine->sql.data[at - 1] == '>' &&
         (engine->sql.data[at - 2] == '-' || engine->sql.data[at - 2] == '>')) {
-        text_add_format(out, " A text stands in single quotes: '%s'.", column);
+        text_add_format(out, " Put strings in single quotes: '%s'.", column);
         return true;
     }
     struct slice object = slice_make(column, point ? (size_t)(point - column) : 0);
     for (const struct query_topic *topic = engine->topics; point && topic; topic = topic->next)
         for (size_t i = 0; i < topic->fields.count; i++)
             if (slice_equal_text(object, topic->fields.list[i].name)) {
-                text_add_format(out, " Fields of an object are found by ->>: %.*s ->> '%s'.",
+                text_add_format(out, " Use ->> to access a field of an object: %.*s ->> '%s'.",
                                 (int)object.size, column, point + 1);
                 return true;
             }
@@ -90,7 +90,7 @@ static void explain_column(const struct query_engine *engine, const char *column
         text_add_format(out, " Did you mean %.*s?", (int)nearest.best.size,
                         (const char *)nearest.best.data);
     else if (engine->error_at < engine->sql.size && engine->sql.data[engine->error_at] == '"')
-        text_add_format(out, " A text stands in single quotes: '%s'.", column);
+        text_add_format(out, " Put strings in single quotes: '%s'.", column);
 }
 
 static void explain_other(const char *message, struct text *out)
@@ -118,13 +118,13 @@ static void explain(struct query_engine *engine, const char *message, struct tex
     } else if ((rest = behind(message, "ambiguous column name: ")))
         text_add_format(out, "Several tables have a column %s: write TABLE.%s.", rest, rest);
     else if ((rest = behind(message, "near ")) && strstr(rest, ": syntax error")) {
-        text_add_format(out, "The syntax is wrong near %.*s.",
+        text_add_format(out, "Syntax error near %.*s.",
                         (int)(strstr(rest, ": syntax error") - rest), rest);
         add_advice(query_advice_syntax(engine->sql, engine->error_at), out);
     } else if (behind(message, "incomplete input"))
-        text_add_text(out, "The query is not complete.");
+        text_add_text(out, "The query is incomplete.");
     else if (behind(message, "not authorized") || strstr(message, "may not be modified"))
-        text_add_text(out, "Queries only read: they begin with SELECT, WITH or VALUES.");
+        text_add_text(out, "Queries are read-only: they must begin with SELECT, WITH or VALUES.");
     else
         explain_other(message, out);
 }

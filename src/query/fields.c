@@ -1,4 +1,4 @@
-// Learns which fields the values of a topic have, and picks wanted ones out of a value.
+// Discovers the fields of a topic's values, and extracts selected fields from a value.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/fields.h"
 
@@ -45,7 +45,7 @@ struct query_field *query_fields_add(struct query_fields *fields, struct slice n
         fields->list = grown;
         fields->capacity = capacity;
     }
-    char *name_copy = calloc(2, name.size + 1); /* with the spelling */
+    char *name_copy = calloc(2, name.size + 1); /* holds the name and the spelling */
     if (!name_copy)
         return NULL;
     struct query_field *field = &fields->list[fields->count++];
@@ -64,7 +64,7 @@ static bool object_begin(struct slice *value)
     return value->data && query_json_begin(value);
 }
 
-/* Without escapes; null: they are not valid, or scratch has failed. */
+/* Returns the unescaped name, or null if an escape is invalid or memory runs out. */
 static struct slice name_of(const struct query_json_member *member, struct text *scratch)
 {
     return query_json_text(slice_make(member->name.data - 1, member->name.size + 2), scratch);
@@ -109,12 +109,12 @@ enum err query_fields_learn(struct query_fields *fields, struct slice value)
 
 /* --- types ------------------------------------------------------------------------------------ */
 
-/* SQLite converts nothing in a column whose declared type contains BLOB, unless it also contains
- * INT or TEXT. The second word records what the sample shows. */
+/* SQLite does not convert values in a column whose declared type contains BLOB, unless it also
+ * contains INT or TEXT. The second word records the type seen in the sample. */
 enum shown { SHOWN_MIXED, SHOWN_INTEGER, SHOWN_REAL, SHOWN_TEXT };
 static const struct {
     const char *declared;
-    const char *beside_key; /* with numeric affinity, except for texts */
+    const char *beside_key; /* for comparisons with _key: numeric affinity, except for strings */
     const char *shown;
 } types[] = {
     [SHOWN_MIXED] = {"BLOB MIXED", "NUMERIC", ""},
@@ -155,7 +155,7 @@ const char *query_fields_shown_type(const char *declared)
 
 /* --- extracting ------------------------------------------------------------------------------- */
 
-/* The slow way, for names with escapes and names in another case. */
+/* The slow path, for names that contain escapes or differ in case. */
 static void extract_unescaped(struct query_wanted *wanted, struct slice members, bool ignores_case,
                               struct text *scratch)
 {
@@ -169,7 +169,8 @@ static void extract_unescaped(struct query_wanted *wanted, struct slice members,
     }
 }
 
-/* Whether the member is a missing field. Sets *has_similar if it may be one in another case. */
+/* Stores the member and returns true if it is a field not yet found. Sets *has_similar if it might
+ * match one in a different case. */
 static bool extract_member(struct query_wanted *wanted, const struct query_json_member *member,
                            bool *has_similar)
 {

@@ -1,4 +1,4 @@
-// Asks a partition's home core, or its leader, by the time index.
+// Queries the time index on a partition's home core, or on its leader.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/find.h"
 

@@ -7,19 +7,20 @@
 #include <string.h>
 
 /* The cost of a call is its number of byte comparisons in the worst case. */
-#define COST_MAX     (UINT64_C(1) << 31) /* a few seconds */
-#define COST_CHECKED (UINT64_C(1) << 20) /* from here on, a call first checks for cancellation */
-#define REPEATS_MAX  (UINT64_C(1) << 28) /* of characters in a call of printf; a few seconds */
+#define COST_MAX (UINT64_C(1) << 31) /* a few seconds */
+/* a call of at least this cost first checks for cancellation */
+#define COST_CHECKED (UINT64_C(1) << 20)
+#define REPEATS_MAX  (UINT64_C(1) << 28) /* repeated characters in a printf call; a few seconds */
 #define JSON_SUBTYPE 'J'                 /* SQLite's subtype of JSON values */
 
-#ifndef SQLITE_RESULT_SUBTYPE /* needed from SQLite 3.45 on */
+#ifndef SQLITE_RESULT_SUBTYPE /* required since SQLite 3.45 */
 #define SQLITE_RESULT_SUBTYPE 0
 #endif
 
 /* --- allowed functions ------------------------------------------------------------------------ */
 
-/* SQLite's documented core, aggregate, window, date, math and JSON functions. Extensions are left
- * out: fts3_tokenizer, for example, reads and writes pointers. */
+/* SQLite's documented core, aggregate, window, date, math and JSON functions. Extensions are
+ * excluded: fts3_tokenizer, for example, reads and writes pointers. */
 static const char allowed[] =
     " abs changes char coalesce concat concat_ws format glob hex if ifnull iif instr"
     " last_insert_rowid length like likelihood likely lower ltrim max min nullif octet_length"
@@ -50,7 +51,7 @@ bool query_functions_allows(const char *name)
 
 /* --- searches in linear time ------------------------------------------------------------------ */
 
-/* Null: the value is NULL. */
+/* Returns a null slice for an SQL NULL. */
 static struct slice bytes_of(sqlite3_value *value, bool is_blob)
 {
     if (sqlite3_value_type(value) == SQLITE_NULL)
@@ -106,12 +107,12 @@ static void replace(sqlite3_context *context, int count, sqlite3_value **values)
 
 struct costly {
     const char *name;
-    int argument_count; /* -1: any number, and the first is a format of printf */
+    int argument_count; /* -1: variadic, and the first argument is a printf format */
     unsigned unit_size; /* the cost is the product of the first two sizes in these units */
-    int version_min;    /* of SQLite */
-    int subtype;        /* of the result */
+    int version_min;    /* first SQLite version that has the function */
+    int subtype;        /* subtype of the result */
     int flags;          /* for sqlite3_create_function */
-    /* A faster way to the result for two strings; returns 0 for a match. NULL: there is none. */
+    /* Optional fast path for two strings; returns 0 for a match. */
     int (*match)(const char *pattern, const char *text);
 };
 
@@ -170,7 +171,8 @@ static int original_prepare(struct bounded *bounded, int count, int pattern_size
     return result;
 }
 
-/* printf treats NULL like a missing argument, so its longest call serves the shorter ones too. */
+/* Calls SQLite's original function. printf treats NULL like a missing argument, so the statement
+ * with the most arguments also serves shorter calls. */
 static void original_call(struct bounded *bounded, sqlite3_context *context, int count,
                           sqlite3_value **values, int pattern_size_max)
 {
@@ -195,7 +197,7 @@ static void original_call(struct bounded *bounded, sqlite3_context *context, int
         (void)sqlite3_clear_bindings(bounded->call);
 }
 
-/* False: the query must stop, and the meter has the reason. */
+/* Returns false if the query must stop; the meter has the reason. */
 static bool is_affordable(const struct bounded *bounded, int first_size, int second_size)
 {
     const struct costly *function = bounded->function;
@@ -235,7 +237,7 @@ static void bounded_call(sqlite3_context *context, int count, sqlite3_value **va
         sqlite3_result_error_nomem(context);
 }
 
-/* The position in a format of printf, and the argument that comes next. */
+/* Parser state for a printf format: the position and the next argument. */
 struct format {
     const char *at;
     sqlite3_value **values;
@@ -243,7 +245,7 @@ struct format {
     int next;
 };
 
-/* Takes a width or a precision. Like SQLite, it uses the low 32 bits of an argument. */
+/* Parses a width or a precision. Like SQLite, it uses the low 32 bits of an argument. */
 static uint64_t format_take_number(struct format *format)
 {
     uint64_t number = 0;
@@ -258,7 +260,7 @@ static uint64_t format_take_number(struct format *format)
     return number;
 }
 
-/* The sum of the precisions of %c. SQLite loops that often, even if the result has no more room.
+/* Returns the sum of the %c precisions. SQLite loops that many times even if the result is full.
  * The other conversions allocate their memory first, which the meter can refuse. */
 static uint64_t format_count_repeats(struct format *format)
 {

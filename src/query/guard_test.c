@@ -1,4 +1,4 @@
-// Tests of who may ask: queries see what their caller may read or describe, and can be cancelled.
+// Tests that queries see only what their caller may read or describe, and can be cancelled.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/query_fixture.h"
 
@@ -42,9 +42,9 @@ static void topics_of_others_are_not_there(void **state)
     expect("admin", "SELECT count(*) AS n FROM orders", ERR_OK, "{\"n\":0}\n");
     expect("admin", "SELECT name FROM sys.topics", ERR_OK, "{\"name\":\"orders\"}\n");
     expect("alice", "SELECT * FROM orders", ERR_ACCESS, "alice may not read the topic orders.");
-    /* whether a topic exists is not told either */
+    /* the error does not reveal whether the topic exists */
     expect("alice", "SELECT * FROM order", ERR_INVALID,
-           "The syntax is wrong near \"order\". A topic of that name stands in double quotes.");
+           "Syntax error near \"order\". If this is a topic name, put it in double quotes.");
     expect("alice", "SELECT * FROM invoices", ERR_ACCESS, "alice may not read the topic invoices.");
     expect("alice", "SELECT count(*) AS n FROM sys.topics", ERR_OK, "{\"n\":0}\n");
     expect("alice", "SELECT count(*) AS n FROM sys.settings", ERR_OK, "{\"n\":0}\n");
@@ -64,7 +64,7 @@ static void a_cancelled_query_ends(void **state)
 static void memory_is_bounded(void **state)
 {
     expect("alice", "SELECT length(randomblob(100000000))", ERR_NO_MEMORY,
-           "The query needs more memory than queries may use. Fewer columns or groups need less.");
+           "The query exceeded the memory limit for queries. Select fewer columns or groups.");
 }
 
 int main(void)

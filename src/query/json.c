@@ -1,4 +1,4 @@
-// A scanner for JSON that stops as soon as its caller has what it wants.
+// A lazy JSON scanner that stops as soon as the caller has found its members.
 // SPDX-License-Identifier: Apache-2.0
 #include <math.h>
 
@@ -85,7 +85,7 @@ enum query_json_kind query_json_kind(struct slice value)
     }
 }
 
-/* --- texts ------------------------------------------------------------------------------------ */
+/* --- strings ---------------------------------------------------------------------------------- */
 
 static int hex_value(uint8_t byte)
 {
@@ -131,8 +131,8 @@ static void utf8_add(struct text *out, uint32_t point)
     text_add(out, slice_make(bytes, size));
 }
 
-/* \uXXXX at the position, perhaps two for one character; half a pair becomes U+FFFD. Returns the
- * size, 0: not valid. */
+/* Decodes the \uXXXX escape or surrogate pair at the position; a lone surrogate becomes U+FFFD.
+ * Returns the number of bytes consumed, or 0 if the escape is invalid. */
 static size_t unicode_add(struct slice text, size_t at, struct text *out)
 {
     int32_t unit = hex_take(text, at + 2);
@@ -205,7 +205,7 @@ bool query_json_integer(struct slice value, int64_t *out)
     return true;
 }
 
-/* Up to 15 digits and a power of ten up to 22 are exact as they are; others take the long way. */
+/* Fast path: up to 15 digits and a power of ten up to 22 are exact in a double. */
 static bool real_is_short(struct slice value, double *out)
 {
     static const double powers[] = {1e0, 1e1, 1e2,  1e3,  1e4,  1e5,  1e6,  1e7,

@@ -1,10 +1,10 @@
-// Walks the members of JSON objects without building anything.
+// Iterates over the members of JSON objects without building a tree.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/text.h"
 
-/* What a value is, by its first byte. */
+/* The type of a value, determined by its first byte. */
 enum query_json_kind {
     QUERY_JSON_NULL,
     QUERY_JSON_BOOL,
@@ -15,27 +15,28 @@ enum query_json_kind {
 };
 
 struct query_json_member {
-    struct slice name;  /* between its quotes, as it was written */
-    struct slice value; /* as it was written */
+    struct slice name;  /* raw bytes between the quotes */
+    struct slice value; /* raw JSON */
 };
 
-/* Steps into the object that text is. False: it is none. */
+/* Consumes the opening brace of an object. Returns false if text is not an object. */
 NODISCARD bool query_json_begin(struct slice *text);
-/* Takes the next member off. False: no more, or the text is not valid from there on. */
+/* Consumes the next member. Returns false at the end of the object, or at invalid JSON. */
 NODISCARD bool query_json_next(struct slice *text, struct query_json_member *out);
-/* The value of the first member of that name; null: there is none, or the text is no object. */
+/* Returns the value of the first member with this name, or null if it is absent or the input is not
+ * an object. */
 struct slice query_json_member(struct slice object, const char *name);
-/* The same for the elements of an array. */
+/* Like query_json_begin() and query_json_next(), for the elements of an array. */
 NODISCARD bool query_json_begin_array(struct slice *text);
 NODISCARD bool query_json_next_element(struct slice *text, struct slice *out);
-/* Whether all of the object was read: nothing but blanks follow its end. */
+/* Returns true if only the closing brace and whitespace remain. */
 bool query_json_is_end(struct slice rest);
 
 enum query_json_kind query_json_kind(struct slice value);
-/* A text without its quotes and escapes; points into value or scratch, whose content is replaced.
- * Null: out of memory, or an escape that is none. */
+/* Returns a string unquoted and unescaped. The result points into value, or into scratch, whose
+ * contents are replaced. Returns null for an invalid escape or if out of memory. */
 struct slice query_json_text(struct slice value, struct text *scratch);
-/* False: the number has a fraction or exponent, or does not fit. */
+/* Returns false if the number has a fraction or an exponent, or is out of range. */
 NODISCARD bool query_json_integer(struct slice value, int64_t *out);
-/* False: it is no number of JSON. */
+/* Returns false if value is not a JSON number. */
 NODISCARD bool query_json_real(struct slice value, double *out);

@@ -1,4 +1,4 @@
-// JSON of any bytes: members lie inside, in their order, and numbers and texts are what they claim.
+// Fuzzes the JSON scanner: members stay in bounds and in order, and values match their type.
 // SPDX-License-Identifier: Apache-2.0
 #include <math.h>
 

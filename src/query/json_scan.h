@@ -1,4 +1,4 @@
-// The inner loops of the JSON scanner, for those who run them for each record.
+// The inner loops of the JSON scanner, inline for callers that run them for every record.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -25,7 +25,8 @@ static inline uint64_t query_json_scan_zeros(uint64_t word)
     return (word - JSON_SCAN_BYTES(1)) & ~word & JSON_SCAN_BYTES(0x80);
 }
 
-/* From behind the opening quote to the closing one. NULL: there is none. */
+/* Returns the closing quote of a string whose contents start at at, or NULL if it is
+ * unterminated. */
 static inline const uint8_t *query_json_scan_string_end(const uint8_t *at, const uint8_t *end)
 {
     for (;;) {
@@ -51,7 +52,7 @@ static inline const uint8_t *query_json_scan_string_end(const uint8_t *at, const
     }
 }
 
-/* Behind the bracket that closes the one at the beginning. NULL: there is none. */
+/* Returns the position after the bracket that closes the one at at, or NULL if it is missing. */
 static inline const uint8_t *query_json_scan_nested_end(const uint8_t *at, const uint8_t *end)
 {
     size_t depth = 0;
@@ -82,10 +83,10 @@ static inline const uint8_t *query_json_scan_value_end(const uint8_t *at, const 
     const uint8_t *start = at;
     while (at != end && *at > ' ' && *at != ',' && *at != '}' && *at != ']' && *at != '"')
         at++;
-    return at == start || at == end ? NULL : at; /* a number at the very end may be cut off */
+    return at == start || at == end ? NULL : at; /* a number at the end may be truncated */
 }
 
-/* query_json_next() */
+/* The inline implementation of query_json_next(). */
 static inline bool query_json_scan_next(struct slice *text, struct query_json_member *out)
 {
     const uint8_t *end = text->data + text->size;

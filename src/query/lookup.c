@@ -1,4 +1,4 @@
-// Copies a topic's columns into a temporary database, sorted by one of them.
+// Copies a topic's columns into a temporary database, indexed by one of them.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/lookup.h"
 
@@ -20,12 +20,12 @@ static void add_name(struct text *out, const char *name)
     sqlite3_free(quoted);
 }
 
-/* The topic's own statement and the one that takes its rows. */
+/* Builds the statements that read the topic, create the copy and insert into it. */
 static void write_texts(struct query_lookup *lookup, struct text *select, struct text *create,
                         struct text *insert)
 {
     const struct query_topic *topic = lookup->topic;
-    int place = 1; /* behind the row id */
+    int place = 1; /* column 0 is the row id */
     text_add_text(select, "SELECT rowid");
     text_add_text(create, "CREATE TABLE rows(r");
     text_add_text(insert, "INSERT INTO rows VALUES(?");
@@ -43,7 +43,7 @@ static void write_texts(struct query_lookup *lookup, struct text *select, struct
     text_add_text(select, table ? table : "");
     select->failed |= !table;
     sqlite3_free(table);
-    /* texts that look like numbers equal those numbers in some comparisons */
+    /* In some comparisons, a numeric string equals the number. */
     text_add_text(create, ",k NUMERIC)");
     text_add_text(insert, ",?)");
 }

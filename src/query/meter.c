@@ -4,7 +4,7 @@
 
 #include <sqlite3.h>
 
-#define CHARGE_SIZE_MIN ((size_t)256 << 10) /* less is charged later */
+#define CHARGE_SIZE_MIN ((size_t)256 << 10) /* smaller changes are charged later */
 #define WATCH_SIZE_MIN  (16 << 10)          /* smaller allocations always succeed */
 
 /* SQLite's allocator is global and has no context argument, so these two must be global too. */
@@ -18,7 +18,7 @@ static bool stop(struct query_meter *meter, enum err err, const char *words)
     return false;
 }
 
-/* Brings the charge from one size to another. False: no room. */
+/* Changes the charged amount from one size to another. Returns false if the budget is exhausted. */
 static bool charge(struct query_memory *memory, size_t from, size_t to, bool must)
 {
     if (to <= from)
@@ -34,7 +34,7 @@ static bool follow_sqlite(struct query_memory *memory, bool must)
 {
     size_t charged = atomic_load(&memory->sqlite), used = (size_t)sqlite3_memory_used();
     bool is_near = used < charged + CHARGE_SIZE_MIN && charged < used + CHARGE_SIZE_MIN;
-    /* another thread that was quicker has charged it */
+    /* If the exchange fails, another thread has already updated the charge. */
     if ((is_near && !must) || !atomic_compare_exchange_strong(&memory->sqlite, &charged, used) ||
         charge(memory, charged, used, must))
         return true;
@@ -54,8 +54,8 @@ static bool is_wanted(struct query_meter *meter, uint64_t now_ns)
         return stop(meter, ERR_CANCELLED, "The query was cancelled.");
     if (meter->deadline_ns && now_ns > meter->deadline_ns)
         return stop(meter, ERR_TIMEOUT,
-                    "The query took longer than its time limit. Conditions on _offset, _timestamp "
-                    "or _partition make it shorter.");
+                    "The query exceeded its time limit. Conditions on _offset, _timestamp or "
+                    "_partition make it faster.");
     return true;
 }
 
@@ -67,7 +67,7 @@ bool query_meter_check(struct query_meter *meter)
     if (meter->pulse)
         meter->pulse(meter, now_ns);
     return follow_sqlite(meter->memory, false) ||
-           stop(meter, ERR_NO_MEMORY, "The server's memory is in use. Try again later.");
+           stop(meter, ERR_NO_MEMORY, "The server is low on memory. Try again later.");
 }
 
 void query_meter_set_current(struct query_meter *meter)

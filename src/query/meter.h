@@ -1,4 +1,4 @@
-// What a query has used, and what it may use.
+// Resource accounting and limits for a query.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,32 +11,33 @@
 /* Memory of all queries, as charged to the budget. */
 struct query_memory {
     struct budget *budget;
-    _Atomic size_t sqlite; /* of what SQLite uses */
+    _Atomic size_t sqlite; /* bytes currently charged for SQLite */
 };
 
 struct query_meter {
     struct os *os;
     struct query_memory *memory;
-    _Atomic bool is_cancelled; /* by core 0 */
-    uint64_t deadline_ns;      /* 0: none */
-    /* Called now and then while the query works; NULL: nobody asks. */
+    _Atomic bool is_cancelled; /* set by core 0 */
+    uint64_t deadline_ns;      /* 0: no deadline */
+    /* Called periodically while the query runs. May be NULL. */
     void (*pulse)(struct query_meter *meter, uint64_t now_ns);
-    uint64_t records; /* seen */
+    uint64_t records; /* records scanned */
     uint64_t bytes;
     uint64_t bytes_max;
-    enum err err; /* why the query stops; diag says it */
+    enum err err; /* reason why the query stops; diag has the message */
     struct diag diag;
 };
 
-/* False: the query must stop, and err and diag say why. */
+/* Returns false if the query must stop; err and diag then have the reason. */
 NODISCARD bool query_meter_check(struct query_meter *meter);
-/* SQLite checks for an interrupt only in loops, but a long row of calls on large values allocates
- * memory or reads temporary files. These operations fail for a query that is cancelled or late. */
+/* SQLite checks for an interrupt only in loops, but a long sequence of calls on large values
+ * allocates memory or reads temporary files. These operations fail for a query that is cancelled or
+ * past its deadline. */
 /* Call before sqlite3_initialize. */
 void query_meter_watch_allocations(void);
-/* Names the query that the calling thread works on; NULL: none. */
+/* Sets the query that the calling thread is running, or NULL. */
 void query_meter_set_current(struct query_meter *meter);
-/* False: that query must stop, and its meter has the reason. */
+/* Returns false if the thread's current query must stop; its meter has the reason. */
 NODISCARD bool query_meter_check_current(void);
-/* Charges what SQLite uses now, whatever the budget says. */
+/* Charges SQLite's current memory use, even if that exceeds the budget. */
 void query_meter_settle(struct query_memory *memory);

@@ -1,4 +1,4 @@
-// Decides which member of a JSON value each column name of a query stands for.
+// Resolves each column name in a query to a member of the JSON values.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/names.h"
 
@@ -17,8 +17,8 @@ static void name_is_used(void *arg, struct slice name, bool is_compared_with_key
     if (field->is_named && field->is_ambiguous && !slice_equal_text(name, field->spelling)) {
         meter->err = ERR_INVALID;
         diag_set(&meter->diag,
-                 "The fields %s and %.*s differ only in case, so SQL takes them for one column. "
-                 "Write _value ->> '%s' for one of them.",
+                 "The fields %s and %.*s differ only in case, so SQL treats them as one column. "
+                 "Use _value ->> '%s' for one of them.",
                  field->spelling, (int)name.size, (const char *)name.data, field->spelling);
     }
     if (field->is_named && !slice_equal_text(name, field->name))
@@ -49,8 +49,8 @@ static bool may_add(const struct query_topic *topic, struct slice name)
            !query_fields_find(&topic->fields, name);
 }
 
-/* A name that no record has is most likely a typing mistake, and remains an error. That is known
- * only for a topic that was searched whole and gets no more records during the query. */
+/* A name that no record has is probably a typo, and remains an error. That is certain only if the
+ * whole topic was searched and the query does not wait for new records. */
 enum err query_names_add(struct query_engine *engine, struct slice name)
 {
     enum err err = ERR_NOT_FOUND;

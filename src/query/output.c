@@ -1,4 +1,4 @@
-// Writes the rows of a statement for programs and for spreadsheets.
+// Writes the rows of a statement as JSON for programs, or as CSV for spreadsheets.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/output.h"
 
@@ -10,7 +10,7 @@
 #include "base/digits.h"
 #include "query/fields.h"
 
-/* Objects have each name once: a second id is id:1, as in SQLite's own subqueries. */
+/* Makes a column name unique: a second id becomes id:1, as in SQLite's subqueries. */
 static void unique_name(sqlite3_stmt *statement, int column, struct text *out)
 {
     const char *name = sqlite3_column_name(statement, column);
@@ -37,7 +37,7 @@ static void add_cell(struct text *out, struct slice text)
     text_add_text(out, "\"");
 }
 
-/* Spreadsheets would run a text that begins like a formula: an apostrophe keeps it a text. */
+/* Prefixes an apostrophe to a string that a spreadsheet would execute as a formula. */
 static void add_csv_text(struct text *out, struct slice text)
 {
     bool is_formula = text.size > 0 && strchr("=+-@\t\r", text.data[0]);
@@ -117,7 +117,7 @@ static void add_integer(struct text *out, int64_t number)
     digits_add(out, number < 0 ? -(uint64_t)number : (uint64_t)number);
 }
 
-/* The shortest of the usual two forms that gives the same number back. */
+/* Uses 15 significant digits, or 17 if that is needed to read back the same number. */
 static void add_real(struct text *out, double number)
 {
     char text[40];

@@ -1,4 +1,4 @@
-// Rows as text: JSON lines and CSV.
+// Formats result rows as JSON lines or CSV.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,16 +9,16 @@
 
 struct query_output {
     enum query_format format;
-    struct text *names; /* JSON: of each column, with quotes and colon */
+    struct text *names; /* JSON: each column's key, with quotes and colon */
     int count;
-    struct text text; /* what is ready */
+    struct text text; /* output that has not been sent yet */
 };
 
-/* ERR_NO_MEMORY. */
+/* Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_output_init(struct query_output *output, enum query_format format,
                                      sqlite3_stmt *statement);
 void query_output_deinit(struct query_output *output);
-/* {"@columns":[{"name":"total","type":"REAL"}]} */
+/* Appends the column list, such as {"@columns":[{"name":"total","type":"REAL"}]}. */
 void query_output_add_columns(struct query_output *output, sqlite3_stmt *statement);
-/* The row at hand. text.failed: out of memory. */
+/* Appends the current row. Sets text.failed if out of memory. */
 void query_output_add_row(struct query_output *output, sqlite3_stmt *statement);

@@ -1,11 +1,11 @@
-// Chooses which conditions and which order the log takes over, and reads the values at the start.
+// Chooses the conditions and ordering to push down, and reads their values when a scan starts.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The text of a plan is the used columns in hexadecimal, a blank, the column that must have a
-// value, a blank, and a letter for each value: p = partition, o = offset, t = time, k = key, K =
-// key that is_exact() vouches for, e = that column; behind it '=', '<', '>', or '[' for <=, ']' for
-// >=. SQLite checks those again that is_exact() does not vouch for: a plan may let too much through
-// there.
+// A plan is encoded as the string "COLUMNS EQUAL CONDITIONS". COLUMNS is the mask of used columns
+// in hexadecimal, and EQUAL is the column with an equality condition. CONDITIONS has two characters
+// per value. The first is p (partition), o (offset), t (time), k (key), K (key, and is_exact()
+// holds) or e (column EQUAL). The second is '=', '<', '>', '[' for <=, or ']' for >=. SQLite
+// rechecks a condition unless is_exact() holds, so the scan may return extra records for it.
 #include "query/plan.h"
 
 #include <math.h>
@@ -23,7 +23,7 @@ struct chooser {
     size_t size;
     int value_count;
     bool is_one_partition;
-    int equal_column; /* -1: none yet */
+    int equal_column; /* -1 if not chosen yet */
     double cost;
     double rows;
 };
@@ -67,7 +67,7 @@ bool query_plan_key_is_text(struct slice key)
     return key.size == 0 || (!memchr(key.data, 0, key.size) && text_is_utf8(key));
 }
 
-/* Whether the log leaves out exactly the records that SQLite would: then it need not look again. */
+/* Returns true if the scan filters exactly as SQLite would, so that SQLite need not recheck. */
 static bool is_exact(sqlite3_index_info *info, int i, char letter, char sign)
 {
     sqlite3_value *value;
@@ -79,7 +79,8 @@ static bool is_exact(sqlite3_index_info *info, int i, char letter, char sign)
     return letter == 'p' || letter == 'o' || (letter == 't' && sign != '=');
 }
 
-/* Joins look for one value after another. */
+/* Returns the plan letter for a column. The first equality on the key or another column is recorded
+ * for joins, which probe one value at a time. */
 static char letter_in(struct chooser *chooser, int column, char sign)
 {
     char letter = letter_of(column);
@@ -102,7 +103,7 @@ static void weigh(struct chooser *chooser, char letter, char sign)
         chooser->cost = MIN(chooser->cost, 10.0 * partitions);
         chooser->rows = MIN(chooser->rows, partitions);
     } else if (letter == 'k' || letter == 'e') {
-        /* a lookup copies the topic first: the smaller one of a join shall be copied */
+        /* A lookup index copies the topic, so prefer copying the smaller side of a join. */
         chooser->cost = MIN(chooser->cost, 10 + all * all / 1e6);
         chooser->rows /= 100;
     } else {
@@ -114,11 +115,11 @@ static void weigh(struct chooser *chooser, char letter, char sign)
 static void take_conditions(struct chooser *chooser)
 {
     sqlite3_index_info *info = chooser->info;
-    int key = -1; /* the log knows one only, the last */
+    int key = -1; /* the scan applies only the last condition on the key */
     for (int i = 0; i < info->nConstraint && chooser->value_count < VALUES_MAX; i++) {
         const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
         char sign = constraint->usable ? sign_of(constraint->op) : (char)0;
-        /* NOCASE finds more than the log would */
+        /* NOCASE matches more records than the scan would return. */
         if (!sign || strcmp(sqlite3_vtab_collation(info, i), "BINARY") != 0)
             continue;
         /* SQLite would check each value of IN again without the affinity of its subquery. */
@@ -142,7 +143,7 @@ static void take_conditions(struct chooser *chooser)
     chooser->text[chooser->size] = 0;
 }
 
-/* Whether the log has the order that is asked for. */
+/* Marks ORDER BY as consumed if the scan can return the records in that order. */
 static void take_order(struct chooser *chooser)
 {
     sqlite3_index_info *info = chooser->info;
@@ -168,7 +169,7 @@ static void take_order(struct chooser *chooser)
         }
         if (term->desc)
             info->idxNum |= QUERY_PLAN_BACKWARD;
-        break; /* no two records are alike up to here */
+        break; /* the terms so far are unique, so later ones do not matter */
     }
     info->orderByConsumed = info->nOrderBy > 0;
 }
@@ -190,7 +191,8 @@ int query_plan_choose(const struct query_plan_topic *topic, sqlite3_index_info *
 
 /* --- the values ------------------------------------------------------------------------------- */
 
-/* Numbers order before texts, and nothing compares with null. */
+/* Converts a comparison into a range, or returns false if nothing matches. Numbers sort before
+ * strings, and NULL matches nothing. */
 static bool bound_of(sqlite3_value *value, char sign, struct query_range *out)
 {
     *out = (struct query_range){.low = INT64_MIN, .high = INT64_MAX};
@@ -215,7 +217,7 @@ static bool bound_of(sqlite3_value *value, char sign, struct query_range *out)
     }
     if (sign == '=' && !is_whole)
         return false;
-    /* below 5.5 is up to 5, from 5.5 on is from 6 on */
+    /* < 5.5 means <= 5, and >= 5.5 means >= 6. */
     if (sign == '=' || (sign == ']' && is_whole))
         out->low = number;
     else if (sign == '>' || sign == ']')

@@ -1,4 +1,4 @@
-// What SQLite may leave to a topic's log: conditions and order.
+// Query planning: the conditions and ordering that SQLite pushes down to a topic's log.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -25,37 +25,38 @@ enum query_column {
 };
 
 enum query_plan_order {
-    QUERY_PLAN_ANY = 0, /* partition after partition, each forwards */
+    QUERY_PLAN_ANY = 0, /* one partition after another, each in ascending order */
     QUERY_PLAN_BACKWARD = 1,
-    QUERY_PLAN_MERGED = 2, /* all partitions at once, by offset */
-    QUERY_PLAN_RECENT = 4, /* by time, the newest first: query/recent.h */
+    QUERY_PLAN_MERGED = 2, /* all partitions merged by offset */
+    QUERY_PLAN_RECENT = 4, /* by timestamp, newest first; see query/recent.h */
 };
 
 enum query_plan_limit {
-    QUERY_PLAN_MERGED_MAX = 64, /* partitions; each has buffers */
+    QUERY_PLAN_MERGED_MAX = 64, /* maximum number of merged partitions; each needs buffers */
 };
 
-/* What SQLite's planner asks; fills the index information. */
+/* Topic statistics for query_plan_choose(), which implements SQLite's xBestIndex. */
 struct query_plan_topic {
     uint32_t partition_count;
-    int64_t record_count; /* of all partitions, about */
+    int64_t record_count; /* estimate over all partitions */
 };
 NODISCARD int query_plan_choose(const struct query_plan_topic *topic, sqlite3_index_info *info);
 
 /* The chosen plan with its values. */
 struct query_plan {
-    uint64_t columns; /* bit n: column n is used; 63: all from there on */
+    uint64_t columns; /* bit n: column n is used; bit 63 covers all higher columns */
     int order;        /* enum query_plan_order */
     struct query_range offsets;
-    struct query_range partitions; /* low to high - 1 */
-    sqlite3_value *key;            /* NULL: any */
-    bool is_key_exact; /* the key is a constant text, which SQLite does not check again */
-    int equal_column;  /* that must have this value; -1: none */
+    struct query_range partitions; /* the range [low, high) */
+    sqlite3_value *key;            /* required key; NULL matches any */
+    bool is_key_exact;             /* the key is a constant string, which SQLite does not recheck */
+    int equal_column;              /* column that must have the value equal; -1 if none */
     sqlite3_value *equal;
-    bool is_narrow;     /* by other conditions, too */
-    bool is_empty;      /* no record can fit */
-    bool has_text_time; /* times shall be after a text that is no number */
+    bool is_narrow;     /* other conditions also restrict the scan */
+    bool is_empty;      /* no record can match */
+    bool has_text_time; /* a lower bound on _timestamp is a non-numeric string */
 };
 void query_plan_read(struct query_plan *plan, int number, const char *text, sqlite3_value **values);
-/* Whether _key is a text or a BLOB. A key with a zero byte is most often a binary number. */
+/* Returns true if _key is TEXT rather than a BLOB. A key with a zero byte is usually a binary
+ * number. */
 bool query_plan_key_is_text(struct slice key);

@@ -1,4 +1,4 @@
-// The room on core 0: takes queries in, hands them to the query thread, and their output out.
+// The query service on core 0: accepts queries, assigns them to threads and delivers their output.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/query.h"
 
@@ -9,15 +9,15 @@
 #include "query/sort.h"
 #include "query/tail.h"
 
-#define ABANDON_NS UINT64_C(2000000000) /* that a stop waits for cancelled queries */
+#define ABANDON_NS UINT64_C(2000000000) /* how long shutdown waits for cancelled queries */
 
-/* A thread with its queries: each stays where it began. */
+/* A query thread and its queries. A query never moves to another thread. */
 struct lane {
     struct query *query;
     struct query_desk desk;
-    struct os_queue *todo; /* NULL: the thread was not needed yet */
+    struct os_queue *todo; /* NULL until the thread is started */
     uint64_t thread;
-    size_t count; /* of its queries */
+    size_t count; /* number of queries on the thread */
 };
 
 struct query {
@@ -26,7 +26,7 @@ struct query {
     struct lane lanes[QUERY_THREADS_MAX];
     struct query_memory memory;
     struct query_sort sort;
-    bool has_sqlite; /* with the first query: a server that gets none pays nothing */
+    bool has_sqlite; /* SQLite is initialized by the first query, so an unused service is free */
     struct list calls;
     size_t count;
     bool is_refusing;
@@ -95,8 +95,8 @@ static bool sqlite_start(struct query *query)
     return query->has_sqlite;
 }
 
-/* The thread with the fewest queries; another one is started when all have some. NULL: there is no
- * thread. */
+/* Returns the thread with the fewest queries, and starts another one if all are busy. Returns NULL
+ * if no thread can be started. */
 static struct lane *lane_find(struct query *query)
 {
     struct lane *best = NULL;
@@ -141,7 +141,7 @@ static void call_has_ended(struct core *core, struct core_message *message)
     broker_release(core);
 }
 
-/* Null stays null. False: out of memory. */
+/* Replaces bytes with a copy; null stays null. Returns false if out of memory. */
 static bool copy(struct slice *bytes)
 {
     uint8_t *data = bytes->data ? malloc(bytes->size + 1) : NULL;
@@ -192,7 +192,7 @@ struct query_call *query_start(struct query *query, const struct query_request *
 
 void query_continue(struct query_call *call)
 {
-    if (!call->has_piece_arrived) /* a piece that is on its way must not be reused */
+    if (!call->has_piece_arrived) /* a chunk in transit must not be reused */
         return;
     call->has_piece_arrived = false;
     if (atomic_exchange(&call->piece_state, QUERY_CALL_FREE) == QUERY_CALL_AWAITED)
@@ -206,9 +206,9 @@ void query_cancel(struct query_call *call)
     query_continue(call);
 }
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- shutdown --------------------------------------------------------------------------------- */
 
-/* Queries only read, so the stop can continue while their threads calculate. */
+/* Queries only read, so shutdown can continue while their threads are still computing. */
 static void abandon(struct core *core, struct core_timer *timer)
 {
     struct query *query = CONTAINER_OF(timer, struct query, abandon_timer);
@@ -246,7 +246,7 @@ void query_refuse(struct query *query)
     cancel_all(query);
 }
 
-/* False: the lane's memory is still in use. */
+/* Returns false if the thread's memory is still in use. */
 static bool lane_stop(struct lane *lane)
 {
     struct os *os = core_os(lane->query->core);

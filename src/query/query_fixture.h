@@ -1,4 +1,4 @@
-// A broker with the room query on top, and queries that are awaited.
+// Test fixture: a broker with the query service, and synchronous queries.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -15,7 +15,7 @@ struct asked {
     struct diag diag;
     size_t offset;
     unsigned pieces;
-    bool is_cancelling; /* with the first piece */
+    bool is_cancelling; /* cancel when the first chunk arrives */
     sem_t done;
 };
 
@@ -47,7 +47,7 @@ static inline void asked_start(struct core *core, void *arg)
     CHECK(asked->call);
 }
 
-/* The output is in asked->out. */
+/* Runs a query to completion and collects its output in the member out. */
 static inline enum err ask(struct fixture *f, struct asked *asked, const char *sql)
 {
     if (!asked->caller.principal)
@@ -77,7 +77,7 @@ static inline struct query *query_fixture_open(struct fixture *f)
     return query;
 }
 
-/* Before the broker and the reactor close. */
+/* Closes the query service, then the broker and the reactor. */
 static inline void query_fixture_close(struct fixture *f, struct query *query)
 {
     reactor_stop(f->reactor);

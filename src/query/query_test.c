@@ -1,4 +1,4 @@
-// Tests of queries over topics: rows, order, limits, errors and rights.
+// Tests of queries over topics: rows, ordering, limits, errors and permissions.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 
@@ -98,12 +98,12 @@ static void mistakes_are_explained(void **state)
     expect_error("SELECT * FROM topics", ERR_INVALID,
                  "There is no topic topics. Did you mean sys.topics?");
     expect_error("SELECT * FROM orders WHERE status = \"gone\"", ERR_INVALID,
-                 "There is no column gone in orders. A text stands in single quotes: 'gone'.");
-    expect_error("SELEC 1", ERR_INVALID, "The syntax is wrong near \"SELEC\".");
+                 "There is no column gone in orders. Put strings in single quotes: 'gone'.");
+    expect_error("SELEC 1", ERR_INVALID, "Syntax error near \"SELEC\".");
     expect_error("DELETE FROM orders", ERR_INVALID,
-                 "Queries only read: they begin with SELECT, WITH or VALUES.");
-    expect_error("SELECT 1; SELECT 2", ERR_INVALID, "Only one query at a time.");
-    expect_error(" -- nothing", ERR_INVALID, "There is no query.");
+                 "Queries are read-only: they must begin with SELECT, WITH or VALUES.");
+    expect_error("SELECT 1; SELECT 2", ERR_INVALID, "Only one statement is allowed per query.");
+    expect_error(" -- nothing", ERR_INVALID, "The query is empty.");
 }
 
 static void other_dialects_get_advice(void **state)
@@ -111,31 +111,29 @@ static void other_dialects_get_advice(void **state)
     const char *time = "Times are milliseconds since 1970: unixepoch('now', '-1 hour') * 1000 is "
                        "an hour ago.";
     const char *const faults[][2] = {
-        {"SHOW TOPICS", "The syntax is wrong near \"SHOW\". The topics are in a table: "
+        {"SHOW TOPICS", "Syntax error near \"SHOW\". To list the topics, use "
                         "SELECT name FROM sys.topics."},
-        {"desc orders", "The syntax is wrong near \"desc\". SELECT * FROM topic LIMIT 1 shows the "
+        {"desc orders", "Syntax error near \"desc\". SELECT * FROM topic LIMIT 1 shows the "
                         "columns of a topic."},
-        {"SELECT * FROM order",
-         "The syntax is wrong near \"order\". A topic of that name stands in "
-         "double quotes."},
+        {"SELECT * FROM order", "Syntax error near \"order\". If this is a topic name, put it in "
+                                "double quotes."},
         {"SELECT * FROM orders EMIT CHANGES LIMIT 5",
-         "The syntax is wrong near \"CHANGES\". EMIT CHANGES is the end of a query, and goes "
-         "without "
-         "LIMIT."},
+         "Syntax error near \"CHANGES\". EMIT CHANGES must end the query and cannot be "
+         "combined with LIMIT."},
         {"SELECT status.code FROM orders",
-         "There is no column status.code in orders. Fields of an object are found by ->>: "
+         "There is no column status.code in orders. Use ->> to access a field of an object: "
          "status ->> 'code'."},
         {"SELECT status -> code FROM orders",
-         "There is no column code in orders. A text stands in single quotes: 'code'."},
+         "There is no column code in orders. Put strings in single quotes: 'code'."},
     };
     const char *const times[][2] = {
         {"SELECT * FROM orders WHERE _timestamp > now()", "There is no function now."},
         {"SELECT * FROM orders WHERE _timestamp > 5 - INTERVAL '1 hour'",
-         "The syntax is wrong near \"'1 hour'\"."},
+         "Syntax error near \"'1 hour'\"."},
         {"SELECT * FROM orders WHERE _timestamp < '2026-12-24'",
-         "_timestamp is a number, not a text."},
+         "_timestamp is a number, not a string."},
         {"SELECT * FROM orders WHERE _timestamp > datetime('now', '-1 hour')",
-         "_timestamp is a number, not a text."},
+         "_timestamp is a number, not a string."},
     };
     for (size_t i = 0; i < COUNT_OF(faults); i++)
         expect_error(faults[i][0], ERR_INVALID, faults[i][1]);

@@ -1,4 +1,4 @@
-// Fetches pieces of a partition through core 0, and walks the records in them.
+// Fetches a partition in chunks through core 0, and iterates over their records.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/reader.h"
 
@@ -31,7 +31,7 @@ static void fetch_run(struct core *core, struct query_errand *errand)
     fetch->is_held = false;
     if (!query_source_is_allowed(core, fetch->source)) {
         fetch->look.err = ERR_ACCESS;
-        fetch->look.leader = -1; /* it is this node that refuses */
+        fetch->look.leader = -1; /* the local node denied access */
         query_errand_end(errand);
         return;
     }
@@ -43,7 +43,7 @@ static void fetch_run(struct core *core, struct query_errand *errand)
     broker_look_read(core, &fetch->look, fetch->source->spans[fetch->partition].high);
 }
 
-/* Nobody waits for it: what is sent from the query's thread arrives before the query's end. */
+/* No reply is needed: messages from the query thread reach core 0 before the query's end does. */
 static void fetches_free(struct core *core, struct core_message *message)
 {
     struct query_errand *errand = CONTAINER_OF(message, struct query_errand, message);
@@ -81,7 +81,7 @@ static enum err reader_fail(struct query_reader *reader, enum err err)
     return err;
 }
 
-/* False: the query reads more than it may. */
+/* Adds to the bytes read. Returns false if the query exceeds its limit. */
 static bool count_bytes(struct query_reader *reader, size_t size)
 {
     struct query_meter *meter = reader->options.meter;
@@ -96,14 +96,15 @@ static bool count_bytes(struct query_reader *reader, size_t size)
                        (const char *)source->name, stored);
     meter->err = ERR_LIMIT;
     diag_set(&meter->diag,
-             "The query reads more than its limit of %" PRIu64 " bytes%s. Conditions on _offset or "
-             "_timestamp make it shorter; limits.bytes (leat sql --max-bytes) allows more.",
+             "The query reads more than its limit of %" PRIu64
+             " bytes%s. Add conditions on _offset or _timestamp, or raise limits.bytes (leat sql "
+             "--max-bytes).",
              meter->bytes_max, has);
     return false;
 }
 
-/* Waits for the current fetch and does it again where a consumer would: behind damage, and where
- * the log begins now. */
+/* Waits for the current fetch. Like a consumer, it fetches again after damaged records, or from the
+ * new log start offset. */
 static enum err fetch_finish(struct query_reader *reader)
 {
     struct query_reader_fetch *fetch = &reader->fetches[reader->current];
@@ -140,14 +141,13 @@ static enum err fetch_finish(struct query_reader *reader)
     return err ? reader_fail(reader, err) : ERR_OK;
 }
 
-/* Behind a piece that ends with records which are too old, the time index may know a place further
- * on. */
+/* If a read ends with records that are too old, tries to skip ahead with the time index. */
 static enum err skip_old(struct query_reader *reader)
 {
     const struct query_range *range = &reader->options.range;
     int64_t offset, next = reader->next;
     const struct query_batches *batches = &reader->batches;
-    int64_t wanted = INT64_MIN; /* behind the last record that may be young enough */
+    int64_t wanted = INT64_MIN; /* offset after the last record that may be recent enough */
     if (batches->count > 0)
         wanted = batch_last_offset(&batches->list[batches->count - 1].header) + 1;
     reader->empty_count = wanted + QUERY_READER_SKIP_MIN > next ? 0 : reader->empty_count + 1;
@@ -202,7 +202,7 @@ static int64_t backward_from(const struct query_reader *reader)
     return MAX(reader->options.range.low, reader->options.range.high - reader->step);
 }
 
-/* The piece must reach from its beginning to what has been read already. */
+/* Fetches the preceding records. The read must reach up to the records that were already read. */
 static enum err fetch_backward(struct query_reader *reader)
 {
     struct query_range *range = &reader->options.range;
@@ -253,7 +253,7 @@ static bool places_reserve(struct query_reader *reader, size_t count)
     return true;
 }
 
-/* Where each record of the batch begins: they are read from the last to the first. */
+/* Finds the start of each record in the batch, so that the records can be read in reverse. */
 static enum err places_fill(struct query_reader *reader)
 {
     const uint8_t *at = reader->rest.data, *end = at + reader->rest.size;
@@ -271,7 +271,7 @@ static enum err places_fill(struct query_reader *reader)
     return ERR_OK;
 }
 
-/* The newest batch of the range, if another reader has left it: it need not be read again. */
+/* Returns the newest batch of the range if another reader cached it, which saves a fetch. */
 static const struct query_reader_kept *kept_next(const struct query_reader *reader)
 {
     const struct query_reader_kept *kept = reader->options.kept;
@@ -283,7 +283,7 @@ static const struct query_reader_kept *kept_next(const struct query_reader *read
     return is_next ? kept : NULL;
 }
 
-/* True: another reader has unpacked the batch before. */
+/* Takes the batch from the cache. Returns true if another reader had already decompressed it. */
 static bool kept_take(struct query_reader *reader)
 {
     struct query_reader_kept *kept = reader->options.kept;
@@ -308,7 +308,7 @@ static void kept_give(struct query_reader *reader)
     if (!reader->options.is_backward || !kept || !reader->rest.data ||
         reader->rest.data != reader->unpacked.data || reader->unpacked.capacity > KEPT_SIZE_MAX)
         return;
-    /* the reader has passed over batches that are too old */
+    /* With a time limit, the reader may have skipped batches that are too old. */
     int64_t end = reader->options.range.time_min_ms == INT64_MIN ? reader->end : 0;
     query_reader_kept_deinit(kept);
     *kept = (struct query_reader_kept){.unpacked = reader->unpacked,
@@ -327,7 +327,7 @@ void query_reader_kept_deinit(struct query_reader_kept *kept)
     *kept = (struct query_reader_kept){0};
 }
 
-/* Whether the range has all records of the open batch. */
+/* Returns true if all records of the open batch are in the range. */
 static bool batch_is_inside(const struct query_reader *reader)
 {
     const struct query_range *range = &reader->options.range;
@@ -384,7 +384,7 @@ static enum err batch_next(struct query_reader *reader)
     return batch_open(reader, &batches->list[reader->batch++]);
 }
 
-/* The next record of the open batch. ERR_NOT_FOUND: it has no more. */
+/* Takes the next record of the open batch. Returns ERR_NOT_FOUND at its end. */
 static enum err record_take(struct query_reader *reader)
 {
     if (!reader->options.is_backward)
@@ -446,7 +446,7 @@ static void tally_add(struct query_reader_tally *tally, int64_t count, int64_t o
     tally->newest_ms = MAX(tally->newest_ms, newest_ms);
 }
 
-/* Adds what is left of the open batch. Times need not be in order: each record is looked at. */
+/* Counts the rest of the open batch. Timestamps may be out of order, so each record is examined. */
 static enum err tally_rest(struct query_reader *reader, struct query_reader_tally *tally)
 {
     const uint8_t *at = reader->rest.data, *end = at + reader->rest.size;
@@ -475,7 +475,7 @@ enum err query_reader_count(struct query_reader *reader, struct query_reader_tal
     enum err err;
     struct query_reader_tally tally = {.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
     while (!(err = query_reader_next(reader))) {
-        if (!reader->rest.data) { /* the header says all */
+        if (!reader->rest.data) { /* the batch header is sufficient */
             tally_add(&tally, (int64_t)reader->left + 1, reader->header.max_timestamp_ms,
                       reader->header.max_timestamp_ms);
             reader->options.meter->records += reader->left;
@@ -518,7 +518,7 @@ void query_reader_begin(struct query_reader *reader)
     reader->is_ahead = true;
 }
 
-/* When the server has stopped, their memory stays. */
+/* Frees the fetches, unless the server has stopped while one is in flight. */
 static void fetches_close(struct query_reader *reader)
 {
     struct query_reader_fetch *fetches = reader->fetches;

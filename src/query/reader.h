@@ -1,4 +1,4 @@
-// Reads one partition, forwards or backwards, as a consumer of committed records sees it.
+// Reads one partition forwards or backwards, with read_committed isolation.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,9 +7,9 @@
 #include "query/source.h"
 
 enum query_reader_limit {
-    QUERY_READER_PIECE_MIN = 64 << 10, /* of the first read; later ones are larger */
+    QUERY_READER_PIECE_MIN = 64 << 10, /* size of the first read; later reads are larger */
     QUERY_READER_PIECE_MAX = 1 << 20,
-    QUERY_READER_SKIP_MIN = 1000, /* records that are worth it */
+    QUERY_READER_SKIP_MIN = 1000, /* fewest records worth skipping with the time index */
 };
 
 struct query_reader_fetch {
@@ -19,51 +19,51 @@ struct query_reader_fetch {
     int32_t partition;
     int64_t offset;
     size_t size_max;
-    bool is_held; /* the read's chunks */
+    bool is_held; /* the read's chunks must be released */
 };
 
-/* The batch that a reader had last on its way backwards, for the next one that comes to it. */
+/* The last batch that a backward reader decompressed, cached for the next reader that needs it. */
 struct query_reader_kept {
     struct codec_output unpacked;
-    uint32_t *places; /* NULL: there is none */
+    uint32_t *places; /* NULL if the cache is empty */
     size_t place_capacity;
     struct batch_header header;
-    int64_t end; /* no other visible record lies behind its first one and before this offset */
+    int64_t end; /* the batch has all visible records from its first offset up to this offset */
 };
 void query_reader_kept_deinit(struct query_reader_kept *kept);
 
 struct query_reader_options {
-    const struct query_source *source; /* lives longer than the reader */
+    const struct query_source *source; /* must outlive the reader */
     struct query_meter *meter;
     int32_t partition;
     struct query_range range;
     bool is_backward;
-    bool is_counting;               /* the records themselves do not matter, */
-    bool counts_times;              /* but for their times */
-    struct query_reader_kept *kept; /* of this partition; NULL: no */
+    bool is_counting;               /* only count the records; their contents are not needed */
+    bool counts_times;              /* their timestamps are needed too */
+    struct query_reader_kept *kept; /* batch cache of this partition, or NULL */
 };
 
-/* On the query thread alone. */
+/* Used only on the query thread. */
 struct query_reader {
     struct query_reader_options options;
-    struct query_reader_fetch *fetches; /* two: one is read while the other is under way */
+    struct query_reader_fetch *fetches; /* double buffer: one is consumed, the other in flight */
     unsigned current;
-    bool is_ahead; /* the other fetch is under way, for what comes next */
+    bool is_ahead; /* the other fetch is in flight as a prefetch */
     size_t size_max;
-    int64_t next; /* forwards: where the next read begins; backwards: where the last one began */
-    int64_t step; /* backwards: offsets of the next read */
-    unsigned empty_count; /* forwards: pieces in a row whose records are all too old, */
-    unsigned empty_max;   /* and after how many the next place is looked for */
+    int64_t next;         /* forwards: start of the next read; backwards: start of the last read */
+    int64_t step;         /* backwards: number of offsets in the next read */
+    unsigned empty_count; /* forwards: consecutive reads whose records are all too old */
+    unsigned empty_max;   /* value of empty_count that triggers a time index lookup */
     struct query_batches batches;
-    size_t batch; /* of the list: forwards the next one, backwards the number of those left */
+    size_t batch; /* forwards: index of the next batch; backwards: number of batches left */
     struct codec_output unpacked;
-    struct slice rest; /* forwards: of the batch's records */
-    uint32_t *places;  /* backwards: of the batch's records in rest */
+    struct slice rest; /* forwards: unread records of the batch */
+    uint32_t *places;  /* backwards: position of each record in rest */
     size_t place_capacity;
-    size_t left; /* records of the batch, when counting or backwards */
+    size_t left; /* records left in the batch, when counting or reading backwards */
     struct batch_header header;
-    int64_t end; /* backwards: as in query_reader_kept, of the open batch */
-    /* The record without its headers. Slices are valid until the next call. */
+    int64_t end; /* backwards: query_reader_kept.end of the open batch */
+    /* The current record, without its headers. Its slices are valid until the next call. */
     struct record record;
     int64_t offset;
     int64_t timestamp_ms;
@@ -71,17 +71,19 @@ struct query_reader {
 
 NODISCARD enum err query_reader_open(struct query_reader *reader,
                                      const struct query_reader_options *options);
-/* May be called once after that: the first piece is read while others are opened. */
+/* Optionally starts the first fetch after query_reader_open(), so that it overlaps with opening
+ * other readers. Call it at most once. */
 void query_reader_begin(struct query_reader *reader);
 void query_reader_close(struct query_reader *reader);
-/* ERR_NOT_FOUND: the range ends. Other errors: the meter's diag says what happened. */
+/* Advances to the next record. Returns ERR_NOT_FOUND at the end of the range; the meter's diag
+ * describes any other error. */
 NODISCARD enum err query_reader_next(struct query_reader *reader);
 struct query_reader_tally {
     int64_t count;
-    int64_t oldest_ms; /* these two: with counts_times */
+    int64_t oldest_ms; /* both timestamps are valid only with counts_times */
     int64_t newest_ms;
 };
 /* Reads to the range's end and counts the records. */
 NODISCARD enum err query_reader_count(struct query_reader *reader, struct query_reader_tally *out);
-/* The record at hand with its headers. ERR_CORRUPT. */
+/* Parses the current record including its headers. Errors: ERR_CORRUPT. */
 NODISCARD enum err query_reader_record(const struct query_reader *reader, struct record *out);

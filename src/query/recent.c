@@ -1,11 +1,12 @@
-// Reads a topic from its newest records on in slices of time, each larger than the one before.
+// Reads a topic newest-first in time slices, each larger than the previous one.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A slice is what is not older than a time. It is read from the first such record to the end, and
-// the time index leads over what is old in between. Since slices grow, all of them together read
-// little more than the last one. How old a slice may be, the records before the log's end say;
-// where old records were appended later, also those before its newest one, the peak. Where times go
-// far back and forth, a slice reads much more than it should, and the next one is the rest.
+// A slice consists of the records at or after a timestamp. It is read from the first such record to
+// the end of the log, using the time index to skip older records in between. Because slices grow,
+// all of them together read little more than the last one. A slice's lower bound is taken from the
+// records just before the log end. If old records were appended late, the records just before the
+// one with the greatest timestamp (the peak) are used too. If timestamps are far out of order, a
+// slice reads much more than its target, and the next slice then covers all remaining records.
 #include "query/recent.h"
 
 #include <stdlib.h>
@@ -14,17 +15,17 @@
 #include "query/plan.h"
 #include "query/reader.h"
 
-#define WINDOW_FIRST 64 /* records of a partition, unless the query wants fewer or more */
+#define WINDOW_FIRST 64 /* records per partition, unless the query's limit is known */
 #define WINDOW_MAX   10000
-#define WALKED_MAX   10000 /* records that are read backwards to find the time of the last one */
+#define WALKED_MAX   10000 /* largest window that is read backwards to find its oldest timestamp */
 #define WINDOW_GROWS 8
-#define PEAK_MIN     20000 /* records that are read rather than to look for a peak */
-#define DISORDER_MAX 16    /* times the records that a slice should have */
+#define PEAK_MIN     20000 /* reading this many records is cheaper than finding a peak */
+#define DISORDER_MAX 16    /* a slice that reads this multiple of its target is out of order */
 
-/* --- the plan: the statement of a slice ------------------------------------------------------- */
+/* --- planning: the statement for one slice ---------------------------------------------------- */
 
-/* How many records the query wants; 0: all. For max(_timestamp) SQLite asks for the order alone,
- * and takes the first record: such a query uses few columns. */
+/* Returns the number of records that the query needs, or 0 for all. For max(_timestamp), SQLite
+ * requests only the order and takes the first record; such a query uses few columns. */
 static int64_t wanted_of(sqlite3_index_info *info)
 {
     const uint64_t few = 1u << QUERY_COLUMN_TIMESTAMP | 1u << QUERY_COLUMN_PARTITION |
@@ -78,7 +79,7 @@ static const char *operator_of(unsigned char operation)
     }
 }
 
-/* SQLite checks all conditions again: those that are added here make slices smaller. */
+/* Adds a condition to make the slices smaller. SQLite rechecks all conditions. */
 static void add_condition(sqlite3_str *sql, const struct query_topic *topic,
                           sqlite3_index_info *info, int i, int *value_count)
 {
@@ -92,7 +93,7 @@ static void add_condition(sqlite3_str *sql, const struct query_topic *topic,
     const char *type = query_topic_type_of(topic, (size_t)constraint->iColumn);
     int number = 3 + (*value_count)++;
     info->aConstraintUsage[i].argvIndex = *value_count;
-    /* the type of an expression may change how it compares with a text; a parameter has none */
+    /* An expression's affinity can change how it compares with a string; a parameter has none. */
     if (sqlite3_vtab_rhs_value(info, i, &value) == SQLITE_OK || type[0] == 'I' || type[0] == 'N')
         sqlite3_str_appendf(sql, " AND \"%w\" %s ?%d", name, sign, number);
     else
@@ -123,7 +124,7 @@ int query_recent_choose(const struct query_topic *topic, sqlite3_index_info *inf
                         topic->table);
     for (int i = 0; i < info->nConstraint; i++)
         add_condition(sql, topic, info, i, &value_count);
-    for (int i = 0; i < info->nOrderBy; i++) { /* "+": the topic is not asked for this order */
+    for (int i = 0; i < info->nOrderBy; i++) { /* "+" keeps this order from being pushed down */
         int column = info->aOrderBy[i].iColumn;
         sqlite3_str_appendf(sql, "%s+\"%w\"%s", i ? ", " : " ORDER BY ",
                             column < 0 ? "rowid" : query_topic_name_of(topic, (size_t)column),
@@ -140,8 +141,8 @@ int query_recent_choose(const struct query_topic *topic, sqlite3_index_info *inf
 
 /* --- slices ----------------------------------------------------------------------------------- */
 
-/* The time of the record that lies a window before end. False: there is none, or an error of the
- * meter. */
+/* Finds the timestamp of the record one window before end. Returns false if that record does not
+ * exist, or on an error in the meter. */
 static bool time_at(const struct query_recent *recent, uint32_t partition, int64_t end,
                     int64_t *out)
 {
@@ -151,7 +152,7 @@ static bool time_at(const struct query_recent *recent, uint32_t partition, int64
         .meter = topic->engine->meter,
         .partition = (int32_t)partition,
         .range = {end - recent->window, end, INT64_MIN},
-        .is_backward = recent->window <= WALKED_MAX, /* what is opened for that stays open */
+        .is_backward = recent->window <= WALKED_MAX, /* the batch opened for this stays cached */
         .kept = query_topic_kept(topic, partition),
     };
     struct query_reader reader;
@@ -180,7 +181,7 @@ static int64_t oldest_of(const struct query_recent *recent)
     return oldest;
 }
 
-/* Where a slice from that time on would be read from far before the end. */
+/* Finds the peak of each partition in which a slice from oldest would start far before the end. */
 static void peaks_find(struct query_recent *recent, int64_t oldest)
 {
     const struct query_source *source = &recent->topic->source;
@@ -196,7 +197,7 @@ static void peaks_find(struct query_recent *recent, int64_t oldest)
     recent->has_peaks = true;
 }
 
-/* The oldest time of the next slice. */
+/* Returns the lower time bound of the next slice. */
 static int64_t oldest_find(struct query_recent *recent)
 {
     while (!recent->is_last) {
@@ -209,7 +210,7 @@ static int64_t oldest_find(struct query_recent *recent)
             recent->is_last = oldest == INT64_MIN;
             return oldest;
         }
-        recent->window *= WINDOW_GROWS; /* earlier slices had all of these */
+        recent->window *= WINDOW_GROWS; /* earlier slices already covered this window */
     }
     return INT64_MIN;
 }
@@ -261,7 +262,7 @@ static int prepare(struct query_recent *recent, const char *text, int count, sql
     char *sql;
     uint64_t columns = strtoull(text, &sql, 16);
     recent->window = strtoll(sql, &sql, 10);
-    int place = 1; /* behind the row id */
+    int place = 1; /* column 0 is the row id */
     for (size_t i = 0; i < query_topic_column_count(recent->topic); i++)
         recent->places[i] = is_used(columns, i) ? place++ : -1;
     engine->is_trusted = true;

@@ -1,11 +1,11 @@
-// Reads records as quickly as queries need them.
+// A fast record parser for queries, which skips record headers.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/varint.h"
 #include "record/batch.h"
 
-/* Most numbers of a record have one or two bytes. */
+/* Reads a varint, with a fast path for the common sizes of one and two bytes. */
 static inline bool query_skim_number(const uint8_t **at, const uint8_t *end, int64_t *out)
 {
     const uint8_t *data = *at;
@@ -35,7 +35,7 @@ static inline bool query_skim_bytes(const uint8_t **at, const uint8_t *end, stru
     return true;
 }
 
-/* As record_next(), without the headers: few queries ask for them. */
+/* Like record_next(), but does not parse the headers, which few queries use. */
 static inline enum err query_skim_record(struct slice *rest, struct record *out)
 {
     const uint8_t *at = rest->data, *end = rest->data + rest->size;

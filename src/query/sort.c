@@ -1,4 +1,4 @@
-// Passes the files of sorts on to SQLite's own, and counts what they take.
+// A SQLite VFS that delegates temporary files to the default VFS and limits their total size.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/sort.h"
 
@@ -11,7 +11,7 @@
 #define NAME_SIZE_MAX 32
 #define ASK_SIZE      ((uint64_t)16 << 20)
 
-/* A file, with SQLite's own behind it. */
+/* A temporary file, followed in memory by the default VFS's file. */
 struct sort_file {
     sqlite3_file face;
     struct query_sort *sort;
@@ -44,7 +44,7 @@ static int file_read(sqlite3_file *face, void *data, int size, sqlite3_int64 off
     return inner->pMethods->xRead(inner, data, size, offset);
 }
 
-/* The largest that all files together may be now. */
+/* Returns the current limit for the total size of all files. */
 static uint64_t size_max(const struct query_sort *sort)
 {
     struct os_space space;
@@ -62,7 +62,7 @@ static int file_write(sqlite3_file *face, const void *data, int size, sqlite3_in
     if (end > file->size) {
         uint64_t more = end - file->size;
         uint64_t all = atomic_fetch_add(&file->sort->size, more) + more;
-        /* the disk is asked now and then */
+        /* Check the free disk space periodically. */
         if (all / ASK_SIZE != (all - more) / ASK_SIZE || file->size == 0)
             atomic_store(&file->sort->size_max, size_max(file->sort));
         if (all > atomic_load(&file->sort->size_max)) {
@@ -85,7 +85,7 @@ static int file_truncate(sqlite3_file *face, sqlite3_int64 size)
 
 static int file_sync(sqlite3_file *face, int flags)
 {
-    return SQLITE_OK; /* nobody needs it after a crash */
+    return SQLITE_OK; /* the file is not needed after a crash */
 }
 
 static int file_size(sqlite3_file *face, sqlite3_int64 *out)
@@ -96,7 +96,7 @@ static int file_size(sqlite3_file *face, sqlite3_int64 *out)
 
 static int file_lock(sqlite3_file *face, int level)
 {
-    return SQLITE_OK; /* it has one reader */
+    return SQLITE_OK; /* only one connection uses the file */
 }
 
 static int file_is_reserved(sqlite3_file *face, int *out)
@@ -136,9 +136,9 @@ static const sqlite3_io_methods file_methods = {
     .xDeviceCharacteristics = file_traits,
 };
 
-/* --- the folder ------------------------------------------------------------------------------- */
+/* --- the directory ---------------------------------------------------------------------------- */
 
-/* SQLite reads parameters behind the path: two more NUL bytes say that there are none. */
+/* SQLite expects URI parameters after the path; two extra NUL bytes mark an empty list. */
 static char *path_new(struct query_sort *sort)
 {
     size_t size = strlen(sort->folder) + NAME_SIZE_MAX;
@@ -155,12 +155,12 @@ static int sort_file_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *face
     struct query_sort *sort = vfs->pAppData;
     struct sort_file *file = file_of(face);
     *file = (struct sort_file){.sort = sort};
-    if (name || !sort->folder) /* queries have no other files */
+    if (name || !sort->folder) /* queries use only temporary files */
         return SQLITE_CANTOPEN;
     file->path = path_new(sort);
     if (!file->path)
         return SQLITE_NOMEM;
-    /* its name goes at once, the file when it is closed */
+    /* SQLite unlinks the file immediately; its space is freed when it is closed. */
     int result = sort->base->xOpen(sort->base, file->path, &file->inner, flags, out_flags);
     if (result)
         free(file->path);

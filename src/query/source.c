@@ -1,4 +1,4 @@
-// Finds a topic for a query, asks the guard, and notes where its partitions begin and end.
+// Finds a topic for a query, authorizes the caller, and records each partition's offset range.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/source.h"
 
@@ -13,11 +13,12 @@ struct source_open {
     struct query_source *source;
     struct slice name;
     enum query_source_fault fault;
-    uint8_t missing[BROKER_GUARD_SUBJECT_SIZE]; /* the subject that forbids it; empty: an ACL */
+    /* subject that the caller lacks; empty if an ACL denied access */
+    uint8_t missing[BROKER_GUARD_SUBJECT_SIZE];
     size_t missing_size;
     bool is_going_on;
     struct broker_looks looks;
-    struct diag why; /* with QUERY_SOURCE_FAILED */
+    struct diag why; /* set with QUERY_SOURCE_FAILED */
 };
 
 static bool may_read(const struct core *core, const struct query_source *source, struct slice name)
@@ -41,7 +42,7 @@ static bool differs_in_case(struct slice a, struct slice b)
     return a.size == b.size && strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0;
 }
 
-/* SQL does not know capital letters, topics do. */
+/* SQL names are case-insensitive, but topic names are not. */
 static const struct broker_topic *find(struct core *core, const struct query_source *source,
                                        struct slice name)
 {
@@ -59,7 +60,7 @@ static const struct broker_topic *find(struct core *core, const struct query_sou
     return found;
 }
 
-/* --- the ends of partitions ------------------------------------------------------------------- */
+/* --- partition offsets ------------------------------------------------------------------------ */
 
 void query_source_look(const struct query_source *source, int32_t partition,
                        struct broker_look *look)
@@ -71,7 +72,7 @@ void query_source_look(const struct query_source *source, int32_t partition,
                                  .is_cancelled = source->is_cancelled};
 }
 
-/* False: no memory. */
+/* Returns false if out of memory. */
 static bool looks_make(const struct query_source *source, struct broker_looks *looks)
 {
     looks->count = source->topic->partition_count;
@@ -128,7 +129,7 @@ static void forbid(const struct core *core, struct source_open *open, struct sli
         memcpy(open->missing, subject.data, open->missing_size);
 }
 
-/* The topic, unless open->fault says why not. */
+/* Finds and authorizes the topic. Records a failure in open. */
 static const struct broker_topic *look_up(struct core *core, struct source_open *open)
 {
     const struct query_source *source = open->source;
@@ -144,7 +145,7 @@ static const struct broker_topic *look_up(struct core *core, struct source_open 
         forbid(core, open, topic ? topic->name : name);
     } else if (!topic && !broker_cluster_is_known(core)) {
         fail(open, ERR_LOADING);
-        diag_set(&open->why, "This node does not know the topics of its cluster yet.");
+        diag_set(&open->why, "This node has not loaded the topics of its cluster yet.");
     } else if (!topic) {
         open->fault = QUERY_SOURCE_UNKNOWN;
     }
@@ -200,7 +201,7 @@ static enum query_source_fault ask(struct query_source *source, struct slice nam
     if (fault == QUERY_SOURCE_FORBIDDEN)
         diag_set(diag, "%.*s may not read the topic %.*s%s%.*s.", (int)user.size,
                  (const char *)user.data, (int)name.size, (const char *)name.data,
-                 open->missing_size > 0 ? ": that needs the permission to subscribe to " : "",
+                 open->missing_size > 0 ? ": that requires permission to subscribe to " : "",
                  (int)open->missing_size, (const char *)open->missing);
     free(open);
     return fault;

@@ -1,4 +1,4 @@
-// A topic as a query sees it: who reads, and from where to where.
+// A topic as a query sees it: the caller, and the offset range of each partition.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,15 +8,15 @@
 
 struct query_span {
     int64_t low;
-    int64_t high; /* behind the last committed record */
+    int64_t high; /* offset after the last committed record */
 };
 
 struct query_source {
     struct query_desk *desk;
     const struct broker_caller *caller;
-    const _Atomic bool *is_cancelled; /* of the query */
-    const struct broker_topic *topic; /* one reference */
-    struct query_span *spans;         /* of each partition, when the source was opened */
+    const _Atomic bool *is_cancelled; /* the query's cancellation flag */
+    const struct broker_topic *topic; /* holds a reference */
+    struct query_span *spans; /* offset range of each partition when the source was opened */
     uint8_t name[BROKER_TOPIC_NAME_SIZE_MAX];
     size_t name_size;
 };
@@ -25,24 +25,26 @@ enum query_source_fault {
     QUERY_SOURCE_OK,
     QUERY_SOURCE_UNKNOWN,
     QUERY_SOURCE_FORBIDDEN,
-    QUERY_SOURCE_FAILED, /* diag says why */
+    QUERY_SOURCE_FAILED, /* diag has the reason */
 };
 
-/* On the query thread. A name that differs in case alone is taken if it is the only one. */
+/* Opens a topic; runs on the query thread. A name that differs only in case matches if it is
+ * unambiguous. */
 enum query_source_fault query_source_open(struct query_source *source, struct slice name,
                                           struct diag *diag);
-/* The spans begin where they ended, and end at the newest committed record. */
+/* Advances each span to start at its previous end and to end at the newest committed record. */
 NODISCARD enum err query_source_go_on(struct query_source *source, struct diag *diag);
 void query_source_close(struct query_source *source);
-/* What the caller calls the topic. */
+/* Returns the topic's name as the caller sees it. */
 struct slice query_source_name(const struct query_source *source);
-/* Bytes of all partitions, as they are stored. 0: not known. */
+/* Returns the stored size of all partitions in bytes, or 0 if it is unknown. */
 uint64_t query_source_size(const struct query_source *source);
-/* The nearest topic that the caller may read, for a person who mistyped a name. False: none. */
+/* Suggests the most similar topic that the caller may read, for a mistyped name. Returns false if
+ * no name is similar. */
 bool query_source_suggest(const struct query_source *source, struct slice name, char *out,
                           size_t out_size);
 /* --- On core 0 --- */
 bool query_source_is_allowed(const struct core *core, const struct query_source *source);
-/* Prepares a look at a partition, which is patient. */
+/* Initializes a read_committed request for a partition, with retries if its leader is down. */
 void query_source_look(const struct query_source *source, int32_t partition,
                        struct broker_look *look);

@@ -1,4 +1,4 @@
-// Finds the names of tables in a query: behind FROM, JOIN and the commas between them.
+// Finds table names in a query: after FROM, JOIN and the commas of a table list.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/spelling.h"
 
@@ -6,19 +6,19 @@
 #include <string.h>
 #include <strings.h>
 
-#define DEPTH_MAX 64 /* of parentheses; what lies deeper keeps its names */
+#define DEPTH_MAX 64 /* nesting of parentheses; deeper names are not renamed */
 
 struct token {
-    char *start; /* of a name without its quotes */
+    char *start; /* for a quoted name, after the opening quote */
     size_t size;
-    char kind; /* 'n': a name or word, 's': a text, else the character; 0: the end */
+    char kind; /* 'n': name or keyword; 's': string; 0: end; otherwise the character */
     bool is_quoted;
 };
 
 struct scan {
     char *at;
     size_t depth;
-    bool is_list[DEPTH_MAX]; /* between FROM and what follows the tables */
+    bool is_list[DEPTH_MAX]; /* inside the table list of a FROM clause */
 };
 
 static char *skip_blanks(char *at)
@@ -73,7 +73,8 @@ static bool is_word(const struct token *token, const char *const *words)
     return false;
 }
 
-/* The next name of a table or, with qualifiers, the one before a column. False: no more. */
+/* Finds the next table name; with has_qualifiers, also one that qualifies a column. Returns false
+ * at the end. */
 static bool table_next(struct scan *scan, struct token *before, bool has_qualifiers,
                        struct token *out)
 {
@@ -102,7 +103,7 @@ static bool table_next(struct scan *scan, struct token *before, bool has_qualifi
     }
 }
 
-/* Another spelling gets its byte, wherever it stands for the table. */
+/* Replaces the first byte of spelling wherever it is used as a table name. */
 static void rename_all(char *sql, const char *spelling, size_t size, char first)
 {
     struct scan scan = {.at = sql};
@@ -139,7 +140,7 @@ void query_spelling_visit(char *sql, query_spelling_fn visit, void *arg)
     static const char *const before_others[] = {"AS", "FROM", "JOIN", NULL};
     struct scan scan = {.at = sql};
     struct token token, last = {0};
-    struct slice left = SLICE_NULL; /* the name before */
+    struct slice left = SLICE_NULL; /* the previous name */
     bool is_left_key = false, compares = false;
     for (; (token = token_next(&scan)).kind; last = token) {
         bool is_comparison = strchr("=<>!", token.kind) || is_word(&token, comparisons);
@@ -161,13 +162,14 @@ void query_spelling_visit(char *sql, query_spelling_fn visit, void *arg)
 
 struct slice query_spelling_column(char *sql, const char *message)
 {
-    const char *advice = strstr(message, "\" - should this be"); /* from newer versions */
+    /* added by newer SQLite versions */
+    const char *advice = strstr(message, "\" - should this be");
     if (advice && advice > message && message[0] == '"')
         return slice_make(message + 1, (size_t)(advice - message - 1));
     struct scan scan = {.at = sql};
     struct slice whole = slice_text(message);
     size_t size = 0;
-    /* A name in quotes may contain points: take the longest name that ends the message. */
+    /* A quoted name may contain dots, so take the longest name that ends the message. */
     for (struct token token; (token = token_next(&scan)).kind;) {
         if (token.kind != 'n' || token.size <= size || token.size > whole.size)
             continue;

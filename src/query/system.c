@@ -1,4 +1,4 @@
-// A virtual table for each struct query_table: core 0 fills its rows when a query reads it first.
+// A virtual table for each struct query_table. Core 0 fills it when a query first reads it.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/system.h"
 
@@ -23,12 +23,12 @@ struct query_rows {
     const struct query_table *table;
     const struct broker_caller *caller;
     struct arena arena;
-    struct value *values; /* row after row */
+    struct value *values; /* in row-major order */
     size_t count;
-    size_t width; /* values of a row */
+    size_t width; /* values per row */
     bool failed;
-    struct slice note;  /* why rows are missing; null: none are known to be */
-    query_look_fn look; /* NULL: a query waits for the errand */
+    struct slice note;  /* reason why rows are missing, or null */
+    query_look_fn look; /* NULL if a query is waiting for the core call */
     void *look_arg;
 };
 
@@ -175,7 +175,7 @@ struct system_table {
     sqlite3_vtab base;
     struct query_engine *engine;
     const struct query_table *table;
-    struct query_rows *rows; /* NULL: not asked for yet */
+    struct query_rows *rows; /* NULL until first read */
 };
 
 struct system_cursor {
@@ -207,7 +207,7 @@ static int table_connect(sqlite3 *db, void *arg, int count, const char *const *w
     return result;
 }
 
-/* If xCreate were xConnect, the name of the module would be a table, too. */
+/* If xCreate equalled xConnect, the module would also be an eponymous table. */
 static int table_create(sqlite3 *db, void *arg, int count, const char *const *words,
                         sqlite3_vtab **out, char **message)
 {
@@ -230,7 +230,7 @@ static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
     return SQLITE_OK;
 }
 
-/* All of a query's looks at the table show the same moment. */
+/* Fills the table once, so that all scans in a query see the same snapshot. */
 static int table_fill(struct system_table *table)
 {
     struct query_rows *rows = calloc(1, sizeof(*rows));

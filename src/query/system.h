@@ -1,4 +1,4 @@
-// What the server knows as tables of SQLite: the schema sys.
+// The SQLite module for the system tables, in the schema sys.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

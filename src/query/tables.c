@@ -1,4 +1,4 @@
-// Goes through topics and partitions, and adds a row for each that the caller may describe.
+// Iterates over topics and partitions, and adds a row for each that the caller may describe.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/tables.h"
 
@@ -19,20 +19,20 @@ static bool may_describe(const struct core *core, const struct query_rows *rows,
 
 /* --- topics and partitions -------------------------------------------------------------------- */
 
-/* Partitions are asked about in steps: all of a step at once. */
+/* Iteration state. Partitions are queried in batches, all of one batch concurrently. */
 struct walk {
     struct core *core;
     struct query_rows *rows;
-    bool has_partitions;                      /* a row for each */
-    uint8_t name[BROKER_TOPIC_NAME_SIZE_MAX]; /* of the topic that is next, */
+    bool has_partitions;                      /* one row per partition, not per topic */
+    uint8_t name[BROKER_TOPIC_NAME_SIZE_MAX]; /* current topic */
     size_t name_size;
-    uint32_t partition; /* and its partition; 0: the topic behind that one */
+    uint32_t partition; /* next partition of that topic; 0: continue with the next topic */
     struct broker_looks looks;
-    int64_t records; /* of the topic so far */
+    int64_t records; /* running totals of the current topic */
     int64_t size;
     int64_t written;
-    bool has_unsized; /* other nodes do not say how large their partitions of it are, */
-    bool has_unknown; /* or how many records these have */
+    bool has_unsized; /* the size of a partition on another node is unknown */
+    bool has_unknown; /* the record count of a partition on another node is unknown */
 };
 
 static void add_number(struct query_rows *rows, int64_t number, bool is_unknown)
@@ -127,7 +127,7 @@ static void step_is_done(struct broker_looks *looks)
     walk_step(walk);
 }
 
-/* The topic whose partitions are next; NULL: no more. */
+/* Returns the topic of the next partition, or NULL at the end. */
 static const struct broker_topic *walk_topic(struct walk *walk)
 {
     struct slice name = walk->name_size > 0 ? slice_make(walk->name, walk->name_size) : SLICE_NULL;

@@ -1,4 +1,4 @@
-// Watches the partitions of a query's topics, and runs the query again over what is new.
+// Watches the partitions of a query's topics, and reruns the query on new records.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/tail.h"
 
@@ -8,28 +8,28 @@
 #include "query/lookup.h"
 #include "query/topic.h"
 
-#define FAR_NS UINT64_C(200000000) /* so often other nodes are asked for the ends of theirs */
+#define FAR_NS UINT64_C(200000000) /* interval for polling the end offsets on other nodes */
 
 struct tail_watch {
     struct broker_watch watch;
     struct query_tail *tail;
 };
 
-/* While a query rests; core 0's. */
+/* State of a suspended query; owned by core 0. */
 struct query_tail {
     struct core_message message;
     struct query_call *call;
-    struct tail_watch *watches; /* of partitions that this node leads */
+    struct tail_watch *watches; /* for the partitions that this node leads */
     size_t count;
     size_t armed;
-    struct broker_looks far; /* the others, */
-    int64_t *far_highs;      /* and where they ended */
+    struct broker_looks far; /* for the partitions that other nodes lead */
+    int64_t *far_highs;      /* their end offsets in the last round */
     struct core_timer far_timer;
-    bool is_asking; /* where they end now */
+    bool is_asking; /* a poll of their end offsets is in flight */
     _Atomic bool is_waking;
 };
 
-/* --- the text --------------------------------------------------------------------------------- */
+/* --- parsing ---------------------------------------------------------------------------------- */
 
 static void drop_blanks(struct slice *text)
 {
@@ -61,9 +61,9 @@ bool query_tail_take(struct slice *sql)
     return true;
 }
 
-/* --- what may go on for ever ------------------------------------------------------------------ */
+/* --- validation ------------------------------------------------------------------------------- */
 
-/* SQLite's program tells what a query needs. */
+/* Inspects SQLite's bytecode. Returns true if the query needs all records at once. */
 static bool needs_all(struct query_call *call)
 {
     static const char *const steps[] = {"AggStep", "AggStep1", "SorterOpen", "DecrJumpZero"};
@@ -75,7 +75,7 @@ static bool needs_all(struct query_call *call)
     if (text && sqlite3_prepare_v2(call->engine.db, text, -1, &program, NULL) == SQLITE_OK)
         while (!is_found && sqlite3_step(program) == SQLITE_ROW) {
             const char *plan = (const char *)sqlite3_column_text(program, 5);
-            is_found = plan && strstr(plan, " SELECT "); /* query/recent.h sorts */
+            is_found = plan && strstr(plan, " SELECT "); /* a plan of query/recent.h, which sorts */
             for (size_t i = 0; i < COUNT_OF(steps); i++)
                 is_found |= strcmp((const char *)sqlite3_column_text(program, 1), steps[i]) == 0;
         }
@@ -97,16 +97,15 @@ enum err query_tail_begin(struct query_call *call)
     if (!call->engine.topics)
         return refuse(call, "EMIT CHANGES needs a topic.");
     if (needs_all(call))
-        return refuse(call,
-                      "EMIT CHANGES passes records on as they come: without aggregates, GROUP "
-                      "BY, ORDER BY and LIMIT.");
+        return refuse(call, "EMIT CHANGES streams records as they arrive: it does not support "
+                            "aggregates, GROUP BY, ORDER BY or LIMIT.");
     for (struct query_topic *topic = call->engine.topics; topic; topic = topic->next)
         for (uint32_t i = 0; i < topic->source.topic->partition_count; i++)
             topic->source.spans[i].low = topic->source.spans[i].high;
     return ERR_OK;
 }
 
-/* --- resting, on core 0 ----------------------------------------------------------------------- */
+/* --- waiting, on core 0 ----------------------------------------------------------------------- */
 
 static void tail_free(struct query_tail *tail)
 {
@@ -118,7 +117,7 @@ static void tail_free(struct query_tail *tail)
     free(tail);
 }
 
-/* Once nothing is under way any more. */
+/* Requeues a woken query once no watch or poll is in flight. */
 static void tail_end(struct query_tail *tail)
 {
     struct query_call *call = tail->call;
@@ -129,7 +128,7 @@ static void tail_end(struct query_tail *tail)
     os_queue_push(call->todo, &call->work);
 }
 
-/* tail_end() follows. */
+/* The caller must call tail_end() afterwards. */
 static void tail_wake(struct query_tail *tail)
 {
     struct core *core = tail->call->desk->core;
@@ -149,7 +148,7 @@ static void watch_done(struct broker_call *done)
     tail_end(tail);
 }
 
-/* While its leader is away, nothing comes of a partition. */
+/* A partition whose leader is unavailable counts as having no new records. */
 static void far_told(struct broker_looks *looks)
 {
     struct query_tail *tail = CONTAINER_OF(looks, struct query_tail, far);

@@ -1,17 +1,17 @@
-// Queries that go on with each new record: EMIT CHANGES.
+// Continuous queries (EMIT CHANGES), which keep running as records arrive.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "query/call.h"
 
-/* Takes "EMIT CHANGES" off the end of a query. False: it was not there. */
+/* Strips "EMIT CHANGES" from the end of a query. Returns false if it is absent. */
 bool query_tail_take(struct slice *sql);
-/* On the query's thread, behind query_engine_prepare: refuses what needs all records at once, and
- * starts behind the newest record. The meter's err and diag say what is wrong. */
+/* Rejects a query that needs all records at once, and positions it after the newest record. Call it
+ * on the query thread after query_engine_prepare(). On an error, sets the meter's err and diag. */
 NODISCARD enum err query_tail_begin(struct query_call *call);
-/* The query goes back to its thread's queue when there are new records, or when it is cancelled. */
+/* Suspends the query. It is queued again on its thread when records arrive or it is cancelled. */
 void query_tail_rest(struct query_call *call);
-/* The next round: from where the last one ended to the newest committed record. */
+/* Starts the next round, from the end of the last one to the newest committed record. */
 NODISCARD enum err query_tail_go_on(struct query_call *call);
-/* On core 0: a query that rests goes back at once. */
+/* Resumes a suspended query immediately. Runs on core 0. */
 void query_tail_wake(struct query_call *call);

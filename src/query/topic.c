@@ -1,4 +1,4 @@
-// A virtual table for each topic: columns of the record, and fields of its JSON value.
+// A virtual table for each topic: the record's built-in columns and the fields of its JSON value.
 // SPDX-License-Identifier: Apache-2.0
 #include "query/topic.h"
 
@@ -9,9 +9,9 @@
 #include "query/lookup.h"
 #include "query/recent.h"
 
-#define SAMPLE_RECORDS     100 /* of a partition */
+#define SAMPLE_RECORDS     100 /* per partition */
 #define SAMPLE_PARTITIONS  8
-#define SEARCH_RECORDS_MAX 100000 /* of a topic that is searched for a field before the query */
+#define SEARCH_RECORDS_MAX 100000 /* largest topic that is searched for a missing field */
 #define SEARCH_BYTES_MAX   ((uint64_t)32 << 20)
 
 static const char *const columns[][2] = {
@@ -72,7 +72,8 @@ struct query_reader_kept *query_topic_kept(struct query_topic *topic, uint32_t p
 
 /* The newest records of a partition. */
 struct sample {
-    struct query_meter meter; /* what cannot be read is reported when it is asked for */
+    /* separate, so that a read error is reported only if the query reads that record */
+    struct query_meter meter;
     struct query_reader reader;
 };
 
@@ -109,7 +110,7 @@ static void sample_learn(struct query_topic *topic, struct sample *sample)
     query_reader_close(&sample->reader);
 }
 
-/* Finds the fields; all partitions are read at once. */
+/* Discovers the fields. The sampled partitions are read concurrently. */
 static void learn(struct query_topic *topic)
 {
     struct sample samples[SAMPLE_PARTITIONS];
@@ -250,17 +251,17 @@ static int declare(sqlite3 *db, struct query_topic *topic)
     return result;
 }
 
-/* A field named like a column of all topics would hide it. */
+/* Drops fields that have the name of a built-in column, which they would hide. */
 static void drop_fields(struct query_fields *fields)
 {
-    size_t kept = 0;
+    size_t count = 0;
     for (size_t i = 0; i < fields->count; i++) {
         if (query_topic_is_column(slice_text(fields->list[i].name)))
             free(fields->list[i].name);
         else
-            fields->list[kept++] = fields->list[i];
+            fields->list[count++] = fields->list[i];
     }
-    fields->count = kept;
+    fields->count = count;
 }
 
 static int table_connect(sqlite3 *db, void *arg, int count, const char *const *words,
@@ -285,7 +286,7 @@ static int table_connect(sqlite3 *db, void *arg, int count, const char *const *w
     return result;
 }
 
-/* If xCreate were xConnect, the name of the module would be a table, too. */
+/* If xCreate equalled xConnect, the module would also be an eponymous table. */
 static int table_create(sqlite3 *db, void *arg, int count, const char *const *words,
                         sqlite3_vtab **out, char **message)
 {
@@ -298,7 +299,8 @@ static int table_disconnect(sqlite3_vtab *base)
     return SQLITE_OK;
 }
 
-/* '2026-12-24' is greater than all numbers: the answer would be empty, or everything. */
+/* A string such as '2026-12-24' sorts after all numbers, so the condition would match all records
+ * or none. */
 static bool is_text_time(sqlite3_value *value)
 {
     return sqlite3_value_numeric_type(value) == SQLITE_TEXT;
@@ -308,7 +310,7 @@ static int refuse_text_time(const struct query_topic *topic)
 {
     struct query_meter *meter = topic->engine->meter;
     meter->err = ERR_INVALID;
-    diag_set(&meter->diag, "_timestamp is a number, not a text. " QUERY_ADVICE_TIME);
+    diag_set(&meter->diag, "_timestamp is a number, not a string. " QUERY_ADVICE_TIME);
     return SQLITE_ERROR;
 }
 
@@ -352,7 +354,7 @@ static struct query_cursor *cursor_of(sqlite3_vtab_cursor *base)
     return &CONTAINER_OF(base, struct topic_cursor, base)->cursor;
 }
 
-/* The engine finds the words in the meter. */
+/* Maps an error to a SQLite result code. The engine takes the message from the meter. */
 static int result_of(enum err err)
 {
     switch (err) {

@@ -1,4 +1,4 @@
-// Topics as tables of SQLite.
+// Topics as SQLite virtual tables.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,38 +7,39 @@
 #include "query/fields.h"
 #include "query/reader.h"
 
-#define QUERY_TOPIC_KEPT 8 /* partitions */
+#define QUERY_TOPIC_KEPT 8 /* number of partitions with a batch cache */
 
 enum query_topic_search { QUERY_TOPIC_ABSENT, QUERY_TOPIC_FOUND, QUERY_TOPIC_UNKNOWN };
 
-/* Lives as long as the engine. */
+/* A topic that a query uses; it lives as long as the engine. */
 struct query_topic {
     struct query_topic *next;
     struct query_engine *engine;
     struct query_source source;
     struct query_decode decode;
     struct query_fields fields;
-    char *table;                    /* its name in the database */
-    struct query_lookup *lookups;   /* query/lookup.h */
-    int64_t record_count;           /* about */
-    bool is_recent;                 /* query/recent.h reads it, in any order */
-    bool is_changed;                /* it has fields that its table lacks */
+    char *table;                    /* table name in the database */
+    struct query_lookup *lookups;   /* see query/lookup.h */
+    int64_t record_count;           /* estimate */
+    bool is_recent;                 /* query/recent.h is reading it, so any order will do */
+    bool is_changed;                /* fields were added since the table was created */
     enum query_topic_search search; /* the result for the last missing field */
     struct query_reader_kept kept[QUERY_TOPIC_KEPT];
 };
 
-/* Finds the topic, and its fields in a sample of its newest records. */
+/* Opens the topic and discovers its fields in a sample of its newest records. */
 enum query_source_fault query_topic_open(struct query_engine *engine, struct slice name,
                                          const char *table, struct query_topic **out);
 void query_topic_close(struct query_topic *topic);
-/* Looks for a record that has the field. UNKNOWN: the topic is too large, or cannot be read. */
+/* Searches for a record that has the field. Returns QUERY_TOPIC_UNKNOWN if the topic is too large
+ * or cannot be read. */
 enum query_topic_search query_topic_search(struct query_topic *topic, struct slice name);
-/* For readers of that partition. NULL: none. */
+/* Returns the batch cache for readers of the partition, or NULL if it has no cache. */
 struct query_reader_kept *query_topic_kept(struct query_topic *topic, uint32_t partition);
-/* The name of a column that every topic has; NULL: no more. */
+/* Returns the name of a built-in column, or NULL if index is past the last one. */
 const char *query_topic_column(size_t index);
 bool query_topic_is_column(struct slice name);
-/* All columns of a topic, with its fields. */
+/* These cover all columns of a topic, including its fields. */
 size_t query_topic_column_count(const struct query_topic *topic);
 const char *query_topic_name_of(const struct query_topic *topic, size_t column);
 const char *query_topic_type_of(const struct query_topic *topic, size_t column);
