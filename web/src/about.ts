@@ -1,4 +1,4 @@
-// What the server says of itself: where clients connect, and whether the console may change anything.
+// Server information: the client ports, and whether the console is read-only.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
 import { get } from './api'
@@ -8,13 +8,13 @@ type About = {
   kafka_port: number
   nats_port: number
   user: string | null
-  /** Of the subjects that topics have; empty: they have none. */
+  /** Subject prefix of topics; empty if topics are not exposed as subjects. */
   prefix: string
-  /** Of a cluster */
+  /** Whether the server is a member of a cluster. */
   member: boolean
-  /** whose topics are here, too. */
+  /** Whether the cluster's topics are available on this node. */
   cluster: boolean
-  /** Whether rights are checked by ACLs. */
+  /** Whether ACLs are enforced. */
   acls: boolean
   read_only: boolean
 }
@@ -33,7 +33,7 @@ export const about = signal<About>({
 export const kafkaAddress = () => `${location.hostname}:${about.value.kafka_port}`
 export const natsAddress = () => `${location.hostname}:${about.value.nats_port}`
 
-/** The subject that every topic has. */
+/** Returns the topic's built-in subject. */
 export const ownSubject = (topic: string) =>
   about.value.prefix && `${about.value.prefix}.${topic.replaceAll('.', '%2E')}`
 

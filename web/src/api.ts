@@ -1,13 +1,13 @@
-// What the pages ask of the server: SQL, whose rows come one by one, and single texts.
+// The client for the server's HTTP API: streamed SQL queries and simple requests.
 // SPDX-License-Identifier: Apache-2.0
 import { parse } from './exact'
 
-/** Bytes that are no text come as {base64}. */
+/** Binary values arrive as {base64}. */
 export type Bytes = { base64: string }
 export type Value = string | number | bigint | null | Bytes
 export type Row = Record<string, Value>
 export type Column = { name: string; type: string }
-/** note: why rows or values may be missing. */
+/** Query statistics. note explains why rows or values may be missing. */
 export type End = {
   rows: number
   records: number
@@ -17,7 +17,7 @@ export type End = {
 }
 export type Result = { columns: Column[]; rows: Row[]; end: End | null }
 
-/** Words for people; offset is the place in the query. */
+/** An error with a user-facing message; offset is its position in the query. */
 export class Fault extends Error {
   constructor(
     message: string,
@@ -35,7 +35,7 @@ async function fault(response: Response): Promise<Fault> {
     return new Fault(error.message, response.status, error.offset)
   } catch {
     return new Fault(
-      text.trim() || `The server answered with status ${response.status}.`,
+      text.trim() || `The server responded with status ${response.status}.`,
       response.status,
     )
   }
@@ -47,7 +47,7 @@ async function ask(path: string, options: RequestInit): Promise<Response> {
     response = await fetch(path, options)
   } catch (error) {
     if (options.signal?.aborted) throw error
-    throw new Fault('The server does not answer.')
+    throw new Fault('The server is not responding.')
   }
   if (!response.ok) throw await fault(response)
   return response
@@ -56,7 +56,7 @@ async function ask(path: string, options: RequestInit): Promise<Response> {
 export const get = async (path: string, signal?: AbortSignal) =>
   (await ask(path, { signal })).text()
 
-/** Bytes that are no text stay what they are. */
+/** URL-encodes a value, preserving binary data exactly. */
 const inAddress = (value: string | Bytes) =>
   typeof value === 'string'
     ? encodeURIComponent(value)
@@ -65,7 +65,7 @@ const inAddress = (value: string | Bytes) =>
         (letter) => `%${letter.charCodeAt(0).toString(16).padStart(2, '0')}`,
       ).join('')
 
-/** A change: what it says in return. */
+/** Sends a POST request that changes something, and returns the parsed response. */
 export async function change<T>(
   path: string,
   names: { [name: string]: string | Bytes | undefined },
@@ -82,9 +82,9 @@ export type Query = {
   sql: string
   params?: Record<string, string | number>
   signal?: AbortSignal
-  /** Integers beyond 2^53 come as bigint, not rounded. */
+  /** Return integers beyond 2^53 as bigint instead of rounding them. */
   isExact?: boolean
-  /** Sees the rows as they come; false ends the query. */
+  /** Receives the rows as they arrive; returning false ends the query. */
   onRows?: (rows: Row[], columns: Column[]) => boolean | void
 }
 
@@ -129,21 +129,21 @@ export async function query({ sql, params, signal, isExact, onRows }: Query): Pr
   return result
 }
 
-/** Rows of a query whose columns are known. */
+/** Runs a query whose columns are known, and returns typed rows. */
 export const rows = async <T>(sql: string, params?: Query['params'], signal?: AbortSignal) =>
   (await query({ sql, params, signal })).rows as T[]
 
 type Part = { columns: string[]; from: string; answer: (result: Promise<Result>) => void }
 let gathered: Part[] | null = null
 
-/** Columns of a table or a subquery; `from` may end with a condition. */
+/** Selects columns from a table or a subquery; `from` may end with a WHERE clause. */
 export function select(columns: string[], from: string): Promise<Result> {
   const parts = gathered
   if (!parts) return query({ sql: `select ${columns.join()} from ${from}` })
   return new Promise((answer) => parts.push({ columns, from, answer }))
 }
 
-/** The rows of one part in the answer to all. */
+/** Extracts the rows of one part from the combined result. */
 function partOf(whole: Result, index: number, columns: string[]): Result {
   const named = ({ row }: Row): Row => {
     const values: Value[] = JSON.parse(row as string)
@@ -152,8 +152,8 @@ function partOf(whole: Result, index: number, columns: string[]): Result {
   return { ...whole, rows: whole.rows.filter(({ part }) => part === index).map(named) }
 }
 
-/** All that `ask` selects at once goes in one request: a browser takes longer for a request than
-    the server for a query. If the request fails, each part is asked for alone. */
+/** Combines the select() calls that `ask` makes into one request, because a request costs the
+    browser more than a query costs the server. If it fails, each part is retried separately. */
 export function together<T>(ask: () => T): T {
   const parts: Part[] = (gathered = [])
   const asked = ask()
@@ -169,5 +169,5 @@ export function together<T>(ask: () => T): T {
   return asked
 }
 
-/** A name in a query. */
+/** Quotes an SQL identifier. */
 export const quoted = (name: string) => `"${name.replaceAll('"', '""')}"`

@@ -5,12 +5,12 @@ import { clock, short } from './words'
 
 const HEIGHT = 140
 
-/** Numbers and when they were; NaN: not known. */
+/** Values and their timestamps; NaN marks an unknown value. */
 export type Curve = { at: number[]; values: number[] }
 
 type Point = [x: number, y: number]
 
-/** A line through the points, and the area below it down to the bottom; gaps where one is missing. */
+/** Returns SVG paths for a line through the points and the area below it, with gaps at NaN. */
 function drawn(points: Point[], bottom: number): { line: string; area: string } {
   const parts: Point[][] = [[]]
   for (const point of points)
@@ -28,7 +28,7 @@ function drawn(points: Point[], bottom: number): { line: string; area: string } 
   }
 }
 
-/** 0 if nothing is known. */
+/** Returns the maximum, or 0 if no value is known. */
 const largest = (values: number[]) =>
   values.reduce((most, value) => (value > most ? value : most), 0)
 
@@ -56,14 +56,14 @@ export function Spark({ curve: { at, values }, bad }: { curve: Curve; bad?: bool
   )
 }
 
-/** The next round number above, so that a third of it is round as well. */
+/** Rounds up to a round number whose third is also round. */
 function ceiling(value: number): number {
   if (value <= 0) return 3
   const unit = 10 ** Math.floor(Math.log10(value))
   return unit * ([1.5, 3, 6, 9, 12].find((step) => step * unit >= value) ?? 12)
 }
 
-/** At most six of so many, evenly. */
+/** Returns at most six evenly spaced indexes below count. */
 const spread = (count: number) => {
   const step = Math.ceil(count / 6)
   return Array.from({ length: Math.ceil(count / step) }, (_, index) => index * step)
@@ -85,7 +85,7 @@ export function Chart({ label, at, series, kind, words = short }: ChartProps) {
   const isBars = kind === 'bars'
   const first = Number(at[0])
   const span = Number(at.at(-1)) - first
-  /** Bars stand side by side; everything else where its time is. */
+  /** Bars are evenly spaced; other points are positioned by their time. */
   const x = (index: number) =>
     isBars ? (1000 * index) / at.length : span > 0 ? (1000 * (Number(at[index]) - first)) / span : 0
   const y = (value: number) => HEIGHT - (HEIGHT * Math.max(value, 0)) / top
@@ -182,7 +182,7 @@ export function Chart({ label, at, series, kind, words = short }: ChartProps) {
           {series.slice(0, 6).map(({ name: key, values }) => (
             <span key={key}>
               {series.length > 1 && `${key} `}
-              <b>{Number.isNaN(values[shown]) ? 'not known' : words(values[shown] ?? 0)}</b>
+              <b>{Number.isNaN(values[shown]) ? 'unknown' : words(values[shown] ?? 0)}</b>
             </span>
           ))}
         </p>

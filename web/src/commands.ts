@@ -1,21 +1,21 @@
-// A record as the command that reads or writes it; whatever it contains, a shell takes it as text.
+// Builds shell commands that read or write a record, with all record contents safely quoted.
 // SPDX-License-Identifier: Apache-2.0
 import { kafkaAddress, natsAddress, ownSubject } from './about'
 import type { Message, Stored } from './reader'
 import { bytesOf, hasControls, isBytes, shell, textOf } from './words'
 import { type Bytes, quoted } from './api'
 
-/** An argument that no program takes for a flag. */
+/** Quotes an argument so that it cannot be mistaken for a flag. */
 const argument = (text: string) => (text.startsWith('-') ? `-- ${shell(text)}` : shell(text))
 
 export const headersOf = ({ headers }: Message): [string, string][] => {
   if (!headers) return []
-  // The same name may be there twice, which JSON.parse would hide.
+  // The same name may occur twice, which JSON.parse would hide.
   const pairs = [...headers.matchAll(/("(?:[^"\\]|\\.)*"):(null|"(?:[^"\\]|\\.)*")/g)]
   return pairs.map(([, name, value]) => [JSON.parse(name), JSON.parse(value) ?? ''])
 }
 
-/** undefined: the bytes are not UTF-8. */
+/** Decodes the bytes, or returns undefined if they are not UTF-8. */
 function strictText(bytes: Uint8Array) {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
@@ -31,7 +31,7 @@ export const editable = (raw: Bytes | null, shown: Message['value']): string | B
 const hexText = (digits: string) =>
   strictText(Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16)))
 
-/** The headers as texts; undefined: lines of the form name: value would not give the same bytes. */
+/** Returns the headers as strings, or undefined if "name: value" lines would alter their bytes. */
 export function textHeaders({ rawHeaders }: Stored): [string, string][] | undefined {
   const pairs = rawHeaders.map((pair) => pair.map((hex) => (hex === null ? hex : hexText(hex))))
   const isLine = (text?: string | null) =>
@@ -47,7 +47,7 @@ export const leatCommand = (topic: string, { partition, offset }: Message) =>
 export const kcatCommand = (topic: string, { partition, offset }: Message) =>
   `kcat -b ${shell(kafkaAddress())} -C -t ${shell(topic)} -p ${partition} -o ${offset} -c 1`
 
-/** undefined: headers of NATS cannot carry the record's key or headers. */
+/** Returns undefined if NATS headers cannot carry the record's key or headers. */
 export function natsCommand(topic: string, message: Stored) {
   const key = message.subject === null ? editable(message.rawKey, message.key) : null
   const others = textHeaders(message)

@@ -1,4 +1,4 @@
-// Dialogs that change something; for what cannot be undone they want its name typed.
+// Dialogs for changes. An irreversible change can require typing the name of its target.
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
@@ -7,10 +7,10 @@ import { Dialog } from './parts'
 
 type FormProps = {
   title: string
-  /** On the button; it repeats the title's verb. */
+  /** The button label, which repeats the title's verb. */
   verb: string
   isBad?: boolean
-  /** Whether the button may be pressed. */
+  /** Whether the button is enabled. */
   isReady?: boolean
   children: ComponentChildren
   run: () => Promise<void>
@@ -59,12 +59,12 @@ type TextProps = {
   label: string
   value: string
   onInput: (value: string) => void
-  /** A number, from this one on. */
+  /** If set, the input is a number with this minimum. */
   min?: number
   max?: number
   isFirst?: boolean
 }
-/** A field that has to be filled in. */
+/** A required input field. */
 export const Text = ({ label, value, onInput, min, max, isFirst }: TextProps) => (
   <label>
     {label}
@@ -85,7 +85,7 @@ export const Text = ({ label, value, onInput, min, max, isFirst }: TextProps) =>
 )
 
 type ConfirmProps = Omit<FormProps, 'isReady'> & {
-  /** Has to be typed first. */
+  /** The name that the user must type to confirm. */
   name?: string
 }
 export function Confirm({ name, children, ...rest }: ConfirmProps) {
@@ -94,7 +94,7 @@ export function Confirm({ name, children, ...rest }: ConfirmProps) {
     <Form {...rest} isReady={name === undefined || typed === name}>
       <p>{children}</p>
       {name !== undefined && (
-        <Text label={`Type ${name}`} value={typed} onInput={setTyped} isFirst />
+        <Text label={`Type ${name} to confirm`} value={typed} onInput={setTyped} isFirst />
       )}
     </Form>
   )

@@ -1,7 +1,7 @@
 // Reads and writes JSON without rounding its integers.
 // SPDX-License-Identifier: Apache-2.0
 
-/** Stands for a large integer while the browser's own functions work; no data contains it. */
+/** A random marker that protects large integers from the browser's JSON functions. */
 const MARK = crypto.getRandomValues(new Uint32Array(4)).join('-')
 const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g
 const MARKED = new RegExp(`"${MARK}(-?\\d+)"`, 'g')

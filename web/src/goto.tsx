@@ -1,4 +1,4 @@
-// "Go to…": finds topics, groups, pages, and records by their place.
+// "Go to…": finds topics, groups, pages, and records by topic, partition and offset.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
 import { useState } from 'preact/hooks'
@@ -22,7 +22,7 @@ const pages: Found[] = (
   address: name === 'Overview' ? '#/' : `#/${name.toLowerCase()}`,
 }))
 
-/** orders/3/8412077 is a record. */
+/** Parses a record address such as orders/3/8412077. */
 function record(text: string): Found[] {
   const parts = /^(.+)\/(\d+)\/([\d,]+)$/.exec(text.trim())
   if (!parts) return []
@@ -96,7 +96,7 @@ function Search() {
           setChosen(0)
         }}
       />
-      <ul class="found-list" id="found" role="listbox" aria-label="Places">
+      <ul class="found-list" id="found" role="listbox" aria-label="Results">
         {found.map((item, index) => (
           <li
             key={item.address}
@@ -111,7 +111,7 @@ function Search() {
           </li>
         ))}
       </ul>
-      {found.length === 0 && <p class="quiet">Nothing is called so.</p>}
+      {found.length === 0 && <p class="quiet">No matches.</p>}
     </Dialog>
   )
 }

@@ -1,4 +1,4 @@
-// What the server remembers of itself, its topics and its groups: charts begin with that.
+// The history that the server records for itself, its topics and its groups; it seeds the charts.
 // SPDX-License-Identifier: Apache-2.0
 import { rows, select } from './api'
 import type { Curve } from './chart'
@@ -15,10 +15,10 @@ type Line = {
 const FINE_S = 10
 const COARSE_S = 300
 
-/** server written, topic orders, consumer billing. */
+/** Returns a key such as "server written", "topic orders" or "consumer billing". */
 const keyOf = ({ measure, type, name }: Line) => `${type} ${name ?? measure}`
 
-/** What the server does not know is no number. */
+/** Converts a history row into a curve; unknown values become NaN. */
 function curveOf({ seconds, until, numbers }: Line): Curve {
   const values = (JSON.parse(numbers) as (number | null)[]).map((value) => value ?? NaN)
   const last = values.length - 1
@@ -30,7 +30,7 @@ const read = (condition: string, params?: { [name: string]: string }) =>
 
 let halfHour = new Map<string, Curve>()
 let learned: Promise<void> | undefined
-/** Asked once; from then on the pages go on by themselves. Who may not see it begins with nothing. */
+/** Loads the history once; the pages then extend it. Without permission, charts start empty. */
 export const learn = () =>
   (learned ??= select(
     ['measure', 'type', 'name', 'seconds', 'until', 'numbers'],
@@ -43,7 +43,7 @@ export const learn = () =>
   ))
 export const recall = (key: string) => halfHour.get(key)
 
-/** Partitions of a group, which has several, are asked for when the group is looked at. */
+/** Loads the per-partition history of a group with several partitions, when its page is opened. */
 export async function learnPartitions(group: string) {
   const list = await read(
     `seconds = ${FINE_S} and type = 'partition' and substr(name, 1, length(:start)) = :start`,

@@ -1,4 +1,4 @@
-// The icons: lines on a square of 16 units.
+// The icons, as strokes on a 16 by 16 grid.
 // SPDX-License-Identifier: Apache-2.0
 const paths = {
   overview: 'M2 13V9m4 4V4m4 9V7m4 6V2',
@@ -35,7 +35,7 @@ export function Icon({ name }: { name: IconName }) {
   )
 }
 
-/** Filled ones: half a moon, run, follow, pause. */
+/** Filled icons: theme (a half moon), run, follow and pause. */
 export function Mark({ name }: { name: 'theme' | 'run' | 'follow' | 'pause' }) {
   return (
     <svg class="icon" viewBox="0 0 16 16" aria-hidden="true">

@@ -1,4 +1,4 @@
-// A JSON value as a tree, and in a line of a table.
+// Renders a JSON value as a tree, or as one line of a table.
 // SPDX-License-Identifier: Apache-2.0
 import type { Value } from './api'
 import { parse } from './exact'
@@ -7,7 +7,7 @@ import { textOf } from './words'
 
 export type Json = null | boolean | number | bigint | string | Json[] | { [name: string]: Json }
 
-/** undefined: it is no JSON. */
+/** Parses a value, or returns undefined if it is not JSON. */
 export function jsonOf(value: Value): Json | undefined {
   if (typeof value !== 'string') return typeof value === 'number' ? value : undefined
   try {
@@ -23,7 +23,7 @@ export const isTree = (value: unknown): value is Json[] | { [name: string]: Json
 export const member = (value: Json | undefined, name: string) =>
   isTree(value) ? (value as Record<string, Json | undefined>)[name] : undefined
 
-/** Lists and objects are their length. */
+/** Summarizes a value; arrays and objects are shown by their length. */
 export const brief = (value: Json | undefined, type?: Json) =>
   Array.isArray(value)
     ? `[${value.length}]`
@@ -60,9 +60,9 @@ export function Fields({ value, timeTypes = null, without }: FieldsProps) {
 
 type TreeProps = {
   value: Json
-  /** The same part of the column _time_types. */
+  /** The corresponding part of the column _time_types. */
   types?: Json
-  /** For the fields at the top, which are columns in SQL. */
+  /** Called for top-level fields only, because these are columns in SQL. */
   onValue?: (name: string, value: Json) => void
   pins?: string[]
   onPin?: (name: string) => void

@@ -1,4 +1,4 @@
-// Keys that work on every page, and the list of all keys.
+// Global keyboard shortcuts, and the dialog that lists all shortcuts.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
 import { isGoing } from './goto'
@@ -8,7 +8,7 @@ import { go } from './route'
 const isOpen = signal(false)
 let isPrefixed = false
 
-/** Letters are for texts where one is written. */
+/** Returns true if the key is not a shortcut: it has a modifier, or an input or dialog has it. */
 export const isWriting = (event: KeyboardEvent) =>
   event.ctrlKey ||
   event.metaKey ||
@@ -24,7 +24,7 @@ const places: Record<string, string> = {
   p: '#/publish',
 }
 
-/** Moves among the links of a table's rows. */
+/** Moves the focus between the links of a table's rows. */
 function step(by: number) {
   const links = [...document.querySelectorAll<HTMLElement>('main tbody tr > td:first-child a')]
   const at = links.indexOf(document.activeElement as HTMLElement)
@@ -59,16 +59,16 @@ const list = [
   ['/ or Ctrl K', 'go to a topic, a group or a page'],
   ['g, then o t g s c p', 'Overview, Topics, Groups, SQL, Connections, Publish'],
   ['j, k, Enter, Esc', 'next row, previous row, open, close'],
-  ['f', 'records: only this key'],
+  ['f', 'records: filter by this key'],
   ['Space', 'records: follow or pause'],
   ['y', 'copy the link'],
-  ['r', 'records: publish the open one again'],
+  ['r', 'records: resend the open record'],
   ['Ctrl Enter', 'run the query, publish'],
 ]
 
 export const Keys = () =>
   isOpen.value ? (
-    <Dialog title="Keys" onClose={() => (isOpen.value = false)}>
+    <Dialog title="Keyboard shortcuts" onClose={() => (isOpen.value = false)}>
       <dl class="pairs keys">
         {list.map(([key, words]) => (
           <>

@@ -1,4 +1,4 @@
-// What the server is doing now: lists that are asked again while somebody looks at them.
+// Live server state: lists that are polled while a page displays them.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
@@ -6,10 +6,10 @@ import { Fault, rows, select } from './api'
 import { learn, recall } from './history'
 
 const PAUSE_MS = 2000
-/** The second answer comes soon: only then are there rates. */
+/** The second poll follows quickly, because rates need two samples. */
 const SECOND_MS = 700
 
-/** Asks again while it is watched and the page is visible; a slow answer makes the pauses longer. */
+/** Polls while it is watched and the page is visible; slow responses lengthen the interval. */
 export class Live<T> {
   readonly value = signal<T | null>(null)
   readonly fault = signal<Fault | null>(null)
@@ -27,7 +27,7 @@ export class Live<T> {
     if (this.watchers > 0 && !document.hidden && !this.timer && !this.isAsking) this.now()
   }
 
-  /** Asks at once; an answer that is still on its way is older and does not count. */
+  /** Polls immediately, and discards the response of any request still in flight. */
   async now() {
     const mine = ++this.asked
     const started = performance.now()
@@ -77,7 +77,7 @@ export function useLive<T>(live: Live<T>): T | null {
 
 const POINTS_MAX = 400
 
-/** A number over time, as rates if it only grows. The key names what the server remembers of it. */
+/** A time series; counters are stored as rates. key identifies its history on the server. */
 export class Trail {
   at: number[] = []
   values: number[] = []
@@ -119,7 +119,7 @@ export class Trail {
     return this.values.at(-1) ?? 0
   }
 
-  /** Rates need two answers. */
+  /** Rates need two samples. */
   get isKnown() {
     return this.values.length > 0
   }
@@ -127,7 +127,7 @@ export class Trail {
 
 export class Trails {
   private trails = new Map<string, Trail>()
-  /** The prefix goes before the names, for the server's memory. */
+  /** The prefix is prepended to each name to form its key in the server's history. */
   constructor(private readonly prefix = '') {}
 
   of(name: string): Trail {
@@ -135,7 +135,7 @@ export class Trails {
     if (!trail) this.trails.set(name, (trail = new Trail(this.prefix + name)))
     return trail
   }
-  /** What is gone takes no memory. */
+  /** Drops the series that are not in names. */
   keep(names: Set<string>) {
     for (const name of this.trails.keys()) if (!names.has(name)) this.trails.delete(name)
   }
@@ -144,9 +144,9 @@ export class Trails {
 export type Topic = {
   name: string
   partitions: number
-  /** null: the leader of a partition does not answer. */
+  /** null if the leader of a partition does not respond. */
   records: number | null
-  /** null: the leader of a partition does not say. */
+  /** null if the leader of a partition does not report its size. */
   size: number | null
   internal: number
   subjects: string | null
@@ -176,8 +176,8 @@ export const topics = new Live(async () => {
   return list
 })
 
-/** lag is null while the leader of a partition does not answer: then it counts as none. In a cluster
-    members are null when their coordinator does not say them. */
+/** lag is null, and treated as 0, while the leader of a partition does not respond. In a cluster,
+    members is null if the coordinator does not report it. */
 export type Group = {
   name: string
   type: string
@@ -185,7 +185,7 @@ export type Group = {
   members: number | null
   lag: number
 }
-/** Why groups of other nodes are missing. */
+/** Explains why groups of other nodes are missing. */
 export const groupsNote = signal('')
 export const lagTrails = new Trails()
 export const groups = new Live(async () => {

@@ -1,4 +1,4 @@
-// The console: side bar, keys, and the page that the address names.
+// The console's entry point: side bar, keyboard shortcuts and routing.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
 import { render } from 'preact'
@@ -127,8 +127,8 @@ function Side() {
           <button
             type="button"
             class="btn bare icon-only"
-            aria-label={`Colours: ${theme}. Change`}
-            title={`Colours: ${theme}`}
+            aria-label={`Theme: ${theme}. Change`}
+            title={`Theme: ${theme}`}
             onClick={() => wear(themes[(themes.indexOf(theme.value) + 1) % themes.length])}
           >
             <Mark name="theme" />
@@ -167,7 +167,7 @@ function Page() {
   }
   return (
     <main class="page">
-      <Empty title="There is no such page">
+      <Empty title="Page not found">
         <a class="btn" href="#/">
           Overview
         </a>
@@ -197,7 +197,7 @@ function Console() {
 
 showControls()
 
-// The page is made once, with its first numbers, or soon without.
+// Render once the first data has arrived, or after a short wait without it.
 const PATIENCE_MS = 100
 const lists = place.value.path.length === 0 ? [topics, pulse, groups] : [topics]
 const first = [...together(() => lists.map((list) => list.now())), learnAbout().catch(() => {})]

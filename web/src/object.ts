@@ -1,13 +1,13 @@
-// Objects of NATS: files in pieces that follow each other, and what there is to know of each.
+// The NATS object store format: files stored as consecutive chunks, plus a metadata message.
 // SPDX-License-Identifier: Apache-2.0
 import { change, Fault, query, quoted, type Row, rows } from './api'
 import { jsonOf } from './json'
 import { Sha256 } from './sha256'
 import { bytesOf } from './words'
 
-/** Before the names of their streams, as all NATS clients have it. */
+/** The stream name prefix of object stores, as in all NATS clients. */
 export const OBJECTS = 'OBJ_'
-/** Of a file, in a request; the server makes pieces of it. */
+/** Bytes of a file per request; the server splits them into chunks. */
 const PART = 4 << 20
 const STEP = 512 << 10
 
@@ -22,12 +22,12 @@ export type About = {
 }
 export type Stored = About & { at: number }
 
-/** Base64 for addresses. */
+/** URL-safe Base64. */
 const base64 = (bytes: Uint8Array) =>
   btoa(String.fromCharCode(...bytes)).replaceAll('+', '-').replaceAll('/', '_')
 const digestOf = (hash: Sha256) => `SHA-256=${base64(hash.digest())}`
 
-/** The newest word about each object. */
+/** Returns the latest metadata of each object. */
 export async function objectsOf(bucket: string, signal: AbortSignal): Promise<Stored[]> {
   const list = await rows<Row>(
     `select _key, max(_offset), _timestamp, _value from ${quoted(OBJECTS + bucket)} ` +
@@ -58,11 +58,11 @@ export async function download(bucket: string, object: Stored): Promise<Blob> {
   })
   const content = new Blob(parts)
   if (content.size !== size || (digest && digest !== digestOf(hash)))
-    throw new Fault(`${name} is not whole: it may have been replaced meanwhile.`)
+    throw new Fault(`${name} is incomplete: it may have been replaced during the download.`)
   return content
 }
 
-/** The page answers meanwhile. */
+/** Hashes in steps, so that the page stays responsive. */
 async function hashAll(hash: Sha256, bytes: Uint8Array) {
   for (let at = 0; at < bytes.length; at += STEP) {
     hash.add(bytes.subarray(at, at + STEP))
@@ -84,12 +84,12 @@ type Upload = {
   bucket: string
   name: string
   file: Blob
-  /** What it replaces. */
+  /** The object that the upload replaces. */
   before?: Stored
   onProgress: (done: number) => void
   signal: AbortSignal
 }
-/** Piece by piece: a file may be larger than the memory. */
+/** Uploads a file in parts, because it may not fit in memory. */
 export async function upload({ bucket, name, file, before, onProgress, signal }: Upload) {
   const nuid = Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) =>
     part.toString(36),

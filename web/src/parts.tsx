@@ -1,4 +1,4 @@
-// What several pages draw: buttons that copy, alerts, dialogs, toasts, states without content.
+// Shared components: copy buttons, alerts, dialogs, toasts and empty states.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
@@ -24,7 +24,7 @@ export const Toasts = () => (
   </div>
 )
 
-/** Pages from other machines without TLS have no clipboard: there a selection does it. */
+/** Remote pages without TLS have no Clipboard API, so this falls back to copying a selection. */
 export async function copy(text: string, words = 'Copied') {
   try {
     await navigator.clipboard.writeText(text)
@@ -131,8 +131,8 @@ export const Failed = ({ fault, retry }: { fault: Fault | null; retry?: () => vo
         }
       >
         {fault.status === 403
-          ? 'Your user lacks the right.'
-          : fault.status === 0 && 'What is shown is the state before.'}
+          ? 'You do not have permission for this.'
+          : fault.status === 0 && 'The page shows the last known state.'}
       </Alert>
     </section>
   )
@@ -145,7 +145,7 @@ export const Empty = ({ title, children }: EmptyProps) => (
   </div>
 )
 
-/** Nothing for 150 ms, then the shape of a table. */
+/** Shows nothing for 150 ms, then a table skeleton. */
 export function Waiting() {
   const [late, setLate] = useState(false)
   useEffect(() => {
@@ -175,7 +175,7 @@ type DialogProps = {
   children: ComponentChildren
   wide?: boolean
 }
-/** Open while it is drawn. */
+/** A modal dialog that is open while it is mounted. */
 export function Dialog({ title, onClose, children, wide }: DialogProps) {
   const dialog = useRef<HTMLDialogElement>(null)
   const id = useId()
@@ -204,7 +204,7 @@ type PickProps = {
   value: string
   onPick: (value: string) => void
 }
-/** One of few. */
+/** A segmented control for choosing among a few options. */
 export const Pick = ({ label, options, value, onPick }: PickProps) => (
   <div class="pick" role="group" aria-label={label}>
     {options.map(([key, words]) => (
@@ -215,7 +215,7 @@ export const Pick = ({ label, options, value, onPick }: PickProps) => (
   </div>
 )
 
-/** Tabs of a panel; arrow keys go from one to the next. */
+/** Tabs of a panel; the arrow keys switch between them. */
 export function Tabs({
   label,
   options,

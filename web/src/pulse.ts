@@ -1,4 +1,4 @@
-// The server's own numbers over time, from its metrics.
+// Time series of the server's health, from its metrics.
 // SPDX-License-Identifier: Apache-2.0
 import { select } from './api'
 import { learn } from './history'
@@ -11,7 +11,7 @@ export type Pulse = {
   isFull: boolean
   kafka: number
   nats: number
-  /** Milliseconds until a journal write was on disk, in the last seconds; null: nothing was written. */
+  /** Mean journal commit latency in ms since the last poll; null if nothing was written. */
   commit: number | null
   commitSlow: number | null
   health: Health
@@ -54,7 +54,7 @@ function commits(metrics: Metric[]): [number | null, number | null] {
   return [((now.sum - last.sum) * 1000) / count, slow ? slow[0] * 1000 : null]
 }
 
-/** A server that is not well says so with status 503. */
+/** An unhealthy server responds with status 503 and the same JSON body. */
 const healthOf = async (): Promise<Health> => (await fetch('healthz')).json()
 
 export const pulse = new Live(async (): Promise<Pulse> => {

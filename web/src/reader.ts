@@ -1,4 +1,4 @@
-// Finds records of a topic, piece by piece, from one end or from a place in the middle.
+// Searches a topic incrementally, from either end or from a position in the middle.
 // SPDX-License-Identifier: Apache-2.0
 import { type Bytes, Fault, type Row, type Value, query, quoted, rows } from './api'
 
@@ -22,17 +22,17 @@ export type Stored = Message & {
   rawHeaders: [string, string | null][]
 }
 export type Filter = { partition?: number; key?: string; where?: string }
-/** newest, oldest, a time, an offset, or where a group is. */
+/** The start position: newest, oldest, a time, an offset, or a group's committed offsets. */
 export type Start =
   | { kind: 'newest' | 'oldest' }
   | { kind: 'time' | 'offset'; at: number }
   | { kind: 'group'; name: string }
 
 export type Partition = { partition: number; start_offset: number; end_offset: number }
-/** What was not read yet: low to high, and the time up to which everything is known. */
+/** The unread offsets [low, high) of a partition; edge is the timestamp that reading reached. */
 type Span = { partition: number; low: number; high: number; edge: number }
 
-/** Of values that are larger, the list has the beginning. */
+/** The list holds only the beginning of values in records larger than this. */
 export const WHOLE_MAX = 20000
 export const COLUMNS = '_partition, _offset, _timestamp, _key, _headers, _subject, _size'
 const BRIEF =
@@ -43,7 +43,7 @@ const PIECE = 5000
 const READ_MAX = 100000
 export const KEPT_MAX = 10000
 
-/** A record that was written to no subject bound to the topic has that of its partition: null. */
+/** Returns the record's bound subject, or null if it has only its partition's built-in subject. */
 function boundSubject(topic: string, { _subject: subject, _partition: partition }: Row) {
   const isOwn = String(subject).endsWith(`.${topic.replaceAll('.', '%2E')}.${partition}`)
   return isOwn ? null : (subject as string | null)
@@ -69,10 +69,10 @@ export const partitionsOf = (topic: string) =>
 
 export class Reader {
   found: Message[] = []
-  /** How many records were looked at. */
+  /** Number of records scanned. */
   read = 0
   isWhole = false
-  /** The server's remark on the condition, such as a field that it has not found. */
+  /** The server's warning about the condition, such as a field that it did not find. */
   note?: string
   private spans: Span[] = []
   private held: Message[] = []
@@ -113,7 +113,8 @@ export class Reader {
     const { partition } = this.filter
     const mine = all.filter((item) => partition === undefined || item.partition === partition)
     const away = mine.find(({ end_offset }) => end_offset < 0)
-    if (away) throw new Fault(`Partition ${away.partition} cannot be read: its leader is away.`)
+    if (away)
+      throw new Fault(`Partition ${away.partition} cannot be read: its leader is unavailable.`)
     this.spans = mine.map((item) => ({
       partition: item.partition,
       low: item.start_offset,
@@ -124,7 +125,7 @@ export class Reader {
     await this.move()
   }
 
-  /** To the place where reading starts. */
+  /** Moves each span to the start position. */
   private async move() {
     const { start } = this
     if (start.kind === 'offset')
@@ -158,13 +159,13 @@ export class Reader {
     }
   }
 
-  /** Reads on until a page is full, or much was read; there is more to see after each step. */
+  /** Reads until a page is full or READ_MAX records are scanned; calls onStep after each step. */
   async more(onStep: () => void): Promise<void> {
     const before = this.found.length
     const enough = this.read + READ_MAX
     const sign = this.isForward ? 1 : -1
     do {
-      // First those that hold back the others: their records are the next ones in time.
+      // Read first from the partitions that hold the others back: their records are next in time.
       const open = this.spans
         .filter(({ low, high }) => low < high)
         .sort((a, b) => (a.edge === b.edge ? 0 : sign * (a.edge - b.edge)))
@@ -187,7 +188,7 @@ export class Reader {
     )
     const [matches, times] = await Promise.all([
       this.ask(conditions.join(' union all ')),
-      // Without a filter, the records themselves say how far in time they go.
+      // Without a filter, the returned records already show which timestamp was reached.
       this.isFiltered
         ? this.timesAt(
             parts.map(({ span, from, to }) => [span.partition, this.isForward ? to : from]),
@@ -205,7 +206,7 @@ export class Reader {
     this.held.push(...matches.map((row) => message(this.topic, row)))
   }
 
-  /** The times of the first records from these places on. */
+  /** Returns the timestamp of the first record at or after each [partition, offset]. */
   private timesAt(places: [number, number][]) {
     const table = quoted(this.topic)
     const parts = places.map(
@@ -216,7 +217,7 @@ export class Reader {
     return rows<Row>(parts.join(' union all '), undefined, this.signal)
   }
 
-  /** Shows what nothing unread can come before. */
+  /** Moves to found the held records that no unread record can precede. */
   private release() {
     const open = this.spans.filter(({ low, high }) => low < high)
     this.isWhole = open.length === 0
@@ -231,7 +232,7 @@ export class Reader {
     this.found = [...this.found, ...ready]
   }
 
-  /** Records that came since; of many, the newest ones: all says how many there were. */
+  /** Returns the new records, or only the newest if there are many; all is their total count. */
   async follow(): Promise<{ fresh: Message[]; all: number }> {
     const now = await partitionsOf(this.topic)
     const parts = []

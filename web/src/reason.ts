@@ -1,4 +1,4 @@
-// Why a group does not move, in the words of `leat group why` and `leat consumer why`.
+// Explains why a group is not making progress, like `leat group why` and `leat consumer why`.
 // SPDX-License-Identifier: Apache-2.0
 import { get } from './api'
 import type { Group } from './live'
@@ -6,14 +6,14 @@ import { plural } from './words'
 
 export type Reason = {
   what: string
-  /** What helps; null: nobody has to do anything. */
+  /** The suggested action, or null if no action is needed. */
   fix: string | null
-  /** The partition that it is about. */
+  /** The partition that the reason refers to. */
   topic?: string
   partition?: number
   committed?: number
 }
-/** What JetStream says. */
+/** JetStream's response. */
 type Hold = {
   why?: string
   fix?: string
@@ -21,16 +21,16 @@ type Hold = {
   error?: { description: string }
 }
 
-/** Consumers commit every 5 seconds: a shorter look would call those stuck that work. */
+/** Consumers commit every 5 seconds, so a shorter watch would report healthy ones as stuck. */
 const WATCH_MS = 6000
 
-/** Of a group that may be stuck, the answer comes after a while. */
+/** For a group that may be stuck, the response takes up to WATCH_MS. */
 export async function reasonOf({ type, name }: Group): Promise<Reason> {
   const query = new URLSearchParams({ group: name, type, watch: String(WATCH_MS) })
   const answer = JSON.parse(await get(`api/v1/groups/why?${query}`))
   if (type !== 'jetstream') return answer
   const { why, fix, num_pending: pending = 0, error }: Hold = answer
-  if (!why) return { what: `${error?.description ?? 'JetStream does not say'}.`, fix: null }
+  if (!why) return { what: `${error?.description ?? 'JetStream gave no reason'}.`, fix: null }
   const rest = pending > 0 ? `; ${plural(pending, 'message')} not delivered yet` : ''
   return { what: `${why[0].toUpperCase()}${why.slice(1)}${rest}.`, fix: fix ?? null }
 }

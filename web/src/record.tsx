@@ -1,4 +1,4 @@
-// One record: its value, where it came from, who has read it, and how to use it elsewhere.
+// The record panel: its value, its origin, the groups that have read it, and export actions.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
 import { type Bytes, Fault, type Row, quoted, rows } from './api'
@@ -17,7 +17,7 @@ export async function findRecord(topic: string, id: string): Promise<Stored> {
     { partition, offset },
   )
   if (!found.length)
-    throw new Fault(`There is no record ${count(offset)} in partition ${partition} any more.`, 404)
+    throw new Fault(`Record ${count(offset)} no longer exists in partition ${partition}.`, 404)
   const [row] = found
   return {
     ...message(topic, row),
@@ -40,7 +40,7 @@ function Readers({ topic, item }: { topic: string; item: Message }) {
   if (list.length === 0) return null
   return (
     <>
-      <h3>Who has read it</h3>
+      <h3>Read by groups</h3>
       <dl class="pairs">
         {list.map(({ group_name: name, committed }) => (
           <div key={name}>
@@ -50,7 +50,7 @@ function Readers({ topic, item }: { topic: string; item: Message }) {
             <dd>
               {(committed ?? 0) > item.offset
                 ? 'yes'
-                : `${plural(item.offset - (committed ?? 0), 'record')} before it`}
+                : `${plural(item.offset - (committed ?? 0), 'record')} behind`}
             </dd>
           </div>
         ))}
@@ -92,13 +92,13 @@ function CopyAs({ topic, item }: { topic: string; item: Stored }) {
 
 const RAW_MAX = 100000
 
-/** A browser takes long to lay out a text of megabytes. */
+/** Truncates long values, because browsers are slow to lay out megabytes of text. */
 const Raw = ({ text }: { text: string }) => (
   <>
     <pre class="raw">{text.slice(0, RAW_MAX)}</pre>
     {text.length > RAW_MAX && (
       <p class="quiet">
-        The first {count(RAW_MAX)} of {count(text.length)} characters.
+        Showing the first {count(RAW_MAX)} of {count(text.length)} characters.
       </p>
     )}
   </>
@@ -176,7 +176,7 @@ export function Record({
             ]}
           />
           {item.value === null ? (
-            <p class="quiet">No value: the key is deleted.</p>
+            <p class="quiet">No value: this tombstone deletes the key.</p>
           ) : shown === 'hex' ? (
             stored && <Raw text={hex(stored.rawValue)} />
           ) : shown === 'text' || json === undefined ? (

@@ -1,4 +1,4 @@
-// Moves the committed offsets of a group, after showing what will change.
+// Moves the committed offsets of a group, after a preview of the changes.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
 import { change, Fault, quoted, rows } from './api'
@@ -14,7 +14,7 @@ type Place = {
   end_offset: number
 }
 
-/** Where each partition would go on. */
+/** Returns the current and the new offset of each partition. */
 async function movesOf(group: string, topic: string, to: To, at: number): Promise<Move[]> {
   const places = await rows<Place>(
     'select p.partition, l.committed, p.start_offset, p.end_offset from sys.partitions p left join sys.lag l ' +
@@ -67,7 +67,7 @@ export function Reset({ group, members, topics, onClose }: ResetProps) {
         { group, topic },
         changed.map(({ partition, then }) => `${partition} ${then}`).join('\n'),
       )
-      say(`${group} goes on at the new offsets`)
+      say(`Reset the offsets of ${group}`)
       onClose()
     } catch (error) {
       setFault(error as Fault)
@@ -77,8 +77,8 @@ export function Reset({ group, members, topics, onClose }: ResetProps) {
     <Dialog title={`Reset offsets of ${group}`} onClose={onClose} wide>
       <p>
         {members > 0
-          ? `Stop ${members === 1 ? 'the consumer' : `the ${count(members)} consumers`} of ${group} first: running consumers keep their own places.`
-          : 'Consumers go on where you choose. What lies before is not read; what lies behind is read again.'}
+          ? `Stop ${members === 1 ? 'the consumer' : `the ${count(members)} consumers`} of ${group} first: running consumers keep their own positions.`
+          : 'The group skips earlier records and resumes at the chosen offset, even if it has already read later ones.'}
       </p>
       <div class="fields-row">
         {topics.length > 1 && (
@@ -122,13 +122,13 @@ export function Reset({ group, members, topics, onClose }: ResetProps) {
         </p>
       )}
       {moves && (
-        <div class="scroll" tabIndex={0} role="region" aria-label="What changes">
+        <div class="scroll" tabIndex={0} role="region" aria-label="Offset changes">
           <table class="table">
             <thead>
               <tr>
                 <th>Partition</th>
-                <th class="num">Now</th>
-                <th class="num">Then</th>
+                <th class="num">Current</th>
+                <th class="num">New</th>
               </tr>
             </thead>
             <tbody>

@@ -1,4 +1,4 @@
-// A day of a topic as bars: how much was written when, from the log's index of times.
+// A bar chart of a topic's write volume over the last day, computed from the log's time index.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
 import { type Row, quoted, rows } from './api'
@@ -9,12 +9,12 @@ import { clock, count, day } from './words'
 const DAY_MS = 86400e3
 const STEP_MIN_MS = 1000
 const LOOKUPS_MAX = 180
-/** What the server takes in one query. */
+/** Maximum number of UNION terms that the server accepts in one query. */
 const TERMS_MAX = 90
 
 type Flow = { from: number; step: number; counts: number[] }
 
-/** Answers of many small selects: (place, partition, value). */
+/** Runs many small selects in batches, and returns the first row of each. */
 async function all(selects: string[], signal: AbortSignal) {
   const found: Row[] = []
   for (let at = 0; at < selects.length; at += TERMS_MAX) {

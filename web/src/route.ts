@@ -1,4 +1,4 @@
-// The address says what is shown: a path and its questions, after the '#'.
+// Routing: the URL fragment holds the page's path and its query parameters.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
 
@@ -23,7 +23,7 @@ function read(): Place {
 export const place = signal(read())
 addEventListener('hashchange', () => (place.value = read()))
 
-/** An address within the console. Questions without an answer are left out. */
+/** Builds a console URL. Parameters without a value are omitted. */
 export function link(path: string[], questions: Questions = {}): string {
   const query = new URLSearchParams()
   for (const [name, value] of Object.entries(questions))
@@ -34,7 +34,7 @@ export function link(path: string[], questions: Questions = {}): string {
 
 export const go = (address: string) => (location.hash = address)
 
-/** Other answers at the same place; a step back returns to the place before. */
+/** Changes query parameters without adding an entry to the browser history. */
 export function ask(questions: Questions) {
   const { path, query } = place.value
   history.replaceState(null, '', link(path, { ...query, ...questions }))

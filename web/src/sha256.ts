@@ -1,4 +1,4 @@
-// SHA-256 of what comes in pieces: browsers hash only what is in memory as a whole.
+// Incremental SHA-256, because the Web Crypto API can hash only a complete buffer.
 // SPDX-License-Identifier: Apache-2.0
 
 const isPrime = (number: number) => {
@@ -7,7 +7,7 @@ const isPrime = (number: number) => {
 }
 const primes: number[] = []
 for (let number = 2; primes.length < 64; number++) if (isPrime(number)) primes.push(number)
-/** The first 32 bits behind the point. */
+/** Returns the first 32 bits of the fractional part. */
 const fraction = (number: number) => ((number - Math.floor(number)) * 2 ** 32) | 0
 const K = Int32Array.from(primes, (prime) => fraction(Math.cbrt(prime)))
 
@@ -82,7 +82,7 @@ export class Sha256 {
     state[7] += h
   }
 
-  /** Ends it. */
+  /** Finishes the hash and returns the digest. */
   digest(): Uint8Array {
     const bits = this.size * 8
     const room = BLOCK - this.restSize

@@ -1,4 +1,4 @@
-// The time that charts show: the last half hour, which goes on, or the last day.
+// The time range of charts: the last half hour, updated live, or the last day.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
 import type { Curve } from './chart'
@@ -14,7 +14,7 @@ export const spanWords = () => (isDay() ? 'the last day' : 'the last half hour')
 
 export const SpanPick = () => (
   <Pick
-    label="Time shown"
+    label="Time range"
     value={isDay() ? 'day' : ''}
     onPick={(span) => ask({ span })}
     options={[
@@ -24,7 +24,7 @@ export const SpanPick = () => (
   />
 )
 
-/** A server that runs for minutes alone has no day yet. */
+/** Falls back to the half hour if the server has not run long enough for a day's history. */
 export function useSpans(trails: Trail[]): Curve[] {
   const [days, setDays] = useState(new Map<string, Curve>())
   const wanted = isDay()

@@ -4,12 +4,12 @@
 const DAY_MS = 86400000
 const FRACTION_DIGITS: Partial<Record<string, number>> = { millis: 3, micros: 6, nanos: 9 }
 
-/** Null: it lies beyond the range of Date. */
+/** Returns null if the time is outside the range of Date. */
 const isoOf = (ms: number): string | null => new Date(ms).toJSON()
 
 /**
- * The value in ISO 8601. type is the same place in the column _time_types, where a date or a
- * timestamp has the name of its Avro logical type. Undefined: the value is neither.
+ * Formats the value in ISO 8601. type is the corresponding entry of the column _time_types, which
+ * holds the Avro logical type of each date or timestamp. Returns undefined for any other value.
  */
 export function timeText(value: unknown, type: unknown): string | undefined {
   if (typeof type !== 'string' || !(typeof value === 'bigint' || Number.isInteger(value))) return

@@ -1,4 +1,4 @@
-// Long tables: only the rows in sight exist.
+// Virtualized tables: only the visible rows are rendered.
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
@@ -7,13 +7,13 @@ const SPARE = 20
 
 type WindowProps<T> = {
   items: T[]
-  /** Of a row, in pixels; all rows have it. */
+  /** Height of every row, in pixels. */
   height: number
   columns: number
   row: (item: T, index: number) => ComponentChildren
 }
 
-/** The body of a table, whichever ancestor of it scrolls. */
+/** A table body that works with any scrolling ancestor. */
 export function Window<T>({ items, height, columns, row }: WindowProps<T>) {
   const body = useRef<HTMLTableSectionElement>(null)
   const [first, setFirst] = useState(0)
@@ -21,7 +21,7 @@ export function Window<T>({ items, height, columns, row }: WindowProps<T>) {
   useLayoutEffect(() => {
     const look = () => {
       const above = -(body.current?.getBoundingClientRect().top ?? 0) / height - SPARE
-      // Steps of ten: most movements draw nothing.
+      // Move in steps of ten rows, so that most scroll events cause no rendering.
       setFirst(Math.max(0, Math.floor(above / 10) * 10))
     }
     document.addEventListener('scroll', look, { capture: true, passive: true })
@@ -57,7 +57,7 @@ type HeadProps = {
   class?: string
 }
 
-/** The head of a column that sorts: the first click puts the largest numbers on top. */
+/** A sortable column header. The first click puts the largest numbers on top. */
 export const Head = ({ by, order, onOrder, children, class: more }: HeadProps) => (
   <th
     class={more}

@@ -1,9 +1,9 @@
-// Numbers, sizes and times as people read them, and texts as programs take them.
+// Formats numbers, sizes and times for display, and quotes strings for other programs.
 // SPDX-License-Identifier: Apache-2.0
 import type { Bytes, Row, Value } from './api'
 import { stringify } from './exact'
 
-/** A browser takes long to make an Intl.NumberFormat: the first page would be there later. */
+/** Avoids Intl.NumberFormat, which is slow to construct and would delay the first page. */
 const grouped = (digits: string) => digits.replace(/\B(?=(\d{3})+$)/g, ',')
 export const count = (value: number) => grouped(String(Math.round(value)))
 /** Fractions as SQLite prints them: 0.1 + 0.2 is 0.3. */
@@ -14,7 +14,7 @@ export function number(value: number | bigint): string {
   return fraction === undefined ? grouped(digits) : `${grouped(digits)}.${fraction}`
 }
 
-/** Small rates keep a digit: a topic with a record in five seconds is not dead. */
+/** Small rates keep a digit: a topic with one record in five seconds is not idle. */
 export const rate = (value: number) =>
   value > 0 && value < 10 ? value.toFixed(1).replace('.0', '') : count(value)
 
@@ -26,7 +26,7 @@ export function few(value: number): string {
 export const plural = (value: number, one: string, many = `${one}s`) =>
   `${count(value)} ${value === 1 ? one : many}`
 
-/** Three figures and a unit. */
+/** Formats a size with three significant digits and a unit. */
 export function size(bytes: number): string {
   const units = ['bytes', 'kB', 'MB', 'GB', 'TB', 'PB']
   let unit = 0
@@ -37,11 +37,11 @@ export function size(bytes: number): string {
   return `${unit === 0 || bytes >= 99.95 ? count(bytes) : bytes.toPrecision(3)} ${units[unit]}`
 }
 
-/** Of what this node does not know: null. */
+/** Formats a value, or shows a dash if it is null (unknown to this node). */
 export const known = (value: number | null, write: (value: number) => string) =>
   value === null ? '–' : write(value)
 
-/** For axes: 15k. */
+/** Formats a number for an axis, such as 15k. */
 export function short(value: number): string {
   const units: [number, string][] = [
     [1e12, 'T'],
@@ -74,7 +74,7 @@ export const day = (ms: number) => {
   return `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())}`
 }
 const millis = (ms: number) => `${clock(ms)}.${pad(new Date(ms).getMilliseconds(), 3)}`
-/** The day only where it is not today's. */
+/** Formats a time, with the date only if it is not today. */
 export const moment = (ms: number) =>
   day(ms) === day(Date.now()) ? millis(ms) : `${day(ms)} ${millis(ms)}`
 
@@ -99,7 +99,7 @@ function firstBytes(value: Value): string {
   return bytes.length > 32 ? `${shown} …` : shown
 }
 
-/** Bytes that are no text: the first ones, as figures. */
+/** Returns a value as a string; binary data is shown as its first bytes in hexadecimal. */
 export const textOf = (value: Value): string =>
   value === null ? '' : isBytes(value) ? firstBytes(value) : String(value)
 
@@ -111,7 +111,7 @@ export const keyText = (key: Value) => (isBinaryKey(key) ? firstBytes(key) : tex
 export const keyFilter = (key: Value) =>
   isBytes(key) ? { where: `_key = x'${hexDigits(bytesOf(key))}'` } : { key: textOf(key) }
 
-/** As `hexdump -C` has it, in lines that fit beside a list. */
+/** Formats bytes like `hexdump -C`, in lines short enough to fit beside a list. */
 export function hex(value: Value): string {
   const bytes = bytesOf(value)
   const lines = []
@@ -127,11 +127,11 @@ export function hex(value: Value): string {
   return lines.join('\n')
 }
 
-/** Characters that a terminal or an editor would obey instead of showing them. */
+/** Characters that a terminal or an editor would interpret instead of displaying. */
 export const hasControls = (text: string) => /[\p{Cc}\u202a-\u202e\u2066-\u2069]/u.test(text)
 
-/** An argument of a command line: a shell reads it as the same text. No argument can hold a zero
-    byte; data that may have one goes through base64. */
+/** Quotes a string as a shell argument. An argument cannot hold a zero byte, so data that may
+    contain one must be passed as base64. */
 export function shell(text: string): string {
   if (/^[\w@%+=:,./-]+$/.test(text)) return text
   if (!hasControls(text)) return `'${text.replaceAll("'", "'\\''")}'`
@@ -140,7 +140,7 @@ export function shell(text: string): string {
   return `$'${text.replace(/[^ -~]|['\\!]/gu, octal)}'`
 }
 
-/** A field of a CSV file: no spreadsheet takes it for a formula. */
+/** Formats a CSV field so that a spreadsheet does not run it as a formula. */
 export function cell(value: Value): string {
   if (isNumber(value)) return String(value)
   let text = isBytes(value) ? value.base64 : (value ?? '')

@@ -18,7 +18,7 @@ const newest = (topic: string) =>
   `select _key, max(_offset) as _offset, _timestamp, substr(_value, 1, 2000) as _value ` +
   `from ${quoted(topic)} where _key is not null group by _key order by _key limit ${SHOWN_MAX}`
 
-/** What a limit or a purge has removed may stay in the log for a while. */
+/** Omits revisions removed by a limit or a purge, which may remain in the log for a while. */
 async function historyOf(topic: string, key: string): Promise<Row[]> {
   const [setting] = await rows<{ value: string }>(
     "select value from sys.settings where topic = :topic and name = 'nats.stream'",
@@ -46,7 +46,7 @@ function Put({ topic, known, onDone, onClose }: PutProps) {
   const [value, setValue] = useState('')
   const put = async () => {
     await change('api/v1/publish', { topic, key }, value)
-    say(`${key} has a new value`)
+    say(`Updated ${key}`)
     onDone()
   }
   return (
@@ -103,7 +103,7 @@ function Key({ bucket, name, version, onDone }: KeyProps) {
       {!list ? (
         !fault && <Waiting />
       ) : list.length === 0 ? (
-        <Empty title={`There is no key ${name}`} />
+        <Empty title={`Key ${name} does not exist`} />
       ) : (
         <table class="table">
           <thead>
@@ -142,11 +142,11 @@ function Key({ bucket, name, version, onDone }: KeyProps) {
           onClose={() => setAsked(null)}
           run={async () => {
             await change('api/v1/publish', { topic, key: name, delete: '1' }, '')
-            say(`${name} is deleted`)
+            say(`Deleted ${name}`)
             onDone()
           }}
         >
-          Readers of {bucket} see that it is gone. Its history stays.
+          Readers of {bucket} will see the key as deleted. Its history is kept.
         </Confirm>
       )}
     </section>
@@ -182,7 +182,7 @@ export function Bucket({ bucket }: { bucket: string }) {
             <h1>{bucket}</h1>
           </div>
           <p>
-            The topic <a href={link(['topics', topic])}>{topic}</a> has every change.
+            The topic <a href={link(['topics', topic])}>{topic}</a> stores every change.
           </p>
         </div>
         {!about.value.read_only && (

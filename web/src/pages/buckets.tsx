@@ -1,4 +1,4 @@
-// Key-value buckets and object stores of NATS clients: what there is, and the way into each.
+// The list of NATS key-value buckets and object stores.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
 import { about } from '../about'
@@ -10,7 +10,7 @@ import { Command, Empty, Failed, Pick, say, Waiting } from '../parts'
 import { go, link } from '../route'
 import { known, count, size } from '../words'
 
-/** Before the names of the streams of keys, as all NATS clients have it. */
+/** The stream name prefix of key-value buckets, as in all NATS clients. */
 export const KEYS = 'KV_'
 
 export const isBucket = ({ name, subjects }: Topic) =>
@@ -44,7 +44,7 @@ function Create({ onClose }: { onClose: () => void }) {
       { bucket, holds, history: holds === 'keys' ? history : undefined },
       '',
     )
-    say(`${bucket} is there`)
+    say(`Created ${bucket}`)
     topics.now()
     go(link([holds === 'keys' ? 'buckets' : 'objects', bucket]))
   }
@@ -52,7 +52,7 @@ function Create({ onClose }: { onClose: () => void }) {
     <Form title="New bucket" verb="Create" run={create} onClose={onClose}>
       <Text label="Name" value={bucket} onInput={setBucket} isFirst />
       <Pick
-        label="Holds"
+        label="Type"
         value={holds}
         onPick={setHolds}
         options={[
@@ -62,7 +62,7 @@ function Create({ onClose }: { onClose: () => void }) {
       />
       {holds === 'keys' && (
         <Text
-          label="Values kept of each key"
+          label="History per key"
           value={history}
           onInput={setHistory}
           min={1}
@@ -81,7 +81,7 @@ export function Buckets() {
       <div class="head">
         <div>
           <h1>Buckets</h1>
-          <p>Key-value buckets and object stores of NATS. Each is a topic, too.</p>
+          <p>NATS key-value buckets and object stores. Each is also a topic.</p>
         </div>
         {!about.value.read_only && (
           <button type="button" class="btn main" onClick={() => setCreating(true)}>
@@ -93,7 +93,7 @@ export function Buckets() {
       {!list ? (
         !topics.fault.value && <Waiting />
       ) : list.length === 0 ? (
-        <Empty title="There is no bucket">
+        <Empty title="No buckets yet">
           <div class="cmds">
             <Command text="nats kv add prices --history 5" />
             <Command text="nats object add files" />
@@ -104,7 +104,7 @@ export function Buckets() {
           <thead>
             <tr>
               <th class="grow">Bucket</th>
-              <th>Holds</th>
+              <th>Type</th>
               <th class="num">Records</th>
               <th class="num">Size</th>
               <th class="only-wide">Topic</th>

@@ -1,4 +1,4 @@
-// Who is connected, in both protocols, busiest first.
+// The client connections of both protocols, busiest first.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
 import { about } from '../about'
@@ -31,11 +31,11 @@ const Disconnect = ({ item, onClose }: { item: Connection; onClose: () => void }
     onClose={onClose}
     run={async () => {
       await change('api/v1/connections/disconnect', { id: String(item.id) }, '')
-      say(`${nameOf(item)} is disconnected`)
+      say(`Disconnected ${nameOf(item)}`)
       connections.now()
     }}
   >
-    Its connection from {item.address} ends at once. Most clients connect again by themselves.
+    The connection from {item.address} closes immediately. Most clients reconnect automatically.
   </Confirm>
 )
 
@@ -93,7 +93,7 @@ export function Connections() {
         !connections.fault.value && <Waiting />
       ) : shown.length === 0 ? (
         <Empty
-          title={all === 0 ? 'Nobody is connected' : `No match in ${plural(all, 'connection')}`}
+          title={all === 0 ? 'No clients connected' : `No match in ${plural(all, 'connection')}`}
         />
       ) : (
         <table class="table">

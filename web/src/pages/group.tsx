@@ -1,4 +1,4 @@
-// One group or durable consumer: its lag, and why it does not move.
+// One group or durable consumer: its lag, and why it is not making progress.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { about } from '../about'
@@ -23,7 +23,7 @@ type Lag = {
   lag: number | null
 }
 
-/** Lines of a chart that people can tell apart. */
+/** Maximum number of lines that remain distinguishable in a chart. */
 const LINES_MAX = 8
 
 const placeOf = ({ topic, partition }: { topic: string; partition: number }) =>
@@ -54,7 +54,7 @@ function useLags(name: string) {
   return { live, lags: useLive(live), trails }
 }
 
-/** The answer of `leat group why`, with what helps beside it; tells which partition it is about. */
+/** Shows the result of `leat group why` with its advice; reports the partition to onPlace. */
 function Why({ group, onPlace }: { group: Item; onPlace: (name: string) => void }) {
   const live = useMemo(() => new Live(() => reasonOf(group)), [group.name, group.type])
   const reason = useLive(live)
@@ -69,13 +69,13 @@ function Why({ group, onPlace }: { group: Item; onPlace: (name: string) => void 
     return live.fault.value ? (
       <Failed fault={live.fault.value} />
     ) : (
-      <p class="quiet">Looking whether it moves…</p>
+      <p class="quiet">Checking progress…</p>
     )
   const { what, fix, topic, partition, committed = -1 } = reason
   return (
     <section class="why" aria-labelledby="why">
       <h2 id="why" class="sr">
-        How it is
+        Status
       </h2>
       <p class="say">{what}</p>
       {fix && <p>Next: {fix}.</p>}
@@ -100,7 +100,7 @@ function Why({ group, onPlace }: { group: Item; onPlace: (name: string) => void 
   )
 }
 
-/** Its numbers at other times. */
+/** Resamples a curve at the given times. */
 function valuesAt(times: number[], { at, values }: Curve): number[] {
   let next = 0
   return times.map((time) => {
@@ -109,7 +109,7 @@ function valuesAt(times: number[], { at, values }: Curve): number[] {
   })
 }
 
-/** Lines of the partitions that are furthest behind; red is the one that the reason is about. */
+/** Charts the partitions with the largest lag; the partition named in the diagnosis is red. */
 function PlaceLines({ group, lags, trails, stuck }: LagProps & { stuck: string }) {
   const names = lags.slice(0, LINES_MAX).map(placeOf)
   const curves = useSpans(names.map((name) => trails.of(name)))
@@ -122,7 +122,7 @@ function PlaceLines({ group, lags, trails, stuck }: LagProps & { stuck: string }
   return (
     <Chart
       kind="lines"
-      label={`Lag of ${plural(names.length, 'partition')} in ${spanWords()}, now ${plural(group.lag, 'record')} in all`}
+      label={`Lag of ${plural(names.length, 'partition')} in ${spanWords()}, now ${plural(group.lag, 'record')} in total`}
       at={at}
       series={series}
     />
@@ -156,7 +156,7 @@ function LagChart(props: LagProps & { stuck: string }) {
             value={isSplit ? 'partitions' : ''}
             onPick={(lag) => ask({ lag })}
             options={[
-              ['', 'The group'],
+              ['', 'Total'],
               ['partitions', 'Partitions'],
             ]}
           />
@@ -268,7 +268,7 @@ export function Group({ name }: { name: string }) {
         }}
       />
       {list && !group && (
-        <Empty title={`There is no group ${name}`}>
+        <Empty title={`Group ${name} does not exist`}>
           <a class="btn" href="#/groups">
             All groups
           </a>

@@ -1,4 +1,4 @@
-// Groups and durable consumers of both protocols in one list: how far each is.
+// Groups and durable consumers of both protocols in one list, with their lag.
 // SPDX-License-Identifier: Apache-2.0
 import { about } from '../about'
 import { Spark } from '../chart'
@@ -13,7 +13,7 @@ export const trailOf = ({ type, name }: Item) => lagTrails.of(`${type} ${name}`)
 
 const State = ({ group }: { group: Item }) =>
   group.lag > 0 && group.members === 0 ? (
-    <strong class="bad">nobody reads</strong>
+    <strong class="bad">no consumers</strong>
   ) : (
     <span class="quiet">{group.state.toLowerCase()}</span>
   )
@@ -65,8 +65,8 @@ export function Groups() {
           <h1>{list ? plural(list.length, 'group') : 'Groups'}</h1>
           <p>
             {about.value.cluster
-              ? "The groups of the Kafka cluster, and this node's consumers of JetStream."
-              : "Kafka's groups and JetStream's consumers in one list."}
+              ? "The Kafka cluster's groups, and this node's JetStream consumers."
+              : 'Kafka groups and JetStream consumers in one list.'}
           </p>
         </div>
       </div>
@@ -94,8 +94,8 @@ export function Groups() {
       {!list ? (
         !groups.fault.value && <Waiting />
       ) : list.length === 0 ? (
-        <Empty title="No group reads here yet">
-          <p>A consumer with a group makes one:</p>
+        <Empty title="No groups yet">
+          <p>Start a consumer with a group name to create one:</p>
           <Command text="leat consume greetings -g readers" />
         </Empty>
       ) : shown.length === 0 ? (

@@ -1,4 +1,4 @@
-// The newest value of each key: what a compacted topic or a bucket of NATS says now.
+// The newest value of each key: the current state of a compacted topic or a NATS bucket.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
 import { Fault, type Row, quoted, rows } from '../api'
@@ -10,7 +10,7 @@ import { count, keyFilter, keyText, moment, plural } from '../words'
 import { Window } from '../window'
 
 const SHOWN_MAX = 10000
-/** More are read only if somebody wants that. */
+/** Topics with more records are read only on request. */
 const UNASKED_MAX = 1e6
 
 /** SQLite takes the other columns from the row with the greatest offset. */
@@ -37,16 +37,16 @@ export function KeysOf({ topic }: { topic: string }) {
   }, [topic, reads])
   if (records !== undefined && !reads)
     return (
-      <Empty title={`All ${plural(records, 'record')} have to be read for this`}>
+      <Empty title={`Listing the keys requires reading ${plural(records, 'record')}`}>
         <button type="button" class="btn" onClick={() => setWanted(true)}>
-          Read them
+          Load keys
         </button>
       </Empty>
     )
   const there = list?.filter(({ _value }) => _value !== null) ?? []
   const shown = there.filter(({ _key }) => keyText(_key).toLowerCase().includes(q.toLowerCase()))
   if (fault || !list) return fault ? <Failed fault={fault} /> : <Waiting />
-  if (there.length === 0) return <Empty title="No record has a key and a value" />
+  if (there.length === 0) return <Empty title="No records with both a key and a value" />
   return (
     <>
       <div class="bar">

@@ -29,15 +29,15 @@ export function Log() {
       {!list ? (
         !lines.fault.value && <Waiting />
       ) : list.length === 0 ? (
-        <Empty title="Nothing went wrong since the start" />
+        <Empty title="No warnings or errors since the server started" />
       ) : (
         <table class="table">
           <thead>
             <tr>
               <th>Time</th>
               <th>Level</th>
-              <th class="only-wide">Room</th>
-              <th class="grow">What happened</th>
+              <th class="only-wide">Component</th>
+              <th class="grow">Message</th>
             </tr>
           </thead>
           <Window

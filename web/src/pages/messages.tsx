@@ -1,4 +1,4 @@
-// The records of a topic: find one, understand it, use it.
+// The record browser of a topic: search, inspect and export records.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { Fault, query, quoted, type Row, rows } from '../api'
@@ -24,7 +24,7 @@ function startOf(text: string | undefined): Start {
   return { kind: kind === 'oldest' ? 'oldest' : 'newest' }
 }
 
-/** An input that asks once what is written is whole. */
+/** An input that updates a query parameter when its value is committed. */
 function Question({
   name,
   label,
@@ -90,7 +90,7 @@ function From({ topic }: { topic: string }) {
           <option value="offset">an offset</option>
           {groups.map((name) => (
             <option key={name} value={`group:${name}`}>
-              where group {name} is
+              position of group {name}
             </option>
           ))}
         </select>
@@ -126,7 +126,7 @@ function From({ topic }: { topic: string }) {
 
 type Progress = { reader: Reader | null; isBusy: boolean; fault: Fault | null; drawn: number }
 
-/** Reads what the address asks for, and goes on when told. */
+/** Reads the records that the URL selects; more() reads the next page. */
 function useReader(topic: string, questions: string) {
   const [state, setState] = useState<Progress>({
     reader: null,
@@ -167,7 +167,7 @@ function useReader(topic: string, questions: string) {
   return { ...state, more, restart: () => restart.current() }
 }
 
-/** New records on top, asked for once a second. */
+/** Polls once a second for new records, and puts them on top. */
 function useFollow(reader: Reader | null, isOn: boolean) {
   const [news, setNews] = useState<{ list: Message[]; all: number; shown: number }>({
     list: [],
@@ -205,7 +205,7 @@ function useFollow(reader: Reader | null, isOn: boolean) {
   return { ...news, fault }
 }
 
-/** The records of the list as a file, with their whole values. */
+/** Saves the listed records to a file, with their complete values. */
 async function saveAll(topic: string, list: Message[], kind: 'csv' | 'jsonl') {
   const all: Row[] = []
   for (const item of list) {
@@ -240,21 +240,21 @@ function Found({
         {isFiltered ? (
           <>
             <strong>
-              {count(found.length)} {found.length === 1 ? 'matches' : 'match'}
+              {count(found.length)} {found.length === 1 ? 'match' : 'matches'}
             </strong>{' '}
-            of {isWhole ? 'all' : `the ${words}`} {plural(read, 'record')}
+            in {isWhole ? 'all' : `the ${words}`} {plural(read, 'record')}
             {to}
           </>
         ) : (
           <>
             <strong>{plural(found.length + news.list.length, 'record')}</strong>
-            {isWhole ? ', all there are' : to}
+            {isWhole ? ' in total' : to}
           </>
         )}
         {news.all > news.shown &&
           news.shown > 0 &&
           !isFiltered &&
-          `. Following: 1 of ${count(Math.ceil(news.all / news.shown))} records is shown`}
+          `. Following: showing 1 in ${count(Math.ceil(news.all / news.shown))} records`}
       </span>
       {reader.note && <span class="warn">{reader.note}</span>}
       {isBusy ? (
@@ -263,7 +263,7 @@ function Found({
         !isWhole &&
         found.length < KEPT_MAX && (
           <button type="button" class="link" onClick={more}>
-            {isForward ? 'Search on' : 'Search further back'}
+            {isForward ? 'Search further' : 'Search further back'}
           </button>
         )
       )}
@@ -284,7 +284,7 @@ function Found({
   )
 }
 
-/** Names for the condition: the topic's columns. */
+/** Returns the topic's column names, as suggestions for the condition. */
 function useColumns(topic: string) {
   const [names, setNames] = useState<string[]>([])
   useEffect(() => {
@@ -296,7 +296,7 @@ function useColumns(topic: string) {
   return names
 }
 
-/** SQL has unsigned 64-bit integers from 2^63 on as texts. */
+/** Formats an SQL literal. Unsigned 64-bit integers of 2^63 and above are strings in SQL. */
 const literal = (value: Json) =>
   typeof value === 'string' || (typeof value === 'bigint' && value >> 63n === 1n)
     ? `'${String(value).replaceAll("'", "''")}'`
@@ -327,7 +327,7 @@ export function Messages({ name }: { name: string }) {
     ask({ where: where ? `${where} and ${condition}` : condition })
   }
   const toggle = () => ask({ follow: isFollowing ? null : 1, from: null })
-  // At once with what is drawn: the next key means the record that is open now.
+  // Rebind synchronously with each render, so that the next key acts on the record now open.
   useLayoutEffect(() => {
     const press = (event: KeyboardEvent) => {
       if (isWriting(event)) return
@@ -360,7 +360,7 @@ export function Messages({ name }: { name: string }) {
             Publish
           </a>
         </TopicHead>
-        <form class="query" aria-label="What to show" onSubmit={(event) => event.preventDefault()}>
+        <form class="query" aria-label="Filter" onSubmit={(event) => event.preventDefault()}>
           <From topic={name} />
           <Question name="partition" label="Partition" type="number" />
           <Question name="key" label="Key" />
@@ -391,7 +391,7 @@ export function Messages({ name }: { name: string }) {
                 }
               >
                 {!where && !key && (
-                  <p>Nothing was written since the place where you look, or it was deleted.</p>
+                  <p>No records were written after the selected position, or they were deleted.</p>
                 )}
               </Empty>
             )

@@ -1,4 +1,4 @@
-// One object store: its objects, as files that come and go, checked by size and digest.
+// One object store: lists, uploads and downloads objects, verifying their size and digest.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { about } from '../about'
@@ -10,7 +10,7 @@ import { link } from '../route'
 import { topics, useLive } from '../live'
 import { known, moment, plural, size } from '../words'
 
-/** More is read only if somebody wants that. */
+/** Stores with more bytes are read only on request. */
 const UNASKED_MAX = 1e9
 
 type UploadProps = {
@@ -41,7 +41,7 @@ function Upload({ bucket, list, onDone, onClose }: UploadProps) {
       setDone(null)
     }
     await onDone()
-    say(`${name} is stored`)
+    say(`Uploaded ${name}`)
   }
   return (
     <Form
@@ -71,7 +71,7 @@ function Upload({ bucket, list, onDone, onClose }: UploadProps) {
       <Text label="Name" value={name} onInput={setName} />
       {before && (
         <p>
-          {name} is there, with {size(before.size)}. It cannot be restored.
+          {name} already exists ({size(before.size)}). Replacing it cannot be undone.
         </p>
       )}
       {done !== null && file && (
@@ -113,7 +113,7 @@ export function Objects({ store }: { store: string }) {
     setFault(null)
     try {
       save(item.name.split('/').at(-1)!, 'application/octet-stream', await download(store, item))
-      say(`${item.name} is here`)
+      say(`Downloaded ${item.name}`)
     } catch (error) {
       setFault(error as Fault)
     }
@@ -129,8 +129,8 @@ export function Objects({ store }: { store: string }) {
           </div>
           <p>
             {list && `${plural(list.length, 'object')}. `}
-            The topic <a href={link(['topics', OBJECTS + store])}>{OBJECTS + store}</a> has their
-            parts.
+            The topic <a href={link(['topics', OBJECTS + store])}>{OBJECTS + store}</a> stores
+            their chunks.
           </p>
         </div>
         {mayChange && list && (
@@ -141,9 +141,9 @@ export function Objects({ store }: { store: string }) {
       </div>
       <Failed fault={fault} retry={renew} />
       {topic && !reads ? (
-        <Empty title={`All ${known(topic.size, size)} have to be read for this`}>
+        <Empty title={`Listing the objects requires reading ${known(topic.size, size)}`}>
           <button type="button" class="btn" onClick={() => setWanted(true)}>
-            Read them
+            Load objects
           </button>
         </Empty>
       ) : !list ? (
@@ -159,7 +159,7 @@ export function Objects({ store }: { store: string }) {
               <th class="only-large">Digest</th>
               <th class="only-wide">Written</th>
               <th>
-                <span class="sr">What to do with it</span>
+                <span class="sr">Actions</span>
               </th>
             </tr>
           </thead>
@@ -210,10 +210,10 @@ export function Objects({ store }: { store: string }) {
           run={async () => {
             await remove(store, leaving)
             await reload.current()
-            say(`${leaving.name} is deleted`)
+            say(`Deleted ${leaving.name}`)
           }}
         >
-          Its {size(leaving.size)} cannot be restored.
+          This permanently deletes {size(leaving.size)}.
         </Confirm>
       )}
     </main>

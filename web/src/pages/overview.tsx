@@ -1,4 +1,4 @@
-// Is all well, and what do I do if not?
+// The overview page: server health, warnings with suggested actions, and key metrics.
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
@@ -23,7 +23,7 @@ import { Start } from './topics'
 
 type Warning = { title: string; words: string; isBad: boolean; act: ComponentChildren }
 
-/** Worst first; each has what helps beside it. */
+/** Returns the warnings, most severe first, each with a suggested action. */
 function warningsOf(now: Pulse, list: Group[]): Warning[] {
   const { health, isFull, diskFree, diskSize } = now
   const largest = (
@@ -42,7 +42,7 @@ function warningsOf(now: Pulse, list: Group[]): Warning[] {
   if (isFull)
     found.push({
       title: 'The disk is full',
-      words: 'Writes are refused until space is free.',
+      words: 'Writes are rejected until space is freed.',
       isBad: true,
       act: largest,
     })
@@ -62,9 +62,9 @@ function warningsOf(now: Pulse, list: Group[]): Warning[] {
     })
   for (const group of list.filter(({ lag, members }) => lag > 0 && members === 0))
     found.push({
-      title: `Nobody reads for ${group.name}`,
+      title: `Group ${group.name} has no active consumers`,
       isBad: false,
-      words: `${plural(group.lag, 'record')} ${group.lag === 1 ? 'waits' : 'wait'}.`,
+      words: `Its lag is ${plural(group.lag, 'record')}.`,
       act: (
         <a class="btn" href={link(['groups', group.name])}>
           See why
@@ -89,13 +89,13 @@ function Sentence({
     <div>
       <h1>
         {warnings === 0 ? (
-          'All is well.'
+          'No problems found.'
         ) : (
           <>
             <span class="nowrap">
-              {few(warnings)} {warnings === 1 ? 'thing needs' : 'things need'} you.
+              {few(warnings)} {warnings === 1 ? 'issue needs' : 'issues need'} attention.
             </span>{' '}
-            <span class="nowrap">The rest is fine.</span>
+            <span class="nowrap">Everything else is fine.</span>
           </>
         )}
       </h1>
@@ -139,7 +139,7 @@ function Figures({ now, clients }: { now: Pulse; clients: number }) {
     },
     {
       key: 'commit',
-      name: 'On disk after',
+      name: 'Commit latency',
       value: now.commit === null ? '–' : now.commit.toFixed(1),
       trail: trails.commit,
       kind: 'lines',
@@ -166,7 +166,7 @@ function Figures({ now, clients }: { now: Pulse; clients: number }) {
   const { at, values } = useSpan(shown.trail)
   return (
     <section class="sect" aria-label="Rates">
-      <div class="stats" role="tablist" aria-label="What the chart shows">
+      <div class="stats" role="tablist" aria-label="Metric">
         {figures.map(({ key, name, value, unit: more }) => (
           <button
             type="button"

@@ -1,4 +1,4 @@
-// Writes a record as a Kafka client does, or a message as a NATS client does.
+// The publish page: writes a Kafka record or a NATS message.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
 import { about, ownSubject } from '../about'
@@ -14,7 +14,7 @@ import { bytesOf, clock, count, isBytes, plural } from '../words'
 type Draft = {
   via: 'kafka' | 'nats'
   to: string
-  /** Empty: the key chooses it. */
+  /** If empty, the key determines the partition. */
   partition: string
   key: string | Bytes
   headers: string
@@ -35,18 +35,18 @@ type Done = { at: number; to: string; answer: Answer }
 
 const empty: Draft = { via: 'kafka', to: '', partition: '', key: '', headers: '', value: '' }
 
-/** A line is a name, a colon and a value. */
+/** Parses headers from lines of the form "name: value". */
 const headerLines = (text: string) =>
   text
     .split('\n')
     .filter((line) => line.trim())
     .map((line) => {
       const at = line.indexOf(':')
-      if (at < 1) throw new Fault(`The header ${line} has no name. Write name: value.`)
+      if (at < 1) throw new Fault(`The header ${line} has no name. Use the form name: value.`)
       return `${line.slice(0, at).trim()}:${line.slice(at + 1).trim()}`
     })
 
-/** Whether a subject is one of those that a filter stands for. */
+/** Returns true if the subject matches the filter, which may contain wildcards. */
 export function matches(subject: string, filter: string): boolean {
   const names = subject.split('.')
   const parts = filter.split('.')
@@ -58,7 +58,7 @@ export function matches(subject: string, filter: string): boolean {
   )
 }
 
-/** The topic whose own subject this is. */
+/** Returns the topic that has this built-in subject, if any. */
 function topicOf(subject: string): string | undefined {
   const [prefix, name, ...rest] = subject.split('.')
   return prefix === about.value.prefix && name && rest.length === 0
@@ -66,14 +66,14 @@ function topicOf(subject: string): string | undefined {
     : undefined
 }
 
-/** A stream of JetStream takes messages on its subjects alone; buckets have keys, too. */
+/** A JetStream stream accepts messages only on its subjects; a bucket also accepts keys. */
 async function isStream(topic: string) {
   if (topic.startsWith('KV_')) return false
   const sql = "select name from sys.settings where topic = :topic and name = 'nats.stream'"
   return (await rows(sql, { topic })).length > 0
 }
 
-/** Sends it, as the protocol does: messages on the subjects of a topic are its records. */
+/** Sends the draft. As in the NATS protocol, a message on a topic's subject becomes a record. */
 async function send(draft: Draft, waits: boolean, list: Topic[]): Promise<Answer> {
   const started = performance.now()
   const isKafka = draft.via === 'kafka'
@@ -130,12 +130,12 @@ function Note({ value }: { value: string }) {
   }
 }
 
-/** Of a record that is sent again. */
+/** A part of a resent record that is kept unchanged. */
 const Kept = ({ what, onChange }: { what: string; onChange: () => void }) => (
   <p class="quiet">
-    {what}. It is sent as it was.{' '}
+    {what}. It will be sent unchanged.{' '}
     <button type="button" class="link" onClick={onChange}>
-      Write another
+      Replace it
     </button>
   </p>
 )
@@ -208,7 +208,7 @@ export function Publish() {
       <div class="head">
         <div>
           <h1>Publish</h1>
-          <p>One log: what one protocol writes, the other reads.</p>
+          <p>Both protocols share one log, so each can read what the other writes.</p>
         </div>
         <Pick
           label="Write as"
@@ -347,11 +347,11 @@ export function Publish() {
             )}
           </div>
         </form>
-        <section aria-label="Answers">
+        <section aria-label="Results">
           <Failed fault={fault} />
           {done.length === 0 ? (
             <p class="quiet">
-              The answer appears here: where the record is, and when it was on disk.
+              The result appears here: the record's partition and offset, and the write latency.
             </p>
           ) : (
             <ol class="answers">
@@ -377,7 +377,7 @@ export function Publish() {
                   ) : answer.taken ? (
                     <>Sent to the subscribers of {to}</>
                   ) : (
-                    <>Nobody subscribes to {to}</>
+                    <>No subscribers on {to}</>
                   )}
                 </li>
               ))}
@@ -389,9 +389,9 @@ export function Publish() {
         <Dialog title={`Publish to ${draft.to}?`} onClose={() => setAsking(false)}>
           <p>
             {draft.value === null
-              ? 'The deletion of the key goes'
-              : `${plural(bytesOf(draft.value).length, 'byte')} go`}{' '}
-            to every reader. A record cannot be taken back.
+              ? 'A tombstone for the key'
+              : `${plural(bytesOf(draft.value).length, 'byte')}`}{' '}
+            will be sent to all consumers. Publishing cannot be undone.
           </p>
           <div class="act">
             <button type="button" class="btn" onClick={() => setAsking(false)}>

@@ -1,4 +1,4 @@
-// The schemas of the registry: subjects, their versions, and what each says.
+// The schemas of the registry: subjects, their versions and their definitions.
 // SPDX-License-Identifier: Apache-2.0
 import { get } from '../api'
 import { parse, stringify } from '../exact'
@@ -14,7 +14,7 @@ const schemas = new Live(async () => JSON.parse(await get('schemas')) as Schema[
 const kindOf = ({ schemaType }: Schema) =>
   ({ AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' })[schemaType ?? 'AVRO'] ?? schemaType
 
-/** Avro and JSON Schema are JSON, Protobuf is a text of its own. */
+/** Pretty-prints Avro and JSON Schema, which are JSON; Protobuf is left unchanged. */
 function laidOut(text: string) {
   try {
     return stringify(parse(text), 2)
@@ -41,7 +41,7 @@ export function Schemas() {
         <div>
           <h1>{list ? plural(all.length, 'schema') : 'Schemas'}</h1>
           <p>
-            What Confluent's serializers register. Records that name a schema are shown as JSON.
+            Schemas registered by Confluent serializers. Records that use one are shown as JSON.
           </p>
         </div>
       </div>
@@ -50,7 +50,7 @@ export function Schemas() {
         !schemas.fault.value && <Waiting />
       ) : all.length === 0 ? (
         <Empty title="No schema is registered">
-          <p>Clients register theirs with schema.registry.url={location.origin}</p>
+          <p>Clients register schemas with schema.registry.url={location.origin}</p>
         </Empty>
       ) : (
         <>
@@ -130,7 +130,7 @@ export function SchemaOf({ subject }: { subject: string }) {
       </div>
       <Failed fault={schemas.fault.value} retry={() => schemas.now()} />
       {list && !schema && (
-        <Empty title={`There is no schema ${subject}`}>
+        <Empty title={`Schema ${subject} does not exist`}>
           <a class="btn" href="#/schemas">
             All schemas
           </a>

@@ -1,4 +1,4 @@
-// SQL over topics and the server's own tables, with a chart where one says more.
+// SQL over topics and system tables, with a chart for results that suit one.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { type Column, Fault, type Result, type Row, query, quoted } from '../api'
@@ -167,7 +167,7 @@ function Tables({ insert }: { insert: (text: string) => void }) {
       {named.length > 200 && (
         <p class="quiet">{plural(named.length - 200, 'more topic', 'more topics')}</p>
       )}
-      <h2>The server itself</h2>
+      <h2>System tables</h2>
       <ul>
         {SYSTEM.filter((name) => fits(`sys.${name}`)).map((name) =>
           item(`sys.${name}`, `sys.${name}`),

@@ -68,7 +68,7 @@ export function TopicHead({ name, children }: { name: string; children?: Compone
 }
 
 type Listed = { title: string; num?: boolean; grow?: boolean }
-/** A list that is asked again and again. */
+/** A table whose rows are polled. */
 function List<T>({
   ask,
   columns,
@@ -107,9 +107,9 @@ function List<T>({
   )
 }
 
-/** -1: the partition's leader does not answer. */
+/** An offset of -1 means that the partition's leader does not respond. */
 const offset = (value: number) => (value < 0 ? null : value)
-/** Nodes of a JSON array. */
+/** Counts the nodes in a JSON array. */
 const among = (nodes: string) => (JSON.parse(nodes) as number[]).length
 
 const Partitions = ({ name }: { name: string }) => (
@@ -212,7 +212,7 @@ const Settings = ({ name }: { name: string }) => (
   />
 )
 
-/** Beside the settings: who looks at records does not come across it. */
+/** Shown on the Settings tab only, so that it is not clicked while browsing records. */
 function Delete({ name }: { name: string }) {
   const topic = useLive(topics)?.find((item) => item.name === name)
   const [isAsking, setAsking] = useState(false)
@@ -232,14 +232,14 @@ function Delete({ name }: { name: string }) {
           onClose={() => setAsking(false)}
           run={async () => {
             await change('api/v1/topics/delete', { topic: name }, '')
-            say(`${name} is deleted`)
+            say(`Deleted ${name}`)
             topics.now()
             go('#/topics')
           }}
         >
           {topic.records === null ? 'Its records' : plural(topic.records, 'record')}
-          {topic.size !== null && ` of ${size(topic.size)}`} go with it
-          {!!topic.cluster && ', at all brokers of the cluster'}. They cannot be restored.
+          {topic.size !== null && ` (${size(topic.size)})`} will be deleted
+          {!!topic.cluster && ' on all brokers of the cluster'}. This cannot be undone.
         </Confirm>
       )}
     </>

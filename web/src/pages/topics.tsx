@@ -1,4 +1,4 @@
-// All topics: who writes how much, and where it goes.
+// The topic list, with write rates, sizes and NATS subjects.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
 import { about, kafkaAddress, natsAddress, ownSubject } from '../about'
@@ -39,7 +39,7 @@ function Create({ onClose }: { onClose: () => void }) {
   const [partitions, setPartitions] = useState('1')
   const create = async () => {
     await change('api/v1/topics/create', { topic, partitions }, '')
-    say(`${topic} is there`)
+    say(`Created ${topic}`)
     topics.now()
     go(link(['topics', topic]))
   }
@@ -72,12 +72,12 @@ export function Topics() {
           <h1>{list ? plural(open.length, 'topic') : 'Topics'}</h1>
           <p>
             {about.value.cluster
-              ? 'Topics of the Kafka cluster, and those that this node alone has.'
+              ? 'The topics of the Kafka cluster, and the local topics of this node.'
               : about.value.member
-                ? 'These are the topics of this node alone. It does not hold partitions of its Kafka cluster.'
-                : 'Each is a Kafka topic and a NATS subject at once.'}
+                ? 'These are the local topics of this node. It does not host partitions of its Kafka cluster.'
+                : 'Each is both a Kafka topic and a NATS subject.'}
             {hidden > 0 &&
-              ` ${few(hidden)} more ${hidden === 1 ? 'belongs' : 'belong'} to the server.`}
+              ` ${few(hidden)} internal ${hidden === 1 ? 'topic is' : 'topics are'} hidden.`}
           </p>
         </div>
         {!about.value.read_only && (about.value.cluster || !about.value.member) && (
@@ -106,7 +106,7 @@ export function Topics() {
         !topics.fault.value && <Waiting />
       ) : open.length === 0 ? (
         about.value.member && !about.value.cluster ? (
-          <Empty title="This node alone has no topics" />
+          <Empty title="This node has no local topics" />
         ) : (
           <Start />
         )

@@ -1,4 +1,4 @@
-// Who there is, what each may do in sentences, and which rule decides.
+// Users, their permissions as sentences, and a form that explains an ACL decision.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
 import { about } from '../about'
@@ -51,7 +51,7 @@ function thing({ kind, name, match }: Acl): string {
   return name === '*' ? `every ${kind === 'txn' ? 'transactional id' : kind}` : (kindWords[kind] ?? '') + name
 }
 
-/** "may read and describe orders": a sentence for each thing. */
+/** Returns one sentence per resource, such as "may read and describe orders". */
 function sentencesOf(acls: Acl[]): string[] {
   const found = new Map<string, { acl: Acl; operations: string[] }>()
   for (const acl of acls) {
@@ -102,9 +102,9 @@ const people = new Live(async (): Promise<Person[]> => {
   })
 }, 10000)
 
-const nameOf = (name: string) => (name === '*' ? 'Everybody' : name)
+const nameOf = (name: string) => (name === '*' ? 'All users' : name)
 
-/** The answer of `leat acl why`. */
+/** Shows the result of `leat acl why`. */
 function Why() {
   const { user = '', operation = 'read', kind = 'topic', name = '' } = place.value.query
   const [answer, setAnswer] = useState<Answer | null>(null)
@@ -125,9 +125,9 @@ function Why() {
     }
   }
   return (
-    <section class="sect" aria-label="Why not?">
+    <section class="sect" aria-label="Check access">
       <header>
-        <h2>Why not?</h2>
+        <h2>Check access</h2>
       </header>
       <form class="fields-row" onSubmit={find}>
         <label class="field">
@@ -176,7 +176,7 @@ function Why() {
             />
           </label>
         )}
-        <button class="btn main">Ask</button>
+        <button class="btn main">Check</button>
       </form>
       <Failed fault={fault} />
       {answer && (
@@ -208,8 +208,8 @@ export function Users() {
           <h1>Users and ACLs</h1>
           <p>
             {hasAcls
-              ? 'What nobody allows, only super users may do.'
-              : 'ACLs are off: who may connect may do everything with topics and groups.'}
+              ? 'Operations that no ACL allows are limited to super users.'
+              : 'ACLs are disabled: any client that can connect has full access to topics and groups.'}
           </p>
         </div>
       </div>
@@ -233,7 +233,7 @@ export function Users() {
               <tr>
                 <th>User</th>
                 <th class="only-wide">Logs in with</th>
-                <th class="grow">Rights</th>
+                <th class="grow">Permissions</th>
               </tr>
             </thead>
             <tbody>
