@@ -18,6 +18,7 @@ static inline size_t base64_size(size_t size)
 
 /* Returns the number of bytes written to out, without a NUL. */
 size_t base64_write(struct slice bytes, enum base64_form form, uint8_t *out);
-/* out needs text.size / 4 * 3 + 2 bytes and may overlap the text. False: invalid text. */
+/* Decodes text into out, which needs text.size / 4 * 3 + 2 bytes and may overlap text. Returns
+ * false if the input is invalid. */
 NODISCARD bool base64_read(struct slice text, enum base64_form form, uint8_t *out,
                            size_t *out_size);

@@ -1,4 +1,4 @@
-// Base64 in its three forms, and what is none.
+// Tests the three forms of base64 and invalid input.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/base64.h"
 

@@ -1,4 +1,4 @@
-// Checks the format version that a data folder states.
+// Checks the format version of a data directory.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/data_format.h"
 
@@ -12,17 +12,18 @@ enum err data_format_check(struct slice file, const char *dir, uint64_t *out_ver
     uint64_t version = 0;
     if (!text_parse_u64(line, &version) || version == 0) {
         diag_set(diag,
-                 "%s/" DATA_FORMAT_FILE " is damaged: it does not begin with a version number. "
-                 "Nothing was changed. Restore the file from a backup, or remove it if no newer "
-                 "release of Leat has used this folder",
+                 "%s/" DATA_FORMAT_FILE
+                 " is damaged: it does not begin with a version number. Nothing was changed. "
+                 "Restore the file from a backup, or remove it if no newer release of Leat has "
+                 "used this directory",
                  dir);
         return ERR_CORRUPT;
     }
     if (version > DATA_FORMAT_VERSION) {
         diag_set(diag,
                  "%s has data format %llu, and this release of Leat reads formats 1 to %d. Nothing "
-                 "was changed. Use the newer release that wrote the folder, or restore a backup "
-                 "that was made before the upgrade",
+                 "was changed. Use the newer release that wrote the directory, or restore a backup "
+                 "from before the upgrade",
                  dir, (unsigned long long)version, DATA_FORMAT_VERSION);
         return ERR_UNSUPPORTED;
     }

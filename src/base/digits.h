@@ -1,4 +1,4 @@
-// Decimal digits of a number, much quicker than with printf.
+// Formats numbers in decimal, much faster than printf.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -18,10 +18,10 @@ static inline void digits_put_two(void *at, size_t number)
     memcpy(at, pairs + 2 * number, 2);
 }
 
-/* Writes them just before end; returns the first. */
+/* Writes the digits so that they end just before end. Returns a pointer to the first digit. */
 static inline char *digits_before(char *end, uint64_t number)
 {
-    /* Two at a time: each division waits for the one before it. */
+    /* Produce two digits per division, because each division depends on the previous one. */
     for (; number >= 100; number /= 100) {
         end -= 2;
         digits_put_two(end, number % 100);
@@ -42,7 +42,7 @@ static inline size_t digits_count(uint64_t number)
     return count + (number >= 10) + (number >= 100) + (number >= 1000);
 }
 
-/* Writes them from at on; returns the place behind them. */
+/* Writes the digits starting at `at`. Returns a pointer past the last digit. */
 static inline uint8_t *digits_put(uint8_t *at, uint64_t number)
 {
     if (number >= 100 && number < 1000) {

@@ -48,23 +48,23 @@ void exposition_label(struct text *out, struct slice value)
     text_add_text(out, "\"");
 }
 
-/* --- lines from elsewhere --- */
+/* --- sorting preformatted lines --------------------------------------------------------------- */
 
-/* The line without its value, by which it is known. */
+/* Returns the line without its value, which identifies the series. */
 static struct slice series_of(struct slice line)
 {
     const uint8_t *space = memrchr(line.data, ' ', line.size);
     return slice_make(line.data, space ? (size_t)(space - line.data) : line.size);
 }
 
-/* With the brace: no other name begins so. */
+/* Includes the opening brace, so that the result is not a prefix of another name. */
 static struct slice name_of(struct slice line)
 {
     const uint8_t *brace = memchr(line.data, '{', line.size);
     return slice_make(line.data, brace ? (size_t)(brace - line.data) + 1 : line.size);
 }
 
-/* Those of one series stay in their order. */
+/* Lines of the same series keep their input order. */
 static int lines_compare(const void *a, const void *b)
 {
     struct slice one = *(const struct slice *)a, other = *(const struct slice *)b;

@@ -210,7 +210,7 @@ static enum err make(struct slice text, bool has_marks, struct regex **out, stru
     if (!err)
         err = scratch_make(regex);
     if (err == ERR_TOO_LARGE) {
-        diag_set(diag, "expression too large with its repetitions written out");
+        diag_set(diag, "expression too large after expanding repetitions");
         err = ERR_INVALID;
     }
     if (err)

@@ -122,7 +122,7 @@ static uint32_t escape_hex(struct parser *p)
     }
     if (digits == 0 || value > 0x10ffff || (!is_long && digits != 2) ||
         (is_long && !take_if(p, "}")))
-        return fail(p, "invalid escape: \\x wants two hexadecimal digits or {...}");
+        return fail(p, "invalid escape: \\x requires two hexadecimal digits or {...}");
     return value;
 }
 
@@ -130,7 +130,7 @@ static uint32_t escape_octal(struct parser *p, uint8_t first)
 {
     bool has_more = p->rest.size > 0 && p->rest.data[0] >= '0' && p->rest.data[0] <= '7';
     if (first != '0' && !has_more)
-        return fail(p, "invalid escape: no back references");
+        return fail(p, "invalid escape: back references are not supported");
     uint32_t value = (uint32_t)(first - '0');
     for (unsigned i = 0;
          i < 2 && p->rest.size > 0 && p->rest.data[0] >= '0' && p->rest.data[0] <= '7'; i++)
@@ -310,7 +310,7 @@ static bool group_flags(struct parser *p)
         else if (c != 'U')
             break;
     }
-    fail(p, "invalid group: (? and no flags that are known");
+    fail(p, "invalid group: unknown flags after (?");
     return false;
 }
 

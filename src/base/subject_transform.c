@@ -1,4 +1,4 @@
-// Reads the target of a transformation once and applies it to subjects.
+// Parses the target of a subject transform once and applies it to subjects.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/subject_transform.h"
 
@@ -28,13 +28,13 @@ enum kind {
 
 struct subject_transform_part {
     enum kind kind;
-    struct slice text;              /* as it is, or what splits a token */
+    struct slice text;              /* literal token, or the delimiter of split() */
     uint32_t number;                /* size, position or count */
-    uint16_t tokens[ARGUMENTS_MAX]; /* of the subject */
+    uint16_t tokens[ARGUMENTS_MAX]; /* indexes of tokens in the subject */
     size_t token_count;
 };
 
-/* The functions' names, and how many arguments each has at least and at most. */
+/* Function names, with their minimum and maximum argument counts. */
 static const struct {
     const char *name;
     enum kind kind;
@@ -53,7 +53,7 @@ static const struct {
     {"random", KIND_RANDOM, 1, 1},
 };
 
-/* --- making ----------------------------------------------------------------------------------- */
+/* --- parsing ---------------------------------------------------------------------------------- */
 
 static struct slice trim(struct slice text)
 {
@@ -64,8 +64,8 @@ static struct slice trim(struct slice text)
     return text;
 }
 
-/* The place among the source's tokens of its number-th wildcard; below 1 the first token, as in
- * nats-server. False: there are fewer. */
+/* Finds the token index of the number-th wildcard in source. A number below 1 selects the first
+ * token, as in nats-server. Returns false if source has fewer wildcards. */
 static bool find_wildcard(struct slice source, int64_t number, uint16_t *out)
 {
     struct slice token;
@@ -96,7 +96,7 @@ static size_t read_arguments(struct slice list, struct slice out[ARGUMENTS_MAX])
 static const char *set_arguments(struct slice source, const struct slice *arguments, size_t count,
                                  struct subject_transform_part *out)
 {
-    /* The first argument is a count, the others name wildcards; or the other way round. */
+    /* Either a count followed by wildcard indexes, or a wildcard index followed by a count. */
     bool is_count_first = out->kind == KIND_PARTITION || out->kind == KIND_RANDOM;
     bool is_literal = !subject_has_wildcard(source);
     int64_t number;
@@ -113,7 +113,7 @@ static const char *set_arguments(struct slice source, const struct slice *argume
         else if (!is_literal && !find_wildcard(source, number, &out->tokens[out->token_count++]))
             return out_of_range;
     }
-    /* partition() of a literal source takes the whole subject, whatever it names */
+    /* With a literal source, partition() ignores its indexes and hashes the whole subject. */
     return is_literal && !is_count_first ? out_of_range : NULL;
 }
 
@@ -226,7 +226,8 @@ static void add_two(struct text *out, struct slice token, size_t first)
     text_add(out, slice_make(token.data + first, token.size - first));
 }
 
-/* Pieces of size bytes; the first one has the rest where is_from_right, else the last. */
+/* Splits token into pieces of size bytes. The short piece is the first if is_from_right, otherwise
+ * the last. */
 static void add_pieces(struct text *out, struct slice token, size_t size, bool is_from_right)
 {
     size_t first = is_from_right && token.size % size > 0 ? token.size % size : size;
@@ -239,7 +240,7 @@ static void add_pieces(struct text *out, struct slice token, size_t size, bool i
     }
 }
 
-/* Without empty tokens. */
+/* Splits token at the delimiter and omits empty tokens. */
 static void add_split(struct text *out, struct slice token, struct slice at)
 {
     bool is_first = true;

@@ -1,4 +1,4 @@
-// Renames subjects: "orders.*" to "sorted.{{partition(3,1)}}.$1", in nats-server's language.
+// Subject transforms in nats-server's syntax, e.g. "orders.*" to "sorted.{{partition(3,1)}}.$1".
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,17 +7,18 @@
 
 struct subject_transform_part;
 
-/* Lies in an arena and does not change. */
+/* Immutable; allocated in an arena. */
 struct subject_transform {
-    struct slice source;                        /* a filter */
+    struct slice source;                        /* a subject filter */
     const struct subject_transform_part *parts; /* one for each token of the target */
     size_t part_count;
-    size_t tail; /* the target's ">" stands for the source's tokens from this one on; 0: no ">" */
+    size_t tail; /* 1-based index of the first source token that ">" copies; 0 if there is no ">" */
 };
 
-/* Texts must live as long as *out. Returns NULL, or the reason why the target is not valid. */
+/* Parses a transform. source and target must outlive *out. Returns NULL on success, or the reason
+ * why the target is invalid. */
 NODISCARD const char *subject_transform_make(struct arena *arena, struct slice source,
                                              struct slice target, struct subject_transform *out);
-/* Adds the new name of a subject that matches the source. random: for {{random(n)}}. */
+/* Appends the transformed subject, which must match the source. random feeds {{random(n)}}. */
 void subject_transform_apply(const struct subject_transform *transform, struct slice subject,
                              uint64_t random, struct text *out);

@@ -1,4 +1,4 @@
-// Fuzz target of transformations: "source target subject", of any bytes.
+// Fuzzes subject transforms with arbitrary input of the form "source target subject".
 // SPDX-License-Identifier: Apache-2.0
 #include "base/subject_transform.h"
 

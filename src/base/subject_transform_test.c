@@ -1,4 +1,4 @@
-// Every function of a transformation, and targets that are not valid.
+// Tests every transform function and invalid targets.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/subject_transform.h"
 
@@ -26,7 +26,7 @@ static void test_names(void **state)
         {"*", "{{right(1,3)}}", "abcde", "cde"},
         {"*", "{{left(1,9)}}", "abc", "abc"},
         {"a", "{{random(1)}}.$x", "a", "0.$x"},
-        {"foo", "{{partition(2,1)}}", "foo", "1"}, /* of the whole subject */
+        {"foo", "{{partition(2,1)}}", "foo", "1"}, /* hashes the whole subject */
         {"a.*", "$0", "a.b", "a"},
         {"*", "{{partition(10,1)}}", "foo", "3"}, /* FNV-1a */
     };

@@ -1,4 +1,4 @@
-// Leads a request through its connections: the first one, and those that redirects lead to.
+// Runs an HTTP request, following redirects with a new connection for each.
 // SPDX-License-Identifier: Apache-2.0
 #include "http/http.h"
 
@@ -12,21 +12,21 @@
 
 struct http_request {
     struct core *core;
-    struct http_options options; /* url: of the caller */
+    struct http_options options; /* options.url belongs to the caller */
     struct text url;
-    struct core_task task; /* begins */
+    struct core_task task; /* starts the request */
     struct core_timer timer;
     uint64_t deadline_ns;
-    struct dial *dial; /* one of the two at most */
+    struct dial *dial; /* at most one of dial and conn is set */
     struct conn *conn;
     struct http_response response;
     unsigned redirects;
     struct text body;
-    size_t charged; /* for it */
+    size_t charged; /* bytes charged to the budget for body */
     struct diag why;
 };
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- completion ------------------------------------------------------------------------------- */
 
 static void connection_leave(struct http_request *request)
 {
@@ -52,7 +52,7 @@ void http_cancel(struct http_request *request)
     free(request);
 }
 
-/* why: NULL: all is well. */
+/* why is NULL on success. */
 static void finish(struct http_request *request, const char *why)
 {
     struct http_result result = {
@@ -66,7 +66,7 @@ static void finish(struct http_request *request, const char *why)
     http_cancel(request);
 }
 
-/* --- the answer ------------------------------------------------------------------------------- */
+/* --- response --------------------------------------------------------------------------------- */
 
 static void request_begin(struct http_request *request);
 
@@ -75,7 +75,7 @@ static void redirect(struct http_request *request)
     struct http_url from, to;
     struct text url;
     if (!request->response.location.data || request->redirects++ == HTTP_REDIRECTS_MAX) {
-        finish(request, "it redirects too often, or nowhere");
+        finish(request, "too many redirects, or a redirect without a location");
         return;
     }
     text_init(&url);
@@ -85,8 +85,8 @@ static void redirect(struct http_request *request)
     text_deinit(&request->url);
     request->url = url;
     if (!is_fine || (from.is_secure && !to.is_secure)) {
-        finish(request, is_fine ? "it redirects from https to http, which is not followed"
-                                : "it redirects to an address that is not http or https");
+        finish(request, is_fine ? "refusing a redirect from https to http"
+                                : "redirected to a URL that is not http or https");
         return;
     }
     connection_leave(request);
@@ -94,7 +94,7 @@ static void redirect(struct http_request *request)
     request_begin(request);
 }
 
-/* False: the request is over, or begins again elsewhere. */
+/* Returns false if the request has finished or was redirected. */
 static bool head_is_fine(struct http_request *request)
 {
     unsigned status = request->response.status;
@@ -104,7 +104,7 @@ static bool head_is_fine(struct http_request *request)
         redirect(request);
         return false;
     }
-    diag_set(&request->why, "the server answers with status %u", status);
+    diag_set(&request->why, "the server responded with status %u", status);
     finish(request, request->why.text);
     return false;
 }
@@ -113,10 +113,10 @@ static const char *body_add(struct http_request *request, struct slice part)
 {
     struct text *body = &request->body;
     if (part.size > request->options.size_max - body->size) {
-        diag_set(&request->why, "the answer is larger than %zu bytes", request->options.size_max);
+        diag_set(&request->why, "the response is larger than %zu bytes", request->options.size_max);
         return request->why.text;
     }
-    size_t wanted = 2 * (body->size + part.size); /* as the text grows */
+    size_t wanted = 2 * (body->size + part.size); /* the buffer doubles as it grows */
     if (wanted > request->charged) {
         struct budget *budget = reactor_budget(core_reactor(request->core));
         if (!budget_charge_passing(budget, wanted - request->charged))
@@ -147,7 +147,7 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
             finish(request, NULL);
             return (struct conn_taken){range.size, 0};
         case HTTP_RESPONSE_WRONG:
-            diag_set(&request->why, "the answer cannot be read: %s", request->response.why);
+            diag_set(&request->why, "invalid response: %s", request->response.why);
             why = request->why.text;
         }
         if (why) {
@@ -168,14 +168,15 @@ static void on_close(struct conn *conn, enum conn_close_reason reason)
         http_response_is_whole(&request->response))
         finish(request, NULL);
     else
-        finish(request, reason == CONN_CLOSED_SHUTDOWN ? "the server is stopping"
-                                                       : "the connection ended before the answer");
+        finish(request, reason == CONN_CLOSED_SHUTDOWN
+                            ? "the server is stopping"
+                            : "the connection closed before the response was complete");
 }
 
 static const struct conn_ops ops = {.on_input = on_input, .on_close = on_close};
 static const struct conn_limits limits = {0}; /* the timer of the request bounds everything */
 
-/* --- the question ----------------------------------------------------------------------------- */
+/* --- request ---------------------------------------------------------------------------------- */
 
 static void on_connection(void *arg, struct conn *conn, const char *why)
 {
@@ -202,7 +203,7 @@ static void on_connection(void *arg, struct conn *conn, const char *why)
     if (text.failed)
         finish(request, err_text(ERR_NO_MEMORY));
     else
-        (void)conn_write(conn, text_slice(&text)); /* else on_close follows */
+        (void)conn_write(conn, text_slice(&text)); /* on failure, on_close is called */
     text_deinit(&text);
 }
 
@@ -212,11 +213,11 @@ static void request_begin(struct http_request *request)
     char host[NAMES_HOST_SIZE_MAX + 1] = "";
     uint64_t now_ns = core_now_ns(request->core);
     if (!http_url_parse(text_slice(&request->url), &url)) {
-        finish(request, "its address is not one of http or https");
+        finish(request, "not a valid http or https URL");
         return;
     }
     if (url.is_secure && !request->options.tls) {
-        finish(request, "TLS is not set up for it");
+        finish(request, "TLS is not configured for this request");
         return;
     }
     memcpy(host, url.host.data, url.host.size);
@@ -235,7 +236,7 @@ static void request_begin(struct http_request *request)
         finish(request, err_text(ERR_NO_MEMORY));
 }
 
-/* The time counts from here on: before the reactor runs its clock stands still. */
+/* The timeout starts here, because the clock does not advance before the reactor runs. */
 static void task_run(struct core *core, struct core_task *task)
 {
     struct http_request *request = CONTAINER_OF(task, struct http_request, task);
@@ -247,7 +248,7 @@ static void task_run(struct core *core, struct core_task *task)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct http_request *request = CONTAINER_OF(timer, struct http_request, timer);
-    diag_set(&request->why, "the answer is not there after %u ms", request->options.timeout_ms);
+    diag_set(&request->why, "no complete response within %u ms", request->options.timeout_ms);
     finish(request, request->why.text);
 }
 

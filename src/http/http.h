@@ -1,33 +1,34 @@
-// Gets small texts from other servers, over HTTP/1.1 and TLS.
+// An HTTP/1.1 client that fetches small documents, with or without TLS.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "reactor/reactor.h"
 #include "security/tls.h"
 
-struct http_request; /* one GET under way */
+struct http_request; /* one GET in flight */
 
 enum http_limit {
     HTTP_REDIRECTS_MAX = 3,
 };
 
 struct http_result {
-    unsigned status;   /* 0: no answer has come */
-    struct slice body; /* until done returns */
-    const char *why;   /* words about what failed; NULL: the answer is 200 and whole */
-    bool is_last;      /* it failed because the server stops: nobody needs to hear of that */
+    unsigned status;   /* 0 if no response was received */
+    struct slice body; /* valid until done returns */
+    const char *why;   /* error message; NULL for a complete 200 response */
+    bool is_last;      /* failed because the server is stopping; not worth reporting */
 };
 
 struct http_options {
-    const char *url;          /* as http_url_parse() reads it */
-    struct security_tls *tls; /* made for outgoing connections; NULL: only http */
-    unsigned timeout_ms;      /* for all of it */
-    size_t size_max;          /* of the body */
+    const char *url;          /* in the syntax of http_url_parse() */
+    struct security_tls *tls; /* client-side TLS context; NULL allows only http */
+    unsigned timeout_ms;      /* for the whole request, including redirects */
+    size_t size_max;          /* maximum body size */
     void (*done)(void *arg, const struct http_result *result);
     void *arg;
 };
 
-/* done is called once, on this core, later than this call. NULL: out of memory. */
+/* Starts a GET. done is called exactly once, on this core, after this call has returned. Returns
+ * NULL if out of memory. */
 struct http_request *http_get(struct core *core, const struct http_options *options);
-/* Before done was called: it will not be. */
+/* Cancels a request whose done has not been called yet; done will not be called. */
 void http_cancel(struct http_request *request);

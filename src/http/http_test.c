@@ -1,4 +1,4 @@
-// Requests to a server of the same core that answers well, badly, or not at all.
+// Tests requests to a server on the same core that responds correctly, badly or not at all.
 // SPDX-License-Identifier: Apache-2.0
 #include "http/http.h"
 
@@ -23,8 +23,8 @@ struct world {
     struct reactor *reactor;
     struct core *core;
     unsigned port;
-    const char *answer; /* NULL: none */
-    bool closes;        /* after it */
+    const char *answer; /* NULL: do not respond */
+    bool closes;        /* close after the response */
     struct text asked;
     unsigned done;
     unsigned status;
@@ -151,23 +151,24 @@ static void test_failures(void **state)
 {
     struct world *world = *state;
     assert_string_equal(get(world, "HTTP/1.1 404 Not Found\r\n\r\n", false),
-                        "the server answers with status 404");
+                        "the server responded with status 404");
     assert_int_equal(world->status, 404);
     assert_string_equal(get(world, OK "Content-Length: 5\r\n\r\nabc", true),
-                        "the connection ended before the answer");
-    assert_string_equal(get(world, "", true), "the connection ended before the answer");
+                        "the connection closed before the response was complete");
+    assert_string_equal(get(world, "", true),
+                        "the connection closed before the response was complete");
     assert_int_equal(world->status, 0);
     assert_string_equal(get(world, "220 mail.example ESMTP\r\n\r\n", false),
-                        "the answer cannot be read: it is not an answer of an HTTP/1.1 server");
+                        "invalid response: not an HTTP/1.1 response");
     assert_string_equal(get(world, "HTTP/1.1 302 Found\r\nLocation: /x\r\n\r\n", false),
-                        "it redirects too often, or nowhere");
+                        "too many redirects, or a redirect without a location");
     assert_int_equal(strncmp(world->asked.data, "GET /x HTTP/1.1\r\n", 17), 0);
     struct text large;
     text_init(&large);
     text_add_text(&large, OK "\r\n");
     for (unsigned i = 0; i < 101; i++)
         text_add_text(&large, "x");
-    assert_string_equal(get(world, large.data, true), "the answer is larger than 100 bytes");
+    assert_string_equal(get(world, large.data, true), "the response is larger than 100 bytes");
     text_deinit(&large);
 }
 
@@ -178,7 +179,7 @@ static void test_silence_and_cancellation(void **state)
     begin(world, "", 50);
     while (world->done == 0)
         core_run_once(world->core, 1000000);
-    assert_string_equal(world->why, "the answer is not there after 50 ms");
+    assert_string_equal(world->why, "no complete response within 50 ms");
     for (unsigned turns = 0; turns < 10; turns++) {
         struct http_request *request = begin(world, "/", 10000);
         for (unsigned i = 0; i < turns; i++)

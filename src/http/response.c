@@ -1,4 +1,4 @@
-// Parses answers strictly: what two readers could understand differently is refused.
+// Parses responses strictly and rejects anything that two parsers could interpret differently.
 // SPDX-License-Identifier: Apache-2.0
 #include "http/response.h"
 
@@ -21,7 +21,7 @@ static void take(struct slice *input, size_t size)
         *input = slice_make(input->data + size, input->size - size);
 }
 
-/* False: the end of the line is not there yet. */
+/* Returns false if the line is incomplete. */
 static bool take_line(struct slice *input, struct slice *out)
 {
     const uint8_t *end = input->size > 0 ? memmem(input->data, input->size, LINE_END, 2) : NULL;
@@ -79,7 +79,7 @@ static bool read_status(struct slice line, unsigned *out)
     return *out >= 100;
 }
 
-/* NULL: fine. */
+/* Parses one header field. Returns NULL or an error message. */
 static const char *read_field(struct http_response *response, struct slice line,
                               struct fields *fields)
 {
@@ -87,27 +87,29 @@ static const char *read_field(struct http_response *response, struct slice line,
     struct slice name = slice_make(line.data, colon ? (size_t)(colon - line.data) : 0);
     uint64_t length;
     if (name.size == 0)
-        return "a line of its header has no name";
+        return "a header line has no name";
     for (size_t i = 0; i < line.size; i++)
         if ((line.data[i] < ' ' && line.data[i] != '\t') || (i < name.size && line.data[i] == ' '))
-            return "its header has characters that may not be there";
+            return "a header line contains invalid characters";
     struct slice value = trimmed(slice_make(colon + 1, line.size - name.size - 1));
     if (is_word(name, "location"))
         response->location = value;
     if (is_word(name, "content-encoding") && !is_word(value, "identity"))
-        return "its body is compressed, although nobody asked for that";
+        return "the body is compressed, which was not requested";
     if (is_word(name, "transfer-encoding")) {
         if (fields->is_chunked || !is_word(value, "chunked"))
-            return "its transfer encoding is not supported";
+            return "unsupported Transfer-Encoding";
         fields->is_chunked = true;
     }
     if (is_word(name, "content-length")) {
         if (!text_parse_u64(value, &length) || (fields->has_length && length != fields->length))
-            return "its length is not a number";
+            return "invalid Content-Length";
         fields->has_length = true;
         fields->length = length;
     }
-    return fields->has_length && fields->is_chunked ? "it has two lengths" : NULL;
+    return fields->has_length && fields->is_chunked
+               ? "both Content-Length and Transfer-Encoding are present"
+               : NULL;
 }
 
 static void begin_body(struct http_response *response, const struct fields *fields)
@@ -127,7 +129,7 @@ static enum http_response_next read_head(struct http_response *response, struct 
     const uint8_t *end =
         input->size > 0 ? memmem(input->data, MIN(input->size, room), LINE_END LINE_END, 4) : NULL;
     if (!end)
-        return input->size >= room ? refuse(response, "its header is too large")
+        return input->size >= room ? refuse(response, "the header is too large")
                                    : HTTP_RESPONSE_MORE;
     struct slice head = slice_make(input->data, (size_t)(end - input->data) + 2), line;
     struct fields fields = {0};
@@ -135,15 +137,15 @@ static enum http_response_next read_head(struct http_response *response, struct 
     response->head_size += head.size + 2;
     response->location = SLICE_NULL;
     if (!take_line(&head, &line) || !read_status(line, &response->status))
-        return refuse(response, "it is not an answer of an HTTP/1.1 server");
+        return refuse(response, "not an HTTP/1.1 response");
     while (take_line(&head, &line)) {
         const char *why = read_field(response, line, &fields);
         if (why)
             return refuse(response, why);
     }
     if (response->status == 101)
-        return refuse(response, "it changes the protocol");
-    if (response->status < 200) /* the answer follows */
+        return refuse(response, "unexpected protocol switch");
+    if (response->status < 200) /* interim; the final response follows */
         return HTTP_RESPONSE_MORE;
     begin_body(response, &fields);
     return HTTP_RESPONSE_BEGINS;
@@ -151,7 +153,7 @@ static enum http_response_next read_head(struct http_response *response, struct 
 
 /* --- the body --------------------------------------------------------------------------------- */
 
-/* Hexadecimal digits, then perhaps an extension. */
+/* Parses hexadecimal digits, optionally followed by a chunk extension. */
 static bool read_chunk_size(struct slice line, uint64_t *out)
 {
     size_t i = 0;
@@ -170,11 +172,10 @@ static enum http_response_next read_chunk_line(struct http_response *response, s
     struct slice line, head = *input;
     head.size = MIN(head.size, (size_t)HTTP_RESPONSE_CHUNK_LINE_MAX);
     if (!take_line(&head, &line))
-        return head.size < HTTP_RESPONSE_CHUNK_LINE_MAX
-                   ? HTTP_RESPONSE_MORE
-                   : refuse(response, "a chunk of its body has no size");
+        return head.size < HTTP_RESPONSE_CHUNK_LINE_MAX ? HTTP_RESPONSE_MORE
+                                                        : refuse(response, "invalid chunk size");
     if (!read_chunk_size(line, &response->left))
-        return refuse(response, "a chunk of its body has no size");
+        return refuse(response, "invalid chunk size");
     take(input, line.size + 2);
     response->stage = response->left > 0 ? HTTP_RESPONSE_CHUNK : HTTP_RESPONSE_TRAILER;
     return HTTP_RESPONSE_MORE;
@@ -187,9 +188,9 @@ static enum http_response_next read_trailer(struct http_response *response, stru
     bool is_there = take_line(input, &line);
     response->head_size += is_there ? size - input->size : 0;
     if (response->head_size + (is_there ? 0 : size) > HTTP_RESPONSE_HEAD_SIZE_MAX)
-        return refuse(response, "its header is too large");
+        return refuse(response, "the header is too large");
     if (is_there && line.size > 0 && (has_controls(line) || !memchr(line.data, ':', line.size)))
-        return refuse(response, "a line of its trailer is not a field");
+        return refuse(response, "a trailer line is not a valid field");
     if (is_there && line.size == 0)
         response->stage = HTTP_RESPONSE_DONE;
     return HTTP_RESPONSE_MORE;
@@ -221,7 +222,7 @@ static enum http_response_next step(struct http_response *response, struct slice
         if (input->size < 2)
             return HTTP_RESPONSE_MORE;
         if (memcmp(input->data, LINE_END, 2) != 0)
-            return refuse(response, "a chunk of its body is longer than its size");
+            return refuse(response, "a chunk is longer than its declared size");
         take(input, 2);
         response->stage = HTTP_RESPONSE_CHUNK_LINE;
         return HTTP_RESPONSE_MORE;

@@ -1,11 +1,11 @@
-// An answer of an HTTP/1.1 server to a GET, piece by piece (RFC 9112).
+// Incremental parser for the HTTP/1.1 response to a GET (RFC 9112).
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/slice.h"
 
 enum http_response_limit {
-    HTTP_RESPONSE_HEAD_SIZE_MAX = 16 << 10, /* of all headers, trailers included */
+    HTTP_RESPONSE_HEAD_SIZE_MAX = 16 << 10, /* total size of headers and trailers */
     HTTP_RESPONSE_CHUNK_LINE_MAX = 256,
 };
 
@@ -20,26 +20,26 @@ enum http_response_stage {
     HTTP_RESPONSE_DONE,
 };
 
-/* Zeroed: nothing has come. */
+/* Parser state; zero-initialize it before the first input. */
 struct http_response {
     enum http_response_stage stage;
     unsigned status;
-    size_t head_size;      /* so far */
-    uint64_t left;         /* of the body, or of the chunk */
-    struct slice location; /* null: none; until the next call */
-    const char *why;       /* after HTTP_RESPONSE_WRONG */
+    size_t head_size;      /* header bytes consumed so far */
+    uint64_t left;         /* bytes remaining in the body or the current chunk */
+    struct slice location; /* Location header, or null; valid until the next call */
+    const char *why;       /* error message, set with HTTP_RESPONSE_WRONG */
 };
 
 enum http_response_next {
-    HTTP_RESPONSE_MORE,   /* call again with what was not taken, and more behind it */
-    HTTP_RESPONSE_BEGINS, /* status and location are there */
-    HTTP_RESPONSE_BODY,   /* out has a part of the body */
-    HTTP_RESPONSE_ENDS,   /* the answer is whole */
-    HTTP_RESPONSE_WRONG,  /* against the rules, or over a limit */
+    HTTP_RESPONSE_MORE,   /* call again with the unconsumed input plus more data */
+    HTTP_RESPONSE_BEGINS, /* status and location are available */
+    HTTP_RESPONSE_BODY,   /* out holds a part of the body */
+    HTTP_RESPONSE_ENDS,   /* the response is complete */
+    HTTP_RESPONSE_WRONG,  /* the response is malformed or exceeds a limit */
 };
 
-/* Takes the next piece off the front of input. */
+/* Consumes the next element from the front of input. */
 enum http_response_next http_response_next(struct http_response *response, struct slice *input,
                                            struct slice *out);
-/* Whether the answer is whole, now that the server has closed the connection. */
+/* Returns whether the response is complete, given that the server has closed the connection. */
 bool http_response_is_whole(const struct http_response *response);

@@ -1,4 +1,4 @@
-// Answers of any bytes: in pieces they come to the same as whole.
+// Fuzzes the response parser: split input must give the same result as whole input.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/text.h"
 #include "http/response.h"
@@ -24,7 +24,7 @@ static enum http_response_next read_in(struct slice all, size_t step, struct tex
     }
 }
 
-/* The first byte says how large the pieces are. */
+/* The first byte sets the size of the pieces. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct text whole, pieces;

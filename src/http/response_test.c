@@ -1,4 +1,4 @@
-// Answers of servers: whole, in pieces, and against the rules.
+// Tests the response parser with whole, split and malformed responses.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "http/response.h"
 
-/* What comes of an answer that arrives in pieces of that size; "?": it is not whole. */
+/* Parses a response delivered in pieces of size bytes. Returns "?" if it is incomplete. */
 static const char *read_in(const char *text, size_t size, struct http_response *response,
                            struct text *body)
 {
@@ -56,21 +56,21 @@ static void test_answers(void **state)
          "", "abc0123456789"},
         {OK "Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n", "?", "abc"},
         {OK "Transfer-Encoding: chunked\r\n\r\n3\r\nabcd\r\n0\r\n\r\n",
-         "a chunk of its body is longer than its size", "abc"},
-        {OK "Transfer-Encoding: chunked\r\n\r\nx\r\n", "a chunk of its body has no size", ""},
-        {OK "Transfer-Encoding: chunked\r\n\r\n1000000000000000\r\n",
-         "a chunk of its body has no size", ""},
-        {OK "Transfer-Encoding: gzip\r\n\r\n", "its transfer encoding is not supported", ""},
-        {OK "Transfer-Encoding: chunked\r\nContent-Length: 3\r\n\r\n", "it has two lengths", ""},
-        {OK "Content-Length: 3\r\nContent-Length: 4\r\n\r\n", "its length is not a number", ""},
-        {OK "Content-Length: -3\r\n\r\n", "its length is not a number", ""},
-        {OK "Content-Encoding: gzip\r\n\r\n",
-         "its body is compressed, although nobody asked for that", ""},
-        {OK "A: b\r\n c\r\n\r\n", "a line of its header has no name", ""},
-        {OK "A : b\r\n\r\n", "its header has characters that may not be there", ""},
-        {"\x16\x03\x01\r\n\r\n", "it is not an answer of an HTTP/1.1 server", ""},
-        {"HTTP/2 200 OK\r\n\r\n", "it is not an answer of an HTTP/1.1 server", ""},
-        {"HTTP/1.1 101 Switching\r\n\r\n", "it changes the protocol", ""},
+         "a chunk is longer than its declared size", "abc"},
+        {OK "Transfer-Encoding: chunked\r\n\r\nx\r\n", "invalid chunk size", ""},
+        {OK "Transfer-Encoding: chunked\r\n\r\n1000000000000000\r\n", "invalid chunk size", ""},
+        {OK "Transfer-Encoding: gzip\r\n\r\n", "unsupported Transfer-Encoding", ""},
+        {OK "Transfer-Encoding: chunked\r\nContent-Length: 3\r\n\r\n",
+         "both Content-Length and Transfer-Encoding are present", ""},
+        {OK "Content-Length: 3\r\nContent-Length: 4\r\n\r\n", "invalid Content-Length", ""},
+        {OK "Content-Length: -3\r\n\r\n", "invalid Content-Length", ""},
+        {OK "Content-Encoding: gzip\r\n\r\n", "the body is compressed, which was not requested",
+         ""},
+        {OK "A: b\r\n c\r\n\r\n", "a header line has no name", ""},
+        {OK "A : b\r\n\r\n", "a header line contains invalid characters", ""},
+        {"\x16\x03\x01\r\n\r\n", "not an HTTP/1.1 response", ""},
+        {"HTTP/2 200 OK\r\n\r\n", "not an HTTP/1.1 response", ""},
+        {"HTTP/1.1 101 Switching\r\n\r\n", "unexpected protocol switch", ""},
     };
     struct http_response response;
     struct text body;
@@ -92,12 +92,12 @@ static void test_limits(void **state)
     text_add_text(&text, OK);
     while (text.size < HTTP_RESPONSE_HEAD_SIZE_MAX)
         text_add_text(&text, "A: b\r\n");
-    assert_string_equal(read_in(text.data, 1000, &response, &body), "its header is too large");
+    assert_string_equal(read_in(text.data, 1000, &response, &body), "the header is too large");
     text_clear(&text);
     text_add_text(&text, OK "Transfer-Encoding: chunked\r\n\r\n0\r\n");
     while (text.size < HTTP_RESPONSE_HEAD_SIZE_MAX + 100)
         text_add_text(&text, "A: b\r\n");
-    assert_string_equal(read_in(text.data, 1000, &response, &body), "its header is too large");
+    assert_string_equal(read_in(text.data, 1000, &response, &body), "the header is too large");
     text_deinit(&text);
     text_deinit(&body);
 }

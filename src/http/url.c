@@ -1,11 +1,11 @@
-// Takes addresses apart, and puts the targets of redirects together.
+// Parses URLs and resolves redirect targets.
 // SPDX-License-Identifier: Apache-2.0
 #include "http/url.h"
 
 #include <ctype.h>
 #include <strings.h>
 
-#define HOST_SIZE_MAX 253 /* of a name in the DNS */
+#define HOST_SIZE_MAX 253 /* longest DNS name */
 #define PORT_HTTP     80
 #define PORT_HTTPS    443
 
@@ -18,7 +18,7 @@ static bool take_prefix(struct slice *text, const char *prefix)
     return true;
 }
 
-/* How many bytes stand before the first of `ends`. */
+/* Returns the number of bytes before the first occurrence of any character in `ends`. */
 static size_t size_until(struct slice text, const char *ends)
 {
     size_t size = 0;
@@ -27,7 +27,7 @@ static size_t size_until(struct slice text, const char *ends)
     return size;
 }
 
-/* Cuts the host off: a name, an IPv4 address, or an IPv6 address in brackets. */
+/* Consumes the host: a name, an IPv4 address, or an IPv6 address in brackets. */
 static bool take_host(struct slice *text, struct slice *out)
 {
     bool has_brackets = text->size > 0 && text->data[0] == '[';
@@ -90,7 +90,7 @@ void http_url_join(const struct http_url *base, struct slice to, struct text *ou
     }
     text_add_text(out, "//");
     http_url_add_host(base, out);
-    if (!take_prefix(&rest, "/")) { /* beside the last part of the path */
+    if (!take_prefix(&rest, "/")) { /* relative: replaces the last path segment */
         size_t size = size_until(base->path, "?");
         while (size > 0 && base->path.data[size - 1] != '/')
             size--;

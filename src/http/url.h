@@ -1,4 +1,4 @@
-// Addresses of texts on other servers.
+// HTTP and HTTPS URLs.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,13 +8,13 @@ struct http_url {
     bool is_secure;
     uint16_t port;
     struct slice host; /* a name or an address, without brackets */
-    struct slice path; /* with the query; empty: "/" */
+    struct slice path; /* includes the query; empty means "/" */
 };
 
-/* Reads http[s]://host[:port][/path][?query][#ignored]; out points into text. False: not such an
- * address, or one with a user. */
+/* Parses http[s]://host[:port][/path][?query][#ignored]; out points into text. Returns false if the
+ * URL is invalid or contains user information. */
 NODISCARD bool http_url_parse(struct slice text, struct http_url *out);
-/* Appends the address that a redirect from base to `to` leads to. */
+/* Appends the URL that results from resolving the redirect target `to` against base. */
 void http_url_join(const struct http_url *base, struct slice to, struct text *out);
-/* Appends host and port as the header Host has them. */
+/* Appends the host and port in the format of the Host header. */
 void http_url_add_host(const struct http_url *url, struct text *out);

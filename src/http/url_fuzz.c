@@ -1,10 +1,10 @@
-// Addresses of any bytes: what parses lies inside, and a redirect from there leads to an address.
+// Fuzzes URLs: parsed fields must point into the input, and redirects must resolve to a URL.
 // SPDX-License-Identifier: Apache-2.0
 #include "http/url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The address, a line break, and where it redirects to. */
+/* The input is a URL, a newline and a redirect target. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const uint8_t *end = size > 0 ? memchr(data, '\n', size) : NULL;

@@ -1,4 +1,4 @@
-// Addresses that can be read, those that cannot, and where redirects lead.
+// Tests valid URLs, invalid URLs and the resolution of redirects.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-// Where services of the server and the NATS conversation meet: both subscribe and publish.
+// The bus: lets internal services subscribe and publish through the NATS front end.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,105 +7,107 @@
 #include "base/list.h"
 #include "base/slice.h"
 
-/* All calls are made on core 0, and services are called there. */
+/* All calls, and all callbacks to services, run on core 0. */
 struct exchange;
 struct exchange_service;
 
-/* What became of a message. */
+/* The outcome of storing a traced message. */
 struct exchange_stored {
     struct slice stream;
     struct slice subject;
-    struct slice reason; /* why it is not stored; empty: it is, or will be */
-    bool lacks_interest; /* it is not, because no consumer wants it */
+    struct slice reason; /* why it was not stored; empty if it is or will be stored */
+    bool lacks_interest; /* not stored because no consumer has interest */
 };
 
-/* For who wants to know what becomes of a message. */
+/* Requests a report of a message's outcome (message tracing). */
 struct exchange_trace {
-    bool is_only; /* the message itself is not to be stored */
+    bool is_only; /* trace only: do not store the message */
     void (*done)(struct exchange_trace *trace, const struct exchange_stored *stored);
 };
 
-/* A message on a subject that a service has subscribed to. All of it lies in payload.buf. */
+/* A message delivered to a service's subscription. All its slices point into payload.buf. */
 struct exchange_message {
-    uint32_t account; /* whose subject it is; 0: $G */
+    uint32_t account; /* account of the subject; 0 is $G */
     struct slice subject;
-    struct slice reply;       /* null: none */
-    uint32_t header_size;     /* the first bytes of payload; 0: no headers */
-    struct slice client;      /* JSON about who sent it, if events want that; null: not known */
-    struct slice mandate;     /* who asks for lasting work, or publishes where ACLs bind streams:
-                                 broker/mandate.h; null: nobody has to know */
-    struct buf_range payload; /* headers and payload; "\r\n" lies behind it */
-    bool is_forwarded;        /* a service of another account gets it, too, and may answer */
-    bool is_full;             /* out: the service is slow, and the publisher should wait a moment */
-    /* NULL: none. A service that tells calls its done once and sets this to NULL at once. */
+    struct slice reply;   /* null if there is no reply subject */
+    uint32_t header_size; /* header bytes at the start of payload; 0 if none */
+    struct slice client;  /* JSON client info, if events need it; null if unknown */
+    /* The run-as identity (broker/mandate.h) of a client that starts background work or publishes
+     * to streams governed by ACLs. Null if not needed. */
+    struct slice mandate;
+    struct buf_range payload; /* headers and payload, followed in the buffer by "\r\n" */
+    bool is_forwarded;        /* also delivered to a service in another account, which may reply */
+    bool is_full; /* out: the service is congested; the publisher should pause briefly */
+    /* NULL if the message is not traced. A service that takes over the trace sets this to NULL
+     * immediately and calls done exactly once. */
     struct exchange_trace *trace;
 };
 
 /* A service's subscription. Its owner sets account and receive. */
 struct exchange_service {
     uint32_t account;
-    /* The message is valid during the call; a reference of payload.buf keeps it. Must not
-     * subscribe, unsubscribe or publish. False: the message is not taken. */
+    /* Delivers a message, which is valid during the call; reference payload.buf to keep it. Must
+     * not subscribe, unsubscribe or publish. Returns false to decline the message. */
     bool (*receive)(struct exchange_service *service, struct exchange_message *message);
-    bool tells; /* its owner heeds exchange_message.trace */
-    void *sub;  /* the exchange's; NULL: not subscribed */
+    bool tells; /* the service handles exchange_message.trace */
+    void *sub;  /* owned by the bus; NULL if not subscribed */
     struct list node;
 };
 
-/* A message from a service. It follows exports and imports as a client's message does. */
+/* A message published by a service. It follows exports and imports like a client's message. */
 struct exchange_letter {
     uint32_t account;
-    struct slice to;      /* its subscribers get the message */
-    struct slice subject; /* that they are shown; null: to */
-    struct slice reply;   /* null: none */
-    struct slice header;  /* the whole block with its empty line; empty: none */
+    struct slice to;      /* subject used for routing */
+    struct slice subject; /* subject that subscribers see; null means `to` */
+    struct slice reply;   /* null if there is no reply subject */
+    struct slice header;  /* whole header block including the empty line; empty if none */
     struct slice payload;
-    bool is_last;    /* no more answers to the same request follow */
-    bool is_request; /* may go to JetStream's API: the sender has checked the client's rights */
+    bool is_last;    /* the final reply to its request */
+    bool is_request; /* may target the JetStream API: the sender has authorized the client */
 };
 
-/* The way to a client of this core that gets many messages in a row. Who sends them writes them as
- * the client receives them, lines and all (wire/nats_line.h). */
+/* Writes a run of messages directly into the output buffer of a client on this core. The sender
+ * writes them in wire format, including the protocol lines (wire/nats_line.h). */
 struct exchange_lane {
-    void *sub;          /* the exchange's */
-    struct slice sid;   /* for the lines */
-    bool takes_headers; /* a message with headers may be written */
-    /* The lane also serves subjects that differ in one last token behind this many bytes; 0: no
-     * other subject is known. */
+    void *sub;          /* owned by the bus */
+    struct slice sid;   /* subscription id for the MSG lines */
+    bool takes_headers; /* the client accepts messages with headers */
+    /* If nonzero, the writer also serves subjects that consist of the same first start_size bytes
+     * and any one final token. */
     size_t start_size;
-    uint8_t *at;       /* where the next message begins; NULL: the lane is closed */
-    uint8_t *end;      /* of the room for messages */
-    uint64_t messages; /* written since it was opened; */
-    uint64_t bytes;    /* those of their headers and payloads */
+    uint8_t *at;       /* write position of the next message; NULL if closed */
+    uint8_t *end;      /* end of the reserved space */
+    uint64_t messages; /* messages written since the writer was opened */
+    uint64_t bytes;    /* header and payload bytes of these messages */
 };
 
-/* Reports that a subject gets its first subscriber or loses its last one; perhaps also when neither
- * is so. Its owner sets account, subject and changed. */
+/* Notifies its owner when a subject gains its first subscriber or loses its last. Spurious
+ * notifications are possible. The owner sets account, subject and changed. */
 struct exchange_watch {
     uint32_t account;
-    struct slice subject;                          /* literal */
-    void (*changed)(struct exchange_watch *watch); /* must not call the exchange */
+    struct slice subject;                          /* no wildcards */
+    void (*changed)(struct exchange_watch *watch); /* must not call into the bus */
     struct list node;
 };
 
-/* An account of the configuration other than $G. */
+/* A configured account other than $G. */
 struct exchange_account {
     uint32_t number;
     struct slice name; /* valid during the turn */
     bool has_jetstream;
-    bool has_tiers; /* the limits are those of the tier R1 in the account's token */
-    /* -1: no limit */
+    bool has_tiers; /* the limits come from tier R1 of the account's JWT */
+    /* In the following limits, -1 means unlimited. */
     int64_t memory_size_max;
     int64_t storage_size_max;
     int64_t streams_max;
     int64_t consumers_max;
-    int64_t ack_pending_max;    /* unacknowledged messages of a consumer; also 0: no limit */
-    int64_t memory_stream_max;  /* bytes of a stream; also 0: no limit */
-    int64_t storage_stream_max; /* the same for streams in files */
-    bool needs_stream_max;      /* a stream must have a limit on its bytes */
+    int64_t ack_pending_max;    /* unacknowledged messages per consumer; 0 is also unlimited */
+    int64_t memory_stream_max;  /* bytes per memory stream; 0 is also unlimited */
+    int64_t storage_stream_max; /* bytes per file stream; 0 is also unlimited */
+    bool needs_stream_max;      /* every stream must set a byte limit */
 };
 
-/* Of an account that nothing limits. */
+/* Returns an account without limits. */
 static inline struct exchange_account interest_exchange_unlimited(void)
 {
     return (struct exchange_account){.memory_size_max = -1,
@@ -118,52 +120,54 @@ static inline struct exchange_account interest_exchange_unlimited(void)
 }
 
 struct exchange_ops {
-    /* ERR_INVALID: not a filter; ERR_NO_MEMORY. */
+    /* Returns ERR_INVALID if the filter is invalid, or ERR_NO_MEMORY. */
     enum err (*subscribe)(struct exchange *exchange, struct slice filter,
                           struct exchange_service *service);
     /* No effect on a service that is not subscribed. */
     void (*unsubscribe)(struct exchange *exchange, struct exchange_service *service);
-    /* False: no subscriber. Call flush after the last letter of a series. */
+    /* Returns false if there is no subscriber. Call flush after the last message of a series. */
     bool (*publish)(struct exchange *exchange, const struct exchange_letter *letter);
     void (*flush)(struct exchange *exchange);
-    /* The lane of the one client that gets what is published on the subject, closed; valid until
-     * the next call of publish and the end of the turn. False: messages need publish. */
+    /* Finds a closed direct writer for the only client that receives the subject. It is valid until
+     * the next publish or the end of the turn. Returns false if the caller must use publish
+     * instead. */
     bool (*lane_find)(struct exchange *exchange, uint32_t account, struct slice to,
                       struct exchange_lane *out);
-    /* Makes room for size bytes and more. One lane is open at a time, and nothing else is called
-     * meanwhile. False: messages need publish. */
+    /* Reserves at least size bytes. Only one writer may be open at a time, and no other operation
+     * may be called while it is. Returns false if the caller must use publish. */
     bool (*lane_open)(struct exchange *exchange, struct exchange_lane *lane, size_t size);
-    /* What was written goes out. */
+    /* Sends the written messages. */
     void (*lane_close)(struct exchange *exchange, struct exchange_lane *lane);
-    /* Whether the ACLs let the user of the mandate publish on a subject of the account. */
+    /* Returns whether the ACLs allow the run-as user to publish to a subject of the account. */
     bool (*admits)(struct exchange *exchange, struct slice account, struct slice mandate,
                    struct slice subject);
-    /* Whether the subject permissions of that user allow reading, writing and deleting the topic of
-     * this stored name. Without a mandate, only a server without logins and ACLs allows it. */
+    /* Returns whether the run-as user's subject permissions allow reading, writing and deleting the
+     * topic with this stored name. Without a run-as identity, this is allowed only if the server
+     * has no authentication and no ACLs. */
     bool (*may_adopt)(struct exchange *exchange, struct slice account, struct slice mandate,
                       struct slice topic);
-    /* Until when the maker of lasting work may ask for it, if nothing changes (accounts_changed):
-     * wall clock in ms; 0: not now. */
+    /* Returns the wall-clock time in ms until which the creator of background work is authorized,
+     * unless accounts_changed is called earlier. Returns 0 if the creator is not authorized now. */
     int64_t (*counts_until)(struct exchange *exchange, struct slice account, struct slice mandate);
-    /* Whether the literal subject has a subscriber on any core, also behind an export or import. */
+    /* Returns whether the literal subject has a subscriber on any core, including through exports
+     * and imports. */
     bool (*wants)(struct exchange *exchange, uint32_t account, struct slice subject);
-    /* The same, but wildcards do not count: a client's subscription to all its inboxes says nothing
-     * of one of them. */
+    /* The same, but ignores wildcard subscriptions: a client's subscription to all its inboxes does
+     * not show that it still uses a particular one. */
     bool (*wants_it_alone)(struct exchange *exchange, uint32_t account, struct slice subject);
-    /* The same as wants, but only members of the queue group count; with a null queue, only
-     * subscribers outside of groups. */
+    /* Checks for interest among the members of the queue group only or, with a null queue, only
+     * among subscribers outside queue groups. */
     bool (*wants_as)(struct exchange *exchange, uint32_t account, struct slice subject,
                      struct slice queue);
     void (*watch)(struct exchange *exchange, struct exchange_watch *watch);
     void (*unwatch)(struct exchange *exchange, struct exchange_watch *watch);
-    /* The accounts of now, in no order; start with 0. False: no more. */
+    /* Iterates over the current accounts in no order. Start at position 0; false at the end. */
     bool (*account_next)(struct exchange *exchange, size_t *position, struct exchange_account *out);
 };
 
 struct exchange {
     const struct exchange_ops *ops;
-    /* Set by the service that wants to know when accounts or their users have changed; NULL: none.
-     */
+    /* Optional callback, set by a service, for changes of accounts or their users. */
     void (*accounts_changed)(void *arg);
     void *arg;
 };

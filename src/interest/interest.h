@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 
-/* Core numbers are lower. */
+/* Core ids must be below this limit. */
 #define INTEREST_CORES_MAX 1024
 
 /* One per core, called by that core only. A publish is matched on the publisher's core: the result
@@ -22,14 +22,14 @@ struct interest_link {
     uint32_t hash;
     uint8_t kind;  /* enum interest_kind */
     uint8_t form;  /* enum interest_form */
-    uint16_t mark; /* own leaf: start of its label in the subject; far leaf: the core */
+    uint16_t mark; /* local leaf: offset of its label in the subject; remote leaf: the core */
 };
 
 /* Limit on a queue group's name; the parsers of subscriptions allow less. */
 #define INTEREST_QUEUE_SIZE_MAX (((uint32_t)1 << 24) - 1)
 
-/* A subscription: embed it and call interest_set() before interest_add(). Small, because there may
- * be a million: a filter with one subscription hangs in the trie without a node. */
+/* A subscription. Embed it and call interest_set() before interest_add(). It is kept small because
+ * there may be a million; a filter with one subscription needs no trie node. */
 struct interest_sub {
     const uint8_t *text; /* the subject, followed by the queue name */
     uint32_t subject_size;
@@ -71,7 +71,7 @@ static inline size_t interest_queue_size(const struct interest_sub *sub)
     return (size_t)sub->queue_size_high << 16 | sub->queue_size_low;
 }
 
-/* Null: no queue group. */
+/* Returns the queue group's name, or a null slice if there is none. */
 static inline struct slice interest_queue(const struct interest_sub *sub)
 {
     size_t size = interest_queue_size(sub);
@@ -112,7 +112,7 @@ struct interest_match {
 };
 
 struct interest_stats {
-    uint64_t subs;    /* local subscriptions now */
+    uint64_t subs;    /* current local subscriptions */
     uint64_t remotes; /* current announcements of other cores */
     uint64_t nodes;   /* in the trie, leaves included */
     uint64_t inserts;
@@ -126,7 +126,7 @@ struct interest_stats {
 
 struct interest_options {
     uint64_t seed[2];        /* random: prevents chosen hash collisions */
-    struct budget *budget;   /* charged for nodes; NULL: none */
+    struct budget *budget;   /* charged for nodes; may be NULL */
     uint32_t cache_entries;  /* limit on cached matches; 0: the default */
     size_t cache_size_bytes; /* limit on memory of cached matches; 0: the default */
     /* This core's interest changed: pass the count to interest_remote_set() on every other core.
@@ -140,13 +140,13 @@ struct interest_options {
     void *arg;
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct interest *interest_new(const struct interest_options *options);
 /* All subscriptions must have been removed; drops the announcements of other cores. NULL is
  * allowed. */
 void interest_free(struct interest *interest);
 
-/* ERR_INVALID: subject_is_filter() is false. ERR_NO_MEMORY: unchanged. */
+/* Returns ERR_INVALID if subject_is_filter() is false, or ERR_NO_MEMORY with nothing changed. */
 NODISCARD enum err interest_add(struct interest *interest, struct interest_sub *sub);
 /* Never fails; no effect on a subscription that is not added. */
 void interest_remove(struct interest *interest, struct interest_sub *sub);
@@ -156,41 +156,42 @@ void interest_remove(struct interest *interest, struct interest_sub *sub);
 void interest_replace(struct interest *interest, struct interest_sub *old,
                       struct interest_sub *sub);
 
-/* Finds the receivers of a message on this subject; *out is never NULL, and empty for subjects with
- * an empty token. ERR_NO_MEMORY: with an empty match. */
+/* Finds the receivers of a message on this subject. *out is never NULL; it is empty if the subject
+ * has an empty token or the result is ERR_NO_MEMORY. */
 NODISCARD enum err interest_match(struct interest *interest, struct slice subject,
                                   const struct interest_match **out);
-/* The same for subjects that differ in tokens which no filter names, as the replies to one client
- * do: these are matched together. The match has no tap. */
+/* Like interest_match(), but shares one match among subjects that differ only in tokens that no
+ * filter examines, such as the replies to one client. The match has no tap. */
 NODISCARD enum err interest_match_series(struct interest *interest, struct slice subject,
                                          const struct interest_match **out);
-/* Right after interest_match_series(): subjects that begin with as many bytes of its subject, and
- * have one token behind them, have this match, too. 0: not known. */
+/* Call directly after interest_match_series(). Returns a prefix length: any subject made of that
+ * prefix and one more token has the same match. Returns 0 if unknown. */
 size_t interest_series_start_size(const struct interest *interest,
                                   const struct interest_match *match);
 /* Call when results of options.tap have changed. */
 void interest_tap_changed(struct interest *interest);
-/* Whether a subscription on any core may match a subject that matches the filter. May be wrongly
- * true if a "*" in the filter stands for several tokens. */
+/* Returns whether a subscription on any core may match a subject that matches the filter. False
+ * positives are possible if a "*" in the filter stands for several tokens. */
 bool interest_wants(const struct interest *interest, struct slice filter);
-/* Keeps a match valid over _add, _remove and other matches; subscriptions removed meanwhile become
- * NULL in it. Release it as often as it was held. */
+/* Keeps a match valid across _add, _remove and other matches; subscriptions removed meanwhile
+ * become NULL in it. Each hold needs one release. */
 void interest_hold(struct interest *interest, const struct interest_match *match);
 void interest_release(struct interest *interest, const struct interest_match *match);
 
 /* The receiver of a queue group's message. */
 struct interest_choice {
     bool is_local;
-    uint32_t core;  /* !is_local */
-    uint32_t index; /* is_local: the first member to try; if it cannot take the message, try the
-                       next ones, cyclically */
+    uint32_t core; /* valid if !is_local */
+    /* If is_local, the first member to try. If it cannot take the message, try the following
+     * members cyclically. */
+    uint32_t index;
 };
 /* Chooses among all members of all cores with equal probability. The group must have a member,
  * unless the local ones were removed while held. */
 struct interest_choice interest_pick(const struct interest_group *group, uint64_t random);
-/* The first member to try on a core chosen to serve the group; member_count must not be 0. */
+/* Returns the first member to try on the chosen core. member_count must not be 0. */
 uint32_t interest_pick_local(const struct interest_group *group, uint64_t random);
-/* For a core that was chosen to serve the group. NULL: no such group. */
+/* Looks up a queue group on the core chosen to serve it. Returns NULL if there is none. */
 const struct interest_group *interest_group(const struct interest_match *match, struct slice name);
 
 /* Sets the number of subscriptions (0: none) of core with exactly this filter and queue (null:
@@ -198,7 +199,7 @@ const struct interest_group *interest_group(const struct interest_match *match, 
  * queue name. Lowering a count needs no memory. */
 NODISCARD enum err interest_remote_set(struct interest *interest, uint32_t core,
                                        struct slice subject, struct slice queue, uint32_t count);
-/* The count announced by that core; 0: none. */
+/* Returns the count that the core announced, or 0. */
 uint32_t interest_remote_get(const struct interest *interest, uint32_t core, struct slice subject,
                              struct slice queue);
 

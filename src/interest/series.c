@@ -1,4 +1,4 @@
-// Matches of whole series of subjects, such as the replies to one client.
+// Caches one match for a whole series of subjects, such as the replies to one client.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/endian.h"
 #include "base/subject.h"
@@ -6,14 +6,14 @@
 
 #define EACH_BYTE UINT64_C(0x0101010101010101)
 
-/* 1 in each byte that is a dot. */
+/* Returns a word with 1 in each byte that is a dot in the input. */
 static uint64_t dots(uint64_t bytes)
 {
     uint64_t others = bytes ^ '.' * EACH_BYTE, low = 0x7f * EACH_BYTE;
     return (~(((others & low) + low) | others) >> 7) & EACH_BYTE;
 }
 
-/* The last 1 to 7 bytes of the subject as a number. */
+/* Loads the last 1 to 7 bytes of the subject as an integer. */
 static uint64_t last_bytes(struct slice subject, size_t size)
 {
     uint64_t bytes = 0;
@@ -24,11 +24,11 @@ static uint64_t last_bytes(struct slice subject, size_t size)
     return bytes;
 }
 
-/* Whether the subject has count tokens from start on, none of them empty. */
+/* Returns whether the subject has exactly count tokens from start, all non-empty. */
 static bool has_tokens(struct slice subject, size_t start, uint32_t count)
 {
     const uint8_t *at = subject.data + start, *end = subject.data + subject.size;
-    uint64_t before = 1; /* the byte before was a dot */
+    uint64_t before = 1; /* the previous byte was a dot */
     for (; end - at >= 8; at += 8) {
         uint64_t now = dots(le64_get(at));
         if (now & (now << 8 | before))

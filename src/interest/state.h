@@ -2,12 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A filter that shares no further tokens with other filters is a leaf: it hangs below the last
-// shared node, and its remaining tokens are its label. A leaf is either the subscription itself, if
-// it is the filter's only one, or a note of the one core that announced it. So most subscriptions
-// need no memory besides their own and a bucket. When a second filter shares tokens with a leaf, or
-// the same filter is subscribed again, nodes of one token each replace the leaf (split); when the
-// others are removed, the leaf returns (prune). The shape depends only on the present filters, not
-// on their history; only if memory for a far leaf is lacking do nodes remain.
+// shared node, and its remaining tokens are its label. A leaf is either the filter's only
+// subscription itself, or a far leaf, which records the one core that announced the filter. Most
+// subscriptions therefore need no memory besides their own and a bucket. When a second filter
+// shares tokens with a leaf, or the same filter is subscribed again, nodes of one token each
+// replace the leaf (split); when the others are removed, the leaf returns (prune). The shape
+// depends only on the current filters, not on their history, except that nodes remain if there is
+// no memory for a far leaf.
 #pragma once
 
 #include "base/list.h"
@@ -39,8 +40,8 @@ struct interest_name {
 
 #define INTEREST_CORE_NONE UINT32_MAX
 
-/* An entry of a node besides local subscriptions: first the announcements of other cores, then
- * queue groups (core is INTEREST_CORE_NONE, count the number of local members). */
+/* A node's entry other than a local subscription. Announcements of other cores come first, then
+ * queue groups (core is INTEREST_CORE_NONE and count is the number of local members). */
 struct interest_other {
     struct interest_other *next;
     struct interest_other **back;
@@ -89,12 +90,12 @@ struct interest_far {
 struct interest_queue {
     struct interest_other other;
     struct interest_name *name;
-    struct interest_node node; /* last: its token follows */
+    struct interest_node node; /* must be last: its token follows */
 };
 
 /* A match and its memory. */
 struct interest_box {
-    struct interest_match match; /* first */
+    struct interest_match match; /* must be first */
     struct list held;            /* on interest.held while holds > 0 */
     uint32_t holds;
     bool orphan; /* only its holders refer to it */
@@ -114,40 +115,41 @@ struct interest_slot {
     bool referenced;
 };
 
-/* Recent matches by subject, in sets of INTEREST_CACHE_WAYS. A subject is cached at its second miss
- * within a while (door remembers the first), so that a stream of new subjects costs no memory. A
- * changed literal filter drops exactly its entry. A changed filter with a wildcard increments a
- * generation: of all subjects, of a first token, or of the first two tokens, depending on its first
- * wildcard. An entry is valid while the sum of its three generations is unchanged. */
+/* Caches recent matches by subject, in sets of INTEREST_CACHE_WAYS. A subject is cached on its
+ * second recent miss (the doorkeeper `door` records the first), so a stream of unique subjects
+ * costs no memory. A change to a literal filter drops only its entry. A change to a wildcard filter
+ * increments the generation of all subjects, of a first token, or of the first two tokens,
+ * depending on the position of its first wildcard. An entry is valid while the sum of its three
+ * generations is unchanged. */
 struct interest_cache {
     struct interest_slot *slots;
     struct interest_slot *last; /* the last entry found: often requested again */
-    uint32_t *door;             /* two marks for each set */
+    uint32_t *door;             /* doorkeeper: two marks per set */
     uint64_t *firsts;
     uint64_t *seconds;
     uint64_t all;
-    uint64_t changes; /* of any kind */
+    uint64_t changes; /* counts filter changes of any kind */
     uint32_t set_mask;
     uint32_t hand;
     uint32_t entries;
-    uint32_t counter_mask; /* of firsts and of seconds */
+    uint32_t counter_mask; /* index mask for firsts and seconds */
     uint32_t sets_max;
     uint32_t misses; /* since the table last grew */
     size_t size;
     size_t size_max;
-    size_t charged; /* to the budget, for the table and its entries */
+    size_t charged; /* bytes charged to the budget for the table and its entries */
 };
 
 #define INTEREST_SERIES_COUNT    16
 #define INTEREST_SERIES_SIZE_MAX 96
 
-/* The match of all subjects with the same beginning and the same number of tokens behind it: what
- * else they say was not asked for when the first of them was matched. */
+/* The match shared by all subjects with the same prefix and the same number of tokens after it.
+ * Matching the first such subject did not examine those tokens. */
 struct interest_series {
     struct interest_box *box;
-    uint64_t changes;     /* of the interest, until then */
-    uint32_t start_size;  /* of the beginning, with its last dot */
-    uint32_t token_count; /* behind it; 0: none, the beginning is the whole subject */
+    uint64_t changes;     /* value of cache.changes when the match was stored */
+    uint32_t start_size;  /* prefix length, including the last dot */
+    uint32_t token_count; /* tokens after the prefix; 0 if the prefix is the whole subject */
     bool is_used;
     uint8_t start[INTEREST_SERIES_SIZE_MAX];
 };
@@ -155,7 +157,7 @@ struct interest_series {
 struct interest_vector {
     uint8_t *data;
     size_t count;
-    size_t capacity; /* items */
+    size_t capacity; /* in items */
 };
 
 struct interest_step {
@@ -182,11 +184,12 @@ struct interest {
     uint32_t series_last; /* the entry found last */
     uint32_t series_hand;
     bool is_depth_wanted;
-    size_t depth; /* of the last walk: leading tokens of the subject that were looked at */
+    size_t depth; /* number of leading subject tokens that the last walk examined */
     struct list held;
     uint64_t serial;
     uint64_t cores_seen[INTEREST_CORES_MAX / 64]; /* a bit for each item of cores */
-    struct interest_vector tokens; /* of struct interest_token; the following accordingly */
+    /* of struct interest_token; the vectors below are named likewise */
+    struct interest_vector tokens;
     struct interest_vector steps;
     struct interest_vector plain;
     struct interest_vector queues;
@@ -205,7 +208,7 @@ static inline struct interest_queue *interest_trie_queue(struct interest_node *n
     return CONTAINER_OF(node, struct interest_queue, node);
 }
 
-/* A leaf's tokens below its parent. */
+/* Returns the leaf's tokens below its parent. */
 static inline struct slice interest_leaf_label(const struct interest_link *leaf)
 {
     if (leaf->form == INTEREST_FAR) {
@@ -219,9 +222,9 @@ static inline struct slice interest_leaf_label(const struct interest_link *leaf)
 /* The end of a filter's path through the nodes. */
 struct interest_spot {
     struct interest_node *node;
-    struct interest_link *leaf; /* a conflicting leaf; NULL: none */
-    struct slice rest;          /* the filter's tokens below node; null: node is the filter's own */
-    uint32_t hash;              /* of an entry for rest; unused if rest is null */
+    struct interest_link *leaf; /* a conflicting leaf, or NULL */
+    struct slice rest; /* the filter's tokens below node; null if the filter ends at node */
+    uint32_t hash;     /* hash of an entry for rest; unused if rest is null */
 };
 
 /* trie.c */
@@ -233,7 +236,7 @@ NODISCARD enum err interest_trie_init(struct interest *interest);
 void interest_trie_deinit(struct interest *interest);
 /* The kind of a filter's token. */
 enum interest_kind interest_trie_kind(struct slice token);
-/* The child with this first token; NULL: none. */
+/* Returns the child with this first token, or NULL. */
 struct interest_link *interest_trie_child(const struct interest *interest,
                                           const struct interest_node *parent,
                                           enum interest_kind kind, struct slice token,
@@ -244,7 +247,7 @@ uint32_t interest_trie_hash_below(const struct interest *interest, const struct 
 /* Links an entry below its parent; all fields but chain are set. */
 void interest_trie_link(struct interest *interest, struct interest_link *link);
 void interest_trie_unlink(struct interest *interest, struct interest_link *link);
-/* Makes a node below parent without linking it; NULL: out of memory. */
+/* Creates a node below parent without linking it. Returns NULL if out of memory. */
 struct interest_node *interest_trie_new(struct interest *interest, struct interest_node *parent,
                                         struct slice token, uint32_t hash);
 /* The node must be unlinked and empty. */
@@ -252,13 +255,14 @@ void interest_trie_free(struct interest *interest, struct interest_node *node);
 /* Follows the filter through the existing nodes. */
 void interest_trie_descend(const struct interest *interest, struct slice filter,
                            struct interest_spot *out);
-/* Splits a conflicting leaf of another filter, so that both have separate paths below the new spot.
- * False: out of memory; unchanged, except that a far leaf may stay split. */
+/* Splits the conflicting leaf of another filter, so that the two filters have separate paths below
+ * the new spot. Returns false if out of memory; the trie is then unchanged, except that a far leaf
+ * may stay split. */
 NODISCARD bool interest_trie_part(struct interest *interest, struct interest_spot *spot);
-/* Makes the missing nodes from the spot on; NULL: out of memory, unchanged as above. */
+/* Creates the missing nodes below the spot. Returns NULL if out of memory, unchanged as above. */
 struct interest_node *interest_trie_reach(struct interest *interest,
                                           const struct interest_spot *spot);
-/* Finds or makes the queue group below a filter's node. */
+/* Finds or creates the queue group below a filter's node. */
 struct interest_node *interest_trie_reach_queue(struct interest *interest,
                                                 struct interest_node *node, struct slice queue);
 struct interest_node *interest_trie_find_queue(const struct interest *interest,
@@ -284,18 +288,18 @@ NODISCARD enum err interest_leaf_put_far(struct interest *interest,
                                          const struct interest_spot *spot, uint32_t core);
 /* The leaf must be unlinked. */
 void interest_leaf_free_far(struct interest *interest, struct interest_link *leaf);
-/* Replaces the leaf by a node for its first token, with the leaf on it or below it; NULL: out of
- * memory, unchanged. */
+/* Replaces the leaf by a node for its first token, with the leaf on or below that node. Returns
+ * NULL, with nothing changed, if out of memory. */
 struct interest_node *interest_leaf_split(struct interest *interest, struct interest_link *leaf);
-/* Replaces the node by a leaf for its only entry. False: it has several entries, or memory is
- * short. */
+/* Replaces the node by a leaf for its only entry. Returns false if it has several entries or memory
+ * is short. */
 bool interest_leaf_merge(struct interest *interest, struct interest_node *node);
 
 /* series.c */
-/* NULL: the subject belongs to no series that is known. */
+/* Returns NULL if the subject belongs to no cached series. */
 struct interest_box *interest_series_get(struct interest *interest, struct slice subject);
-/* Where the match of subject, which was just walked for, is to be kept for its series, with room
- * for size bytes. NULL: all of the subject counts, or memory is short. */
+/* Returns a box of size bytes in which to cache the match of the subject's series. Call it directly
+ * after the trie walk for subject. Returns NULL if the prefix is too long or memory is short. */
 struct interest_box *interest_series_put(struct interest *interest, struct slice subject,
                                          size_t size);
 void interest_series_deinit(struct interest *interest);
@@ -304,7 +308,7 @@ void interest_series_deinit(struct interest *interest);
 NODISCARD enum err interest_cache_init(struct interest *interest);
 void interest_cache_deinit(struct interest *interest);
 uint64_t interest_cache_hash(const struct interest *interest, struct slice subject);
-/* The valid entry of the subject, or NULL. */
+/* Returns the subject's valid entry, or NULL. */
 struct interest_box *interest_cache_get(struct interest *interest, uint64_t hash,
                                         struct slice subject);
 /* The generation of an entry's subjects. The three summands only grow, so an equal sum means that

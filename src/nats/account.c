@@ -1,4 +1,4 @@
-// Turns imports into crossings: what is published in one account and delivered in another.
+// Resolves each import into an import route from the publishing to the receiving account.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/account.h"
 
@@ -7,7 +7,7 @@
 #include "base/subject.h"
 #include "base/text.h"
 
-#define CHAIN_MAX 8 /* accounts that one request may pass */
+#define CHAIN_MAX 8 /* accounts that one request may pass through */
 
 void nats_account_export(struct nats_config *config, struct nats_export *export)
 {
@@ -36,7 +36,7 @@ static const struct nats_export *export_of(const struct nats_config *config,
     return export;
 }
 
-/* The same wildcards in the same order. */
+/* Returns whether both subjects have the same wildcards in the same order. */
 static bool has_same_wildcards(struct slice subject, struct slice local)
 {
     struct slice a = SLICE_NULL, b = SLICE_NULL;
@@ -54,7 +54,7 @@ static bool has_same_wildcards(struct slice subject, struct slice local)
     return true;
 }
 
-/* "$1", "$2" ... in their order stand for the wildcards of the imported subject. */
+/* "$1", "$2" ..., when used in order, denote the wildcards of the imported subject. */
 static void add_local(struct text *text, struct slice local)
 {
     struct slice token;
@@ -85,7 +85,7 @@ static enum err make_local(struct nats_config *config, struct nats_import *impor
     return import->local.data ? ERR_OK : ERR_NO_MEMORY;
 }
 
-/* Whether a request that crosses there could pass through more accounts than it may. */
+/* Returns whether a request on this route could pass through more than CHAIN_MAX accounts. */
 static bool is_endless(const struct nats_crossing *crossing, unsigned depth)
 {
     if (depth == CHAIN_MAX)
@@ -124,7 +124,7 @@ enum err nats_account_import(struct nats_config *config, struct nats_account *im
         return err;
     if (!has_same_wildcards(import->subject, import->local))
         return refuse(diag, import,
-                      "a local subject with other wildcards is not implemented in Leat");
+                      "Leat does not support a local subject with different wildcards");
     struct nats_crossing *crossing = arena_alloc_array(&config->arena, 1, sizeof(*crossing));
     if (!crossing)
         return ERR_NO_MEMORY;

@@ -1,4 +1,4 @@
-// Sends messages of the server's own to reply subjects.
+// Sends the server's own messages to reply subjects.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/answer.h"
 
@@ -7,7 +7,7 @@
 
 #define BUFFER_SIZE 16384
 
-/* Room for so many bytes; NULL: out of memory, and the message counts as dropped. */
+/* Reserves size bytes. If out of memory, counts the message as dropped and returns NULL. */
 static uint8_t *answer_room(struct nats_answers *answers, size_t size)
 {
     if (answers->buf && answers->used > 0 && buf_is_exclusive(answers->buf))
@@ -40,7 +40,7 @@ static struct slice put_number(uint8_t **at, size_t number)
     return slice_make(start, (size_t)(*at - start));
 }
 
-/* One connection of this core gets the letter, and copies it from where it lies. */
+/* Fast path for a single receiver on this core, which copies the payload in place. */
 static bool answer_alone(struct nats_core *home, const struct exchange_letter *letter,
                          const struct interest_match *taker)
 {
@@ -81,7 +81,7 @@ bool nats_answer_letter(struct nats_answers *answers, const struct exchange_lett
     size_t room = letter->to.size + letter->subject.size + letter->reply.size + size + 48;
     uint8_t *start = answer_room(answers, room);
     if (!start)
-        return true; /* whether anybody wanted it is not known */
+        return true; /* unknown whether there is a subscriber */
     uint8_t *at = start;
     struct nats_message message = {.account = letter->account,
                                    .header_size = (uint32_t)letter->header.size,

@@ -1,4 +1,4 @@
-// Describes acts and refusals of NATS clients for the audit log.
+// Formats audit events for the requests and denials of NATS clients.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/audit.h"
 
@@ -67,7 +67,7 @@ void nats_audit_refuse(const struct nats_conn *conn, const char *operation, stru
 
 void nats_audit_request(const struct nats_conn *conn, struct slice subject)
 {
-    /* Consumers come and go with their clients, as members of Kafka's groups do. */
+    /* Creating and deleting consumers is routine and not audited, like Kafka group membership. */
     static const char *const changes[] = {
         "STREAM.CREATE.",     "STREAM.UPDATE.",  "STREAM.DELETE.",  "STREAM.PURGE.",
         "STREAM.MSG.DELETE.", "STREAM.RESTORE.", "CONSUMER.PAUSE.", "CONSUMER.RESET.",

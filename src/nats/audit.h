@@ -1,14 +1,14 @@
-// Tells the audit log what NATS clients are refused, and what they ask JetStream to change.
+// Writes denied NATS operations and JetStream change requests to the audit log.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "nats/conn.h"
 
-/* All cost one look at a setting while there is no audit log. */
+/* While the audit log is disabled, each call only checks one setting. */
 
-/* The client was not let in. */
+/* Records a failed login. */
 void nats_audit_refuse_login(const struct nats_conn *conn);
-/* operation: what it may not do with the subject: "Publish to". */
+/* Records a denied operation on a subject, such as "Publish to". */
 void nats_audit_refuse(const struct nats_conn *conn, const char *operation, struct slice subject);
-/* A request to $JS.API.>, which may change something; its answer is not awaited. */
+/* Records a request to $JS.API.> if it is a change. Does not wait for the response. */
 void nats_audit_request(const struct nats_conn *conn, struct slice subject);

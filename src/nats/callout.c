@@ -1,9 +1,9 @@
-// Carries the questions of callouts to their services, and the answers back to the logins.
+// Sends auth callout requests to their services and routes the responses back to the logins.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The core of a connection describes the client, a helper thread signs, core 0 publishes and waits.
-// The answer goes the same way back. A request that nobody has subscribed to is kept until a
-// service comes, or until its time is over.
+// The connection's core builds the request, a worker thread signs it, and core 0 publishes it and
+// waits. The response takes the same path back. A request without a subscriber is kept until a
+// service subscribes or the request times out.
 #include "nats/callout.h"
 
 #include <stdio.h>
@@ -14,53 +14,53 @@
 #include "security/xkey.h"
 
 #define NS_PER_MS   UINT64_C(1000000)
-#define INBOX       "$SYS._INBOX." /* as nats-server: services may have permissions for it */
-#define INBOX_NAME  12             /* letters of the server's id */
+#define INBOX       "$SYS._INBOX." /* as in nats-server, so service permissions carry over */
+#define INBOX_NAME  12             /* characters taken from the server id */
 #define INBOX_SIZE  (sizeof(INBOX) - 1 + INBOX_NAME + 1 + SECURITY_NKEY_TEXT_SIZE)
-#define TOKEN_START "ey" /* an answer that is not sealed */
+#define TOKEN_START "ey" /* prefix of an unencrypted response */
 
-/* One login that a service decides on. */
+/* A pending authorization request for one login. */
 struct asking {
     struct nats_login login;
     struct core_message message;
     struct core_work work;
     struct core_timer timer;    /* core 0 */
-    struct list node;           /* of desk->waiting; alone: it has been published */
+    struct list node;           /* in its endpoint's waiting list until it is published */
     struct desk *desk;          /* core 0 */
-    struct nats_config *config; /* of callout; login.config may be a later one */
+    struct nats_config *config; /* owns callout; login.config may be newer */
     const struct nats_callout *callout;
-    struct nats_resolver_wait wait; /* for the account that the service names */
+    struct nats_resolver_wait wait; /* resolves the account that the service assigns */
     bool has_waited;
     struct nats *nats;
     unsigned core;
     size_t charged;
-    struct text text;        /* claims, then the request */
+    struct text text;        /* the claims, later the signed request */
     struct buf_range answer; /* holds a reference */
     struct nats_verdict verdict;
     struct diag why;
-    struct text name; /* of the client */
+    struct text name; /* the client's user name */
     int64_t now_ms;
     char peer[INET6_ADDRSTRLEN];
     uint8_t nonce[SECURITY_XKEY_NONCE_SIZE];
-    char inbox[INBOX_SIZE]; /* ends with the key of the user */
+    char inbox[INBOX_SIZE]; /* ends with the user's nkey */
 };
 
-/* An account with a service. */
+/* Per-account state for an account that hosts a callout service. */
 struct desk {
-    struct list node; /* of callouts->desks */
+    struct list node; /* in the list of endpoints */
     struct nats *nats;
-    struct exchange_service service; /* for its answers */
-    struct exchange_watch watch;     /* whether it is there */
-    struct core_task task;           /* asks it what has waited */
-    struct list waiting;             /* struct asking */
+    struct exchange_service service; /* receives the responses */
+    struct exchange_watch watch;     /* detects when the service subscribes */
+    struct core_task task;           /* publishes the waiting requests */
+    struct list waiting;             /* requests not yet published */
 };
 
 struct nats_callouts {
-    struct map asked; /* struct asking by inbox */
+    struct map asked; /* pending requests by inbox */
     struct list desks;
 };
 
-/* --- whom it concerns ------------------------------------------------------------------------- */
+/* --- selecting the callout -------------------------------------------------------------------- */
 
 static bool has(const struct slice *names, size_t count, struct slice name)
 {
@@ -95,7 +95,7 @@ const struct security_permissions *nats_callout_guard(const struct nats_callout 
                                         has(callout->users, callout->user_count, name), arena);
 }
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- completion ------------------------------------------------------------------------------- */
 
 static void asking_free(struct asking *asking)
 {
@@ -122,7 +122,7 @@ static struct slice key_of(const struct asking *asking)
                       SECURITY_NKEY_TEXT_SIZE);
 }
 
-/* --- answers, on the core of the connection --------------------------------------------------- */
+/* --- responses, on the connection's core ------------------------------------------------------ */
 
 static bool open_answer(const struct asking *asking, struct slice *token, uint8_t *room)
 {
@@ -155,7 +155,7 @@ static void judge_run(struct core_work *work)
     if (!room)
         diag_set(&asking->why, "%s", err_text(ERR_NO_MEMORY));
     else if (!open_answer(asking, &answer.token, room))
-        diag_set(&asking->why, "the callout's answer is not sealed with its xkey");
+        diag_set(&asking->why, "the callout response is not encrypted with the configured xkey");
     else {
         answer.is_sealed = answer.token.data != sealed.data;
         asking->verdict = nats_callout_judge(&answer, &asking->why);
@@ -208,7 +208,7 @@ static void answer_arrives(struct core *core, struct core_message *message)
 
 /* --- core 0 ----------------------------------------------------------------------------------- */
 
-/* It goes back to its connection, with an answer or with a reason. */
+/* Returns the request to the connection's core, with a response or an error. */
 static void asking_return(struct asking *asking)
 {
     struct core *core = asking->nats->cores[0].core;
@@ -223,8 +223,8 @@ static void asking_late(struct core *core, struct core_timer *timer)
 {
     struct asking *asking = CONTAINER_OF(timer, struct asking, timer);
     diag_set(&asking->why, "%s within %u ms",
-             list_empty(&asking->node) ? "the callout's service has not answered"
-                                       : "no callout service has come",
+             list_empty(&asking->node) ? "the callout service did not respond"
+                                       : "no callout service subscribed",
              asking->config->auth_timeout_ms);
     asking_return(asking);
 }
@@ -243,7 +243,7 @@ static bool receive(struct exchange_service *service, struct exchange_message *m
     return true;
 }
 
-/* False: nobody has subscribed. */
+/* Returns false if the service has not subscribed. */
 static bool publish(struct asking *asking)
 {
     struct exchange *exchange = nats_exchange(asking->nats);
@@ -335,7 +335,7 @@ static void request_arrives(struct core *core, struct core_message *message)
 
 /* --- requests, on the core of the connection -------------------------------------------------- */
 
-/* Replaces the text by its sealed form. */
+/* Encrypts token in place. */
 static bool seal(struct asking *asking, struct text *token)
 {
     struct slice plain = text_slice(token);
@@ -356,7 +356,7 @@ static void sign_run(struct core_work *work)
     text_init(&asking->text);
     if (!security_jwt_sign(text_slice(&claims), asking->nats->secret, &asking->text) ||
         (asking->callout->has_xkey && !seal(asking, &asking->text)))
-        diag_set(&asking->why, "the request to the callout's service cannot be signed or sealed");
+        diag_set(&asking->why, "cannot sign or encrypt the callout request");
     explicit_bzero(claims.data, claims.size);
     text_deinit(&claims);
 }

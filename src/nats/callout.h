@@ -1,53 +1,56 @@
-// Authorization callouts: a service beside the server decides who may come in, and as whom.
+// Auth callout: an external service authenticates clients and assigns their identity.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "nats/conn.h"
 #include "nats/operator.h"
 
-/* Where the service listens, in its account. */
+/* The subject that the service subscribes to in its account. */
 #define NATS_CALLOUT_SUBJECT "$SYS.REQ.USER.AUTH"
 
-/* The callout that has the last word on a login; NULL: none. principal: as the configuration has
- * judged, NULL: refused; name: that the client gave then. */
+/* Returns the callout that decides this login, or NULL. principal is the result of local
+ * authentication, or NULL if that failed; name is the user name that the client presented. */
 const struct nats_callout *nats_callout_of(const struct nats_config *config,
                                            const struct security_principal *principal,
                                            struct slice name);
-/* Permissions in the account of the service: nobody may send requests, and only the callout's users
- * may receive them. Lives in the arena and borrows from; NULL: out of memory. */
+/* Derives permissions for the service's account from `from`: no user may publish callout requests,
+ * and only the callout's users may receive them. The result is allocated in arena and borrows from
+ * `from`. Returns NULL if out of memory. */
 const struct security_permissions *nats_callout_guard(const struct nats_callout *callout,
                                                       const struct security_permissions *from,
                                                       struct slice name, struct arena *arena);
-/* Asks the service about the client, whose input waits. callout: of the connection's configuration.
- * name: of the client's user, as far as it is known. is_silent: it has sent no CONNECT. */
+/* Sends an authorization request for the client and pauses its input. callout belongs to the
+ * connection's configuration. name is the user name, if known. is_silent means that the client has
+ * sent no CONNECT. */
 void nats_callout_ask(struct nats_conn *conn, const struct nats_callout *callout, struct slice name,
                       bool is_silent);
 
-/* Core 0, before and after its turns. */
+/* Called on core 0, before its first turn and after its last. */
 NODISCARD enum err nats_callout_open(struct nats *nats);
 void nats_callout_close(struct nats *nats);
 
 /* callout_claims.c */
-/* Adds the claims of a request about the client. key: that the service has to name in its answer.
- * False: out of memory. */
+/* Appends the claims of an authorization request for the client. The service must echo key in its
+ * response. Returns false if out of memory. */
 NODISCARD bool nats_callout_describe(const struct nats_conn *conn,
                                      const struct nats_callout *callout, struct slice name,
                                      struct slice key, struct text *out);
 
-/* An answer, and what it has to match. */
+/* A callout response and the values that it must match. */
 struct nats_callout_answer {
     struct nats_config *config;
     const struct nats_callout *callout;
     struct slice token;
     struct slice server_id;
     struct slice key;  /* from the request */
-    struct slice name; /* that the client gave; for users to whom the service gives none */
+    struct slice name; /* presented by the client; used if the service assigns no name */
     bool is_sealed;
-    struct nats_credentials given; /* address and time */
+    struct nats_credentials given; /* only the address and the time are set */
 };
-/* Takes about 0.4 ms: on a helper thread. why: for the log, if there is no principal. */
+/* Validates a response. Takes about 0.4 ms, so run it on a worker thread. If there is no principal,
+ * why holds the reason for the log. */
 struct nats_verdict nats_callout_judge(const struct nats_callout_answer *answer, struct diag *why);
-/* Judges a client that a callout of the file has let in under another configuration. */
+/* Reauthenticates, under a new configuration, a client admitted by a config-file callout. */
 struct nats_verdict nats_callout_again(struct nats_config *config,
                                        const struct security_principal *principal,
                                        const struct nats_credentials *given);

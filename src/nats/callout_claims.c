@@ -1,4 +1,4 @@
-// Writes what a callout asks, and judges what its service answers.
+// Builds auth callout requests and validates the responses.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
@@ -9,7 +9,7 @@
 
 /* --- requests --------------------------------------------------------------------------------- */
 
-/* "key":"value", unless it is empty. */
+/* Appends "key":"value" unless the value is empty. */
 static void add(struct text *out, const char *key, struct slice value)
 {
     if (value.size == 0)
@@ -34,8 +34,7 @@ static void add_server(const struct nats_conn *conn, const struct nats_callout *
     text_add_format(out, "\"id\":\"%s\"}", nats->id);
 }
 
-/* What the client has sent, or what stands for it: clients without credentials are the user that
- * the configuration names for them. */
+/* Appends the client's CONNECT fields. A client without credentials is reported as no_auth_user. */
 static void add_client(const struct nats_conn *conn, struct slice name, struct text *out)
 {
     struct wire_nats_connect said = conn->connect;
@@ -94,7 +93,7 @@ bool nats_callout_describe(const struct nats_conn *conn, const struct nats_callo
     int64_t until_ms = now_ms + conn->config->auth_timeout_ms;
     const struct ssl_st *ssl = conn_tls(conn->conn);
     text_add_text(out, "{\"aud\":\"" AUDIENCE "\",");
-    add(out, "jti", key); /* as new as that key */
+    add(out, "jti", key); /* unique, because the key is random */
     add(out, "sub", callout->issuer);
     text_add_format(out,
                     "\"iss\":\"%s\",\"iat\":%" PRId64 ",\"exp\":%" PRId64
@@ -109,7 +108,7 @@ bool nats_callout_describe(const struct nats_conn *conn, const struct nats_callo
     return !out->failed;
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 static const char *check_times(const struct security_jwt *jwt, int64_t now_ms)
 {
@@ -119,15 +118,15 @@ static const char *check_times(const struct security_jwt *jwt, int64_t now_ms)
                : NULL;
 }
 
-/* The key that stands for the account which has signed. */
+/* Returns the key of the issuing account. */
 static struct slice signer_of(const struct security_jwt *jwt)
 {
     struct slice account = security_jwt_text(jwt->nats, "issuer_account");
     return account.size > 0 ? account : jwt->issuer;
 }
 
-/* In the file's mode the user's token alone has to be the issuer's, as in nats-server: the service
- * may sign around it with another key. */
+/* In config-file mode only the user JWT must be signed by the issuer, as in nats-server. The
+ * service may sign the enclosing response with another key. */
 static const char *check_signer(const struct nats_callout_answer *answer,
                                 const struct security_jwt *response)
 {
@@ -138,10 +137,10 @@ static const char *check_signer(const struct nats_callout_answer *answer,
     return account && (slice_equal(signer_of(response), account->name) ||
                        nats_operator_has_signer(account, response->issuer))
                ? NULL
-               : "the callout's service has signed with a key that is not its account's";
+               : "the callout response is not signed by a key of the service's account";
 }
 
-/* *out: the user's token. */
+/* Validates the response and sets *out to the user JWT. */
 static const char *read_response(const struct nats_callout_answer *answer, struct arena *arena,
                                  struct slice *out, struct diag *diag)
 {
@@ -151,9 +150,9 @@ static const char *read_response(const struct nats_callout_answer *answer, struc
     if (!why)
         why = check_times(&response, answer->given.now_ms);
     if (!why && !slice_equal(response.subject, answer->key))
-        why = "the callout's answer is for another user";
+        why = "the callout response is for another user";
     if (!why && !slice_equal(response.audience, answer->server_id))
-        why = "the callout's answer is for another server";
+        why = "the callout response is for another server";
     if (!why)
         why = check_signer(answer, &response);
     if (why)
@@ -161,11 +160,11 @@ static const char *read_response(const struct nats_callout_answer *answer, struc
     struct slice error = security_jwt_text(response.nats, "error");
     *out = security_jwt_text(response.nats, "jwt");
     if (error.size > 0) {
-        diag_set(diag, "the callout's service says: %.*s", (int)MIN(error.size, (size_t)256),
-                 (const char *)error.data);
+        diag_set(diag, "the callout service returned an error: %.*s",
+                 (int)MIN(error.size, (size_t)256), (const char *)error.data);
         return diag->text;
     }
-    return out->size > 0 ? NULL : "the callout's answer has neither a user nor an error";
+    return out->size > 0 ? NULL : "the callout response has neither a user nor an error";
 }
 
 struct admission {
@@ -173,12 +172,12 @@ struct admission {
     const struct nats_callout *callout;
     const struct nats_credentials *given;
     struct nats_claims_user *owner;
-    struct slice name; /* if the token has none */
-    bool is_known;     /* the token has been checked before */
+    struct slice name; /* used if the JWT has no name */
+    bool is_known;     /* the JWT's signature was verified earlier */
     struct security_jwt user;
-    const struct nats_account *account; /* NULL: $G */
+    const struct nats_account *account; /* NULL means $G */
     const struct security_permissions *permissions;
-    int64_t until_ms; /* 0: for ever */
+    int64_t until_ms; /* 0 means no expiry */
 };
 
 static const char *check_user(struct admission *admission)
@@ -192,12 +191,12 @@ static const char *check_user(struct admission *admission)
     if (why)
         return why;
     if (security_jwt_text(user->nats, "issuer_account").size > 0)
-        return "a user of the callout has an issuer_account, which needs an operator";
+        return "the callout's user JWT has an issuer_account, which requires operator mode";
     if (!slice_equal(user->issuer, admission->callout->issuer))
-        return "a user of the callout is not signed by its issuer";
+        return "the callout's user JWT is not signed by the configured issuer";
     admission->account = nats_config_account(admission->config, user->audience);
     if (!admission->account && !slice_equal_text(user->audience, SECURITY_ACCOUNT_GLOBAL))
-        return "the account that the callout names in the audience is not there";
+        return "the account in the audience of the callout's user JWT does not exist";
     why = nats_claims_check(user->nats, admission->given, admission->config->kind,
                             &admission->until_ms);
     if (!why)
@@ -212,7 +211,7 @@ static const char *check_user(struct admission *admission)
                                                              : "the user's name is not valid";
 }
 
-/* The account's rules and those of the callout go with the user's. */
+/* Combines the user's permissions with the account's defaults and the callout's restrictions. */
 static bool add_rules(struct admission *admission)
 {
     const struct nats_account *account = admission->account;
@@ -226,7 +225,7 @@ static bool add_rules(struct admission *admission)
     return admission->permissions != NULL;
 }
 
-/* Takes the owner. */
+/* Takes ownership of admission->owner. */
 static struct nats_verdict admit(struct admission *admission)
 {
     struct nats_verdict verdict = {.error = NATS_ERROR_AUTHORIZATION, .why = check_user(admission)};
@@ -264,7 +263,7 @@ static struct nats_verdict admit(struct admission *admission)
     return verdict;
 }
 
-/* The account that signs has to be the callout's, or one that it may let users into. */
+/* The issuing account must be the callout's own or one of its allowed accounts. */
 static const char *check_account(const struct nats_callout *callout, struct slice token,
                                  struct arena *arena)
 {
@@ -277,7 +276,7 @@ static const char *check_account(const struct nats_callout *callout, struct slic
     for (size_t i = 0; i < callout->account_count && !is_allowed; i++)
         is_allowed = slice_equal(account, callout->accounts[i]) ||
                      slice_equal_text(callout->accounts[i], "*");
-    return is_allowed ? NULL : "the callout may not let users into that account";
+    return is_allowed ? NULL : "the account is not among the callout's allowed accounts";
 }
 
 static struct nats_verdict judge_user(const struct nats_callout_answer *answer, struct slice token,
@@ -312,7 +311,7 @@ struct nats_verdict nats_callout_judge(const struct nats_callout_answer *answer,
     if (!verdict.why)
         verdict.why = security_jwt_decode(token, SECURITY_JWT_USER, false, &arena, &user);
     if (!verdict.why && !slice_equal(user.subject, answer->key))
-        verdict.why = "the callout's service has made another user";
+        verdict.why = "the callout's user JWT is for another user";
     if (!verdict.why)
         verdict = judge_user(answer, token, &arena);
     if (verdict.why && verdict.why != why->text)

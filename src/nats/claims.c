@@ -1,17 +1,17 @@
-// Reads the tokens of accounts, and keeps them as long as somebody needs one.
+// Parses account JWTs and reference-counts their claims.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/claims.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#define SIZE_MAX_OF_ONE ((size_t)64 << 20) /* bytes of the values of a token */
-#define USER_SIZE_MAX   ((size_t)8 << 20)  /* bytes of a user's claims and permissions */
+#define SIZE_MAX_OF_ONE ((size_t)64 << 20) /* arena limit for one account JWT */
+#define USER_SIZE_MAX   ((size_t)8 << 20)  /* arena limit for a user's claims and permissions */
 
 enum err nats_claims_complain(struct diag *diag, const struct security_jwt *jwt, const char *words)
 {
     if (jwt->subject.size == 0)
-        diag_set(diag, "the token cannot be read: %s", words);
+        diag_set(diag, "cannot parse the token: %s", words);
     else
         diag_set(diag, "token of %.*s: %s", (int)MIN(jwt->subject.size, (size_t)64),
                  (const char *)jwt->subject.data, words);
@@ -35,7 +35,7 @@ static const char *copy_texts(const struct security_claim *list, struct arena *a
     return NULL;
 }
 
-/* The claim `authorization`: logins to this account are for a service to decide. */
+/* Parses the `authorization` claim, which delegates this account's logins to a service. */
 static const char *read_callout(struct nats_claims *claims)
 {
     const struct security_claim *from = security_jwt_get(claims->jwt.nats, "authorization");

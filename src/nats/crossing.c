@@ -1,12 +1,12 @@
-// Carries messages from one account to another under the other account's subject.
+// Forwards messages from one account to another, under the receiving account's subject.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A message that crosses is copied: its subject, reply and headers differ. The reply subject of a
-// request becomes "_R_.xxxxxx.yyyyyy": ten random letters, and two that name the core which
-// remembers who asked. Only the account that serves the request can answer there. That core is the
-// publisher's, except for pull requests: core 0 remembers those, because their consumer checks
-// there whether the client still listens. The reply subject of a fast batch describes the message,
-// so it is appended to the new one.
+// A forwarded message is copied, because its subject, reply subject and headers change. The reply
+// subject of a request becomes "_R_.xxxxxx.yyyyyy": ten random characters, and two that identify
+// the core that tracks the requester. Only the serving account can reply on it. The tracking core
+// is the publisher's, except for pull requests: core 0 tracks these, because their consumer checks
+// there whether the client is still subscribed. The reply subject of a fast batch describes the
+// message, so it is appended to the new one.
 #include "nats/crossing.h"
 
 #include <inttypes.h>
@@ -29,7 +29,7 @@
 #define REPLY_SIZE    17 /* "_R_.xxxxxx.yyyyyy" */
 #define REPLY_RANDOM  10
 #define LETTERS_COUNT 62
-#define REQUESTS_MAX  65536 /* of one core that wait for answers */
+#define REQUESTS_MAX  65536 /* pending requests per core */
 #define NS_PER_MS     1000000ull
 #define INFO_HEADER   "Nats-Request-Info:"
 #define TRACE_HEADER  "Nats-Trace-Dest:"
@@ -37,33 +37,34 @@
 
 static const char letters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-_Static_assert(INTEREST_CORES_MAX <= LETTERS_COUNT * LETTERS_COUNT, "two letters name a core");
+_Static_assert(INTEREST_CORES_MAX <= LETTERS_COUNT * LETTERS_COUNT,
+               "two characters encode a core id");
 
-/* A request that another account may answer. */
+/* A pending cross-account request. */
 struct request {
-    struct list node;            /* oldest first */
-    struct core_message message; /* takes a pull request to core 0 */
+    struct list node;            /* in request_order; oldest first */
+    struct core_message message; /* moves a pull request to core 0 */
     uint64_t expires_ns;
     unsigned threshold_ms;
-    uint32_t asker; /* accounts */
+    uint32_t asker; /* numbers of the requesting and the serving account */
     uint32_t server;
-    bool is_streamed; /* until an empty answer */
+    bool is_streamed; /* replies continue until an empty one */
     struct slice reply;
     /* The client's own account and reply subject, which differ after a chain of imports. */
     uint32_t origin;
     struct slice origin_reply;
-    size_t size; /* charged to the budget */
+    size_t size; /* bytes charged to the budget */
     uint8_t key[REPLY_SIZE];
     uint8_t text[];
 };
 
-/* What a copy has instead of the original. */
+/* The fields in which a copy differs from the original message. */
 struct changes {
-    struct slice subject; /* whose subscribers get it */
+    struct slice subject; /* subject used for routing */
     struct slice reply;
-    struct slice info;    /* for the header Nats-Request-Info; null: that one stays */
-    struct slice mandate; /* for WIRE_NATS_MANDATE, which a schedule stores; null: none */
-    struct slice behind;  /* the mandate for services, after the payload; null: none */
+    struct slice info;    /* new Nats-Request-Info header; null keeps the existing one */
+    struct slice mandate; /* value of WIRE_NATS_MANDATE, which a schedule stores; or null */
+    struct slice behind;  /* run-as identity for services, placed after the payload; or null */
     uint32_t account;
 };
 
@@ -75,7 +76,7 @@ static bool begins_with(struct slice line, const char *name)
            strncasecmp((const char *)line.data, name, strlen(name)) == 0;
 }
 
-/* Adds the lines, except for empty lines and fields reserved for the server. */
+/* Appends header lines, except empty lines and fields reserved for the server. */
 static void add_lines(struct text *out, struct slice rest, const struct nats_message *message,
                       const struct changes *changes)
 {
@@ -91,20 +92,20 @@ static void add_lines(struct text *out, struct slice rest, const struct nats_mes
     }
 }
 
-/* The size of the block up to the first empty or malformed line, where parsing stops. */
+/* Returns the size of the block up to the first empty or malformed line, where parsers stop. */
 static size_t fields_size(struct slice block)
 {
     struct wire_nats_headers headers;
     struct wire_nats_header header;
     if (wire_nats_headers_start(block, &headers) != ERR_OK)
-        return block.size; /* nothing of it is read */
+        return block.size; /* no field is parsed at all */
     while (wire_nats_headers_next(&headers, &header))
         continue;
     return block.size - headers.rest.size;
 }
 
-/* The client's headers and the server's own, which stand before any malformed line so that it
- * cannot hide them. Another account is not traced. */
+/* Appends the client's headers and the server's. The server's go before any malformed line, so that
+ * such a line cannot hide them. Tracing is disabled in the other account. */
 static void add_headers(struct text *out, const struct nats_message *message,
                         const struct changes *changes)
 {
@@ -139,7 +140,7 @@ static uint8_t *put(uint8_t *at, struct slice bytes, struct slice *out)
     return at + bytes.size;
 }
 
-/* False: out of memory. The payload's buffer is the caller's to unref. */
+/* Returns false if out of memory. The caller unrefs the copy's payload buffer. */
 static bool copy(struct nats_core *home, const struct nats_message *of,
                  const struct changes *changes, struct nats_message *out)
 {
@@ -147,7 +148,7 @@ static bool copy(struct nats_core *home, const struct nats_message *of,
     struct slice body = slice_make(headers.data + headers.size, of->payload.size - headers.size);
     struct text made;
     text_init(&made);
-    /* Whoever a message names is a user of the account that it comes from. */
+    /* A run-as header names a user of the sending account, so it must not be forwarded. */
     bool names_user = headers.size > 0 && memmem(headers.data, headers.size, WIRE_NATS_MANDATE,
                                                  sizeof(WIRE_NATS_MANDATE) - 1);
     if (changes->info.data || changes->mandate.data || (names_user && !changes->behind.data)) {
@@ -230,7 +231,7 @@ static bool is_fast(struct slice reply)
     return reply.size > size && memcmp(reply.data + reply.size - size, FAST_SUFFIX, size) == 0;
 }
 
-/* The core that remembers the request; UINT_MAX or so: the subject is no such reply. */
+/* Returns the core that tracks the request, or an invalid core id for any other subject. */
 static unsigned core_of(struct slice subject)
 {
     if (subject.size < REPLY_SIZE || memcmp(subject.data, REPLY_PREFIX, 4) != 0 ||
@@ -245,7 +246,7 @@ static bool is_answer(const struct nats_core *home, struct slice subject)
     return core_of(subject) < home->nats->core_count;
 }
 
-/* The request of this core that the account may answer on the subject; NULL: none. */
+/* Finds this core's pending request that the account may reply to on subject, or returns NULL. */
 static struct request *request_find(struct nats_core *home, uint32_t account, struct slice subject)
 {
     if (core_of(subject) != core_id(home->core))
@@ -263,7 +264,7 @@ static void request_renew(struct nats_core *home, struct request *request)
     list_push_back(&home->request_order, &request->node);
 }
 
-/* Takes the request. Without memory for it, its answers are dropped. */
+/* Takes ownership of the request. If memory is short, its replies are dropped. */
 static void request_keep(struct nats_core *home, struct request *request)
 {
     while (!list_empty(&home->request_order)) {
@@ -282,8 +283,8 @@ static void request_arrives(struct core *core, struct core_message *message)
     request_keep(nats_state_of(core), CONTAINER_OF(message, struct request, message));
 }
 
-/* Remembers who asks, and adds the reply subject for the service to *out. Without memory it adds
- * nothing, and the request goes without a reply subject. */
+/* Records the requester and appends the reply subject for the service to *out. If memory is short,
+ * appends nothing, and the request is forwarded without a reply subject. */
 static void request_add(struct nats_core *home, const struct nats_message *message,
                         const struct nats_crossing *crossing, struct slice subject,
                         struct text *out)
@@ -330,8 +331,8 @@ bool nats_crossing_asker(struct nats_core *home, uint32_t *account, struct slice
 {
     const struct request *request;
     bool is_found = false;
-    /* The publisher's core cannot look into a request that it has sent to core 0, so the origin of
-     * the next one in a chain of imports is that request. */
+    /* The publisher's core cannot access a request that it has sent to core 0. In a chain of
+     * imports the next request therefore has that request as its origin, so follow the chain. */
     while ((request = request_find(home, *account, *subject)) != NULL) {
         *account = request->origin;
         *subject = request->origin_reply;
@@ -340,14 +341,14 @@ bool nats_crossing_asker(struct nats_core *home, uint32_t *account, struct slice
     return is_found;
 }
 
-/* Clients cannot name such a reply subject, so it comes from a consumer. */
+/* Clients may not use an ack subject as their reply subject, so it comes from a consumer. */
 static bool is_ack(struct slice reply)
 {
     return reply.size > 8 && memcmp(reply.data, "$JS.ACK.", 8) == 0;
 }
 
-/* Gives an answer to the client that asked, through each import that the request has passed. False:
- * the client has no subscription for it. */
+/* Routes a reply back to the requester through each import that the request passed. Returns false
+ * if the requester has no subscription for it. */
 static bool send_answer(struct nats_core *home, struct nats_message *message)
 {
     struct slice to = nats_conn_address(message);
@@ -367,14 +368,14 @@ static bool send_answer(struct nats_core *home, struct nats_message *message)
     };
     struct nats_message answer;
     bool is_copied = copy(home, message, &changes, &answer);
-    /* A stored message may be empty without being the last answer. */
+    /* A stored message may be empty without being the final reply. */
     if (!request->is_streamed || message->is_last ||
         (message->payload.size == 0 && !message->to.data))
         request_free(home, request);
     else
         request_renew(home, request);
     if (!is_copied)
-        return true; /* whether anybody wanted it is not known */
+        return true; /* unknown whether there is a subscriber */
     bool is_taken = is_answer(home, nats_conn_address(&answer))
                         ? send_answer(home, &answer)
                         : nats_publish_spread(home, &answer);
@@ -391,7 +392,7 @@ bool nats_crossing_answer(struct nats_core *home, struct nats_message *message)
     return true;
 }
 
-/* --- crossing --------------------------------------------------------------------------------- */
+/* --- forwarding ------------------------------------------------------------------------------- */
 
 static bool cross_all(struct nats_core *home, struct nats_message *message,
                       const struct nats_crossing *crossings, unsigned depth, bool is_shared);
@@ -404,7 +405,7 @@ static bool is_requested_elsewhere(const struct nats_crossing *crossings, struct
     return crossings != NULL;
 }
 
-/* The value of Nats-Request-Info. */
+/* Writes the value of Nats-Request-Info. */
 static void write_asker(const struct nats_conn *publisher, const struct nats_crossing *crossing,
                         unsigned depth, bool is_shared, struct text *out)
 {
@@ -470,7 +471,7 @@ static bool cross(struct nats_core *home, struct nats_message *message,
     return is_taken;
 }
 
-/* In a chain of imports, only the import of the client's own account decides on is_shared. */
+/* In a chain of imports, only the import of the client's own account determines is_shared. */
 static bool cross_all(struct nats_core *home, struct nats_message *message,
                       const struct nats_crossing *crossings, unsigned depth, bool is_shared)
 {
@@ -514,7 +515,7 @@ static struct nats_message message_of(struct nats_conn *conn,
     };
 }
 
-/* Streams copy others and republish, and push consumers deliver, as long as who made them may. */
+/* Mirrors, sources, republishing and push consumers run with their creator's permissions. */
 static bool needs_mandate(const struct nats_conn *conn, struct slice subject)
 {
     static const char *const requests[] = {"$JS.API.STREAM.CREATE.", "$JS.API.STREAM.UPDATE.",
@@ -526,7 +527,7 @@ static bool needs_mandate(const struct nats_conn *conn, struct slice subject)
     return false;
 }
 
-/* Of pulls and direct gets nothing is told. */
+/* Returns whether an advisory needs the client's info. Pulls and direct gets cause none. */
 static bool is_told(const struct nats_conn *conn, struct slice subject)
 {
     static const char *const untold[] = {"$JS.API.CONSUMER.MSG.", "$JS.API.DIRECT."};
@@ -577,7 +578,7 @@ bool nats_crossing_introduce(struct nats_conn *conn, const struct wire_nats_requ
         buf_unref(copied.payload.buf);
     text_deinit(&client);
     text_deinit(&mandate);
-    return is_copied || has_mandate; /* without memory for it the request is lost */
+    return is_copied || has_mandate; /* if the copy failed, the request is dropped */
 }
 
 bool nats_crossing_must_vouch(const struct nats_conn *conn)

@@ -1,4 +1,4 @@
-// Opens the listener for WebSocket clients, and shows them the configuration with its differences.
+// Opens the WebSocket listener and applies its overrides to the configuration.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/door.h"
 
@@ -6,9 +6,9 @@
 
 #include "websocket/websocket.h"
 
-/* --- the configuration that they see ---------------------------------------------------------- */
+/* --- configuration view ----------------------------------------------------------------------- */
 
-/* Who may come in by the listener's own block; others are those of the whole server. */
+/* Applies the credentials of the websocket block. Without any, the server-wide users apply. */
 static enum err override_users(struct nats_config *view, struct nats_config_websocket *own)
 {
     if (!own->token.data && !own->user.name.data && !own->no_auth_name.data)
@@ -64,7 +64,7 @@ void nats_door_add_cookies(const struct nats_conn *conn, struct wire_nats_connec
             *fields[i] = guest->cookies[i];
 }
 
-/* As nats-server maps its reasons to the codes of RFC 6455. */
+/* Maps a close reason to an RFC 6455 status code, as nats-server does. */
 static unsigned status_of(enum nats_reason reason)
 {
     switch (reason) {

@@ -1,20 +1,21 @@
-// Clients that come by WebSocket: their listener, and what is different for them.
+// The WebSocket listener of the NATS front end, and the settings that differ for its clients.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "nats/conn.h"
 
-/* Makes the view of the configuration that WebSocket clients have. Before other cores see it. */
+/* Creates the view of the configuration for WebSocket clients. Call it before other cores see the
+ * configuration. */
 NODISCARD enum err nats_door_adapt(const struct nats *nats, struct nats_config *config);
-/* The configuration as a client that came so has it. */
+/* Returns the configuration that applies to this kind of connection. */
 struct nats_config *nats_door_config(struct nats_config *config, enum nats_kind kind);
-/* How the client came. */
+/* Returns whether conn is a WebSocket or a standard connection. */
 enum nats_kind nats_door_kind(const struct conn *conn);
-/* Cookies fill what CONNECT leaves empty. */
+/* Fills the empty credential fields of CONNECT from cookies. */
 void nats_door_add_cookies(const struct nats_conn *conn, struct wire_nats_connect *connect);
-/* What INFO tells such a client of its listener. */
+/* Sets the INFO fields that describe the WebSocket listener. */
 void nats_door_describe(const struct nats *nats, const struct nats_config *config,
                         struct wire_nats_info *info);
-/* The field "websocket" of /varz. */
+/* Appends the "websocket" field of /varz. */
 void nats_door_report(const struct nats *nats, struct text *out);
 void nats_door_close(struct nats *nats);

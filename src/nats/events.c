@@ -1,8 +1,8 @@
-// Publishes events about connections and accounts as nats-server does, if somebody wants them.
+// Publishes nats-server's connection and account events when they have subscribers.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Events about a connection leave from its core. How many connections an account has is counted
-// over all cores, so core 0 tells that: at once, and then ten times a second at most.
+// A connection's events are published from its own core. An account's connections are counted over
+// all cores, so core 0 publishes that event: immediately, then at most ten times a second.
 #include "nats/events.h"
 
 #include <inttypes.h>
@@ -17,30 +17,30 @@
 #include "nats/tally.h"
 
 #define NS_PER_MS    UINT64_C(1000000)
-#define COUNTS_MS    100   /* between two counts */
-#define HEARTBEAT_MS 30000 /* accounts with connections are told of so often, as by nats-server */
+#define COUNTS_MS    100   /* minimum interval between connection counts */
+#define HEARTBEAT_MS 30000 /* event interval for accounts with connections, as in nats-server */
 #define ID_SIZE      22
 #define TYPES        "io.nats.server.advisory.v1."
 #define COUNTS       "$SYS.ACCOUNT.*.SERVER.CONNS"
 #define OLD_COUNTS   "$SYS.SERVER.ACCOUNT.*.CONNS"
 
-/* Of core 0. */
+/* Owned by core 0. */
 struct nats_events {
     struct nats *nats;
-    struct list changed; /* struct nats_tenant: to be counted */
-    struct list counted; /* those that are being counted */
+    struct list changed; /* struct nats_tenant, waiting to be counted */
+    struct list counted; /* accounts in the count that is in progress */
     bool is_counting;
-    struct core_timer timer; /* the next count */
+    struct core_timer timer; /* starts the next count */
     struct core_timer heartbeat;
 };
 
-/* A connection of this account came or went on another core. */
+/* Notifies core 0 that an account's connection count changed. */
 struct notice {
     struct core_message message;
     struct nats_tenant *tenant;
 };
 
-/* NULL: there is no system account. */
+/* Returns NULL if there is no system account. */
 static const struct nats_tenant *system_of(const struct nats_core *home)
 {
     const struct nats_account *account =
@@ -87,7 +87,7 @@ static void add_word(struct text *out, const char *key, struct slice word)
     text_add_json(out, word);
 }
 
-/* The first members of nats-server's ClientInfo, with a comma behind them. */
+/* Appends the leading members of nats-server's ClientInfo and a trailing comma. */
 static void add_facts(const struct nats_conn_facts *facts, bool has_rtt, struct text *out)
 {
     text_add_text(out, "{");
@@ -158,7 +158,7 @@ static void tell_end(const struct nats_conn *conn, struct slice subject, enum na
     text_deinit(&json);
 }
 
-/* $SYS.ACCOUNT.<account>.<what> */
+/* Builds a subject such as $SYS.ACCOUNT.<account>.<event>. */
 static void make_subject(struct text *out, const char *before, struct slice account,
                          const char *after)
 {
@@ -270,7 +270,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
 
 static void change(struct nats_events *events, struct nats_tenant *tenant)
 {
-    list_remove(&tenant->changed); /* if it is being counted, that may come too early */
+    list_remove(&tenant->changed); /* a count in progress may miss this change */
     list_push_back(&events->changed, &tenant->changed);
     count_start(events);
 }
@@ -295,7 +295,7 @@ void nats_events_count(struct nats_core *home, struct nats_tenant *tenant)
         return;
     struct notice *notice = malloc(sizeof(*notice));
     if (!notice)
-        return; /* the heartbeat will tell */
+        return; /* the next heartbeat reports the count */
     *notice = (struct notice){.message.run = notice_arrives, .tenant = tenant};
     core_send(home->core, 0, &notice->message);
 }
@@ -313,7 +313,7 @@ static void heartbeat_run(struct core *core, struct core_timer *timer)
             change(events, tenant);
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- opening and closing ---------------------------------------------------------------------- */
 
 enum err nats_events_open(struct nats *nats)
 {

@@ -1,4 +1,4 @@
-// Events for the system account: who comes, who leaves, and who uses the accounts.
+// System account events: connects, disconnects, authentication errors and connection counts.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,24 +7,25 @@
 struct nats_tally_account;
 struct nats_tenant;
 
-/* Each costs a look at the system account's subscriptions while nobody subscribes to the event. */
+/* While an event has no subscriber, its function costs one interest lookup in the system
+ * account. */
 
-/* It has logged in. */
+/* Call when a client has logged in. */
 void nats_events_connect(const struct nats_conn *conn);
-/* It is closed; its subscriptions are still there. */
+/* Call when a connection closes, before its subscriptions are removed. */
 void nats_events_disconnect(const struct nats_conn *conn, enum nats_reason reason);
-/* It was not let in. */
+/* Call when authentication has failed. */
 void nats_events_refuse(const struct nats_conn *conn);
-/* The account has got or lost a connection. NULL: $G, of which nothing is told. */
+/* Call when the account gains or loses a connection. NULL means $G, which has no such event. */
 void nats_events_count(struct nats_core *home, struct nats_tenant *tenant);
 
-/* Adds JSON about the client, without any credentials, for Nats-Request-Info. service: the account
- * that passes the request on in a chain of imports; null: none. */
+/* Appends the client info for Nats-Request-Info as JSON, without credentials. service is the
+ * account that forwards the request in a chain of imports, or null. */
 void nats_events_write_client(const struct nats_conn *conn, struct slice service, struct text *out);
-/* Adds the event about the account's connections. */
+/* Appends the account_connections event for the account. */
 void nats_events_write_count(struct nats_core *home, const struct nats_tenant *tenant,
                              const struct nats_tally_account *account, struct text *out);
 
 NODISCARD enum err nats_events_open(struct nats *nats);
-/* NULL events are allowed. */
+/* Safe to call if nats->events is NULL. */
 void nats_events_close(struct nats *nats);

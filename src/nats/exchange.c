@@ -1,4 +1,4 @@
-// Lets services of the server subscribe and publish as connections do.
+// Lets internal services subscribe and publish like client connections.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/exchange.h"
 
@@ -140,7 +140,7 @@ static bool has_member(const void *arg, struct interest *interest, struct slice 
     const struct slice *queue = arg;
     const struct interest_match *match;
     if (interest_match(interest, subject, &match) != ERR_OK)
-        return interest_wants(interest, subject); /* a wrong "no" would never be corrected */
+        return interest_wants(interest, subject); /* a false negative would never be corrected */
     if (queue->size == 0)
         return match->plain_count > 0 || match->core_count > 0;
     for (uint32_t i = 0; i < match->group_count; i++)
@@ -232,8 +232,8 @@ nats_exchange_announce_fn nats_exchange_announcer(const struct nats *nats, const
     return nats->core_count > 1 ? nats_announce_interest : NULL;
 }
 
-/* Services that store messages tell what became of it. Of others only those are named that an
- * account of nats-server asks in the system account. */
+/* Services that store messages report the outcome themselves. Of the other services, the trace
+ * shows only the JetStream API, which nats-server imports from the system account. */
 static bool receive_traced(struct exchange_service *service, struct nats_trace *trace,
                            struct exchange_message *message)
 {
@@ -260,9 +260,9 @@ bool nats_exchange_receive(const struct nats_sub *sub, struct nats_message *mess
         .is_forwarded = message->is_forwarded,
     };
     if (message->to.data && message->to.data[0] == '$' && !sub->service->tells)
-        return false; /* a consumer's message, which is no request whatever its subject is */
+        return false; /* a consumer's delivery is never a request, whatever its subject */
     if (message->source)
-        return false; /* a record of the log, which services know already */
+        return false; /* a record read from the log, which services already have */
     struct slice headers = slice_make(buf_range_slice(message->payload).data, message->header_size);
     if (message->names_client)
         (void)wire_nats_headers_find(headers, "Nats-Request-Info", &received.client);
@@ -282,7 +282,7 @@ bool nats_exchange_receive(const struct nats_sub *sub, struct nats_message *mess
 bool nats_exchange_take(struct exchange_service *service, struct nats_conn *conn,
                         const struct wire_nats_request *request, struct buf_range payload)
 {
-    struct exchange_message received; /* every field is set, which is quicker than to clear it */
+    struct exchange_message received; /* setting every field is faster than zeroing first */
     received.account = conn->account;
     received.subject = request->subject;
     received.reply = request->reply;

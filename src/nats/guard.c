@@ -1,4 +1,4 @@
-// Asks the broker's guard for the topic behind a subject.
+// Maps a subject to its topic and checks the operation with the broker's authorizer.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/guard.h"
 
@@ -18,8 +18,8 @@
     (sizeof(BROKER_TOPIC_NAME_HIDDEN) + BROKER_ACCOUNT_PREFIX_SIZE_MAX +                           \
      3 * BROKER_TOPIC_NAME_SIZE_MAX)
 
-/* The stored name of the topic that the subject stands for; null: none. account: null for $G, else
- * its prefix. memory: BROKER_SUBJECT_VIEW_SIZE_MAX bytes. */
+/* Returns the stored name of the subject's topic, or a null slice. account is the account's prefix,
+ * or null for $G. memory holds BROKER_SUBJECT_VIEW_SIZE_MAX bytes. */
 static struct slice topic_of(struct nats_core *home, struct slice account, struct slice subject,
                              uint8_t *memory)
 {
@@ -35,7 +35,7 @@ static struct slice topic_of(struct nats_core *home, struct slice account, struc
     return bound ? bound->topic->name : nats_streams_find(home->streams, account, subject);
 }
 
-/* The same for a subject that the client uses; null also if no ACLs apply to the client. */
+/* The same for a client's subject. Also returns a null slice if no ACLs apply to the client. */
 static struct slice topic_for(const struct nats_conn *conn, struct slice subject, uint8_t *memory)
 {
     uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
@@ -51,7 +51,7 @@ bool nats_guard_is_bound(const struct nats_conn *conn)
            (conn->account == 0 || broker_guard_has_acls(core, conn->principal));
 }
 
-/* The topic of an account's stream. */
+/* Returns the stored topic name of a stream in the client's account. */
 static struct slice stored_name(const struct nats_conn *conn, struct slice stream,
                                 uint8_t memory[STORED_SIZE_MAX])
 {
@@ -63,7 +63,8 @@ static struct slice stored_name(const struct nats_conn *conn, struct slice strea
     memcpy(memory, BROKER_TOPIC_NAME_HIDDEN, size);
     memcpy(memory + size, account.data + 1, account.size - 1);
     size += account.size - 1;
-    stream.size = MIN(stream.size, (size_t)BROKER_TOPIC_NAME_SIZE_MAX); /* longer ones are none */
+    /* longer names are invalid anyway */
+    stream.size = MIN(stream.size, (size_t)BROKER_TOPIC_NAME_SIZE_MAX);
     return slice_make(memory, size + broker_account_escape(stream, memory + size));
 }
 
@@ -81,11 +82,11 @@ static bool is_allowed(struct nats_conn *conn, enum security_acl_resource resour
 /* The resource of a JetStream request. */
 enum api_scope {
     API_STREAM,   /* the topic of the stream whose name follows in the subject */
-    API_FILTERED, /* all streams: the answer leaves out those that the client may not describe */
+    API_FILTERED, /* all streams; the response omits any that the client may not describe */
     API_CLUSTER,
 };
 
-/* The right that each request needs. A request without a row is refused. */
+/* The ACL that each request needs. A request that is not listed is denied. */
 static const struct api_right {
     const char *name; /* after "$JS.API."; a final dot means that more tokens follow */
     enum api_scope scope;
@@ -134,7 +135,7 @@ static struct slice behind(struct slice text, const char *beginning)
     return slice_make(text.data + size, text.size - size);
 }
 
-/* NULL: the request has no row. out_rest: what follows the row's name. */
+/* Returns the request's row, or NULL. out_rest receives the part after the row's name. */
 static const struct api_right *api_right_of(struct slice name, struct slice *out_rest)
 {
     for (size_t i = 0; i < COUNT_OF(api_rights); i++) {
@@ -168,7 +169,7 @@ bool nats_guard_filters(const struct nats_conn *conn, struct slice subject)
     return right && right->scope == API_FILTERED && nats_guard_is_bound(conn);
 }
 
-/* $JS.ACK.<stream>..., or with two more tokens in front of the stream. */
+/* The subject is $JS.ACK.<stream>..., or has two more tokens before the stream. */
 static bool is_ack_allowed(struct nats_conn *conn, struct slice rest)
 {
     struct slice tokens[3] = {SLICE_NULL, SLICE_NULL, SLICE_NULL};
@@ -203,11 +204,11 @@ bool nats_guard_publishes(struct nats_conn *conn, struct slice subject)
 {
     if (subject.size > 4 && memcmp(subject.data, "$JS.", 4) == 0)
         return is_jetstream_allowed(conn, subject);
-    /* The streams of other accounts check the mandate that the message carries, and answer. */
+    /* In other accounts, the stream checks the message's run-as identity and replies itself. */
     return conn->account != 0 || is_subject_allowed(conn, subject, SECURITY_ACL_WRITE);
 }
 
-/* --- what the server writes for a client ------------------------------------------------------ */
+/* --- writes on behalf of a client ------------------------------------------------------------- */
 
 static bool may_write(struct nats_conn *conn, struct slice subject)
 {
@@ -219,7 +220,7 @@ bool nats_guard_directs(struct nats_conn *conn, struct slice subject)
 {
     if (!nats_guard_is_bound(conn))
         return true;
-    /* Mappings apply if another client publishes there, and not if the server does. */
+    /* Check both subjects: mappings apply when a client replies, but not when the server does. */
     struct text mapped;
     text_init(&mapped);
     (void)nats_mapping_find(conn->home, conn->mappings, subject, &mapped);
@@ -229,8 +230,8 @@ bool nats_guard_directs(struct nats_conn *conn, struct slice subject)
     return is_fine;
 }
 
-/* Where a consumer would deliver that the client may not write to; null: nowhere. Names of members
- * count in any case, and the last one of a name: none may be such a subject. */
+/* Returns a deliver_subject that the client may not write to, or a null slice. The API matches JSON
+ * keys case-insensitively and uses the last duplicate, so every occurrence is checked. */
 static struct slice find_delivery(struct nats_conn *conn, struct slice body, struct arena *arena)
 {
     static const char name[] = "deliver_subject";
@@ -259,7 +260,7 @@ static bool is_one_of(struct slice key, const char *first, const char *second)
             strncasecmp((const char *)key.data, second, key.size) == 0);
 }
 
-/* A stream that the new stream would copy and the client may not read; null: none. */
+/* Returns a mirror or source origin that the client may not read, or a null slice. */
 static struct slice find_origin(struct nats_conn *conn, struct slice body, struct arena *arena)
 {
     struct wire_nats_json json;
@@ -281,7 +282,7 @@ static struct slice find_origin(struct nats_conn *conn, struct slice body, struc
     return SLICE_NULL;
 }
 
-/* What the body asks for that the client may not have; null: nothing. */
+/* Returns the stream or subject in the body that is denied to the client, or a null slice. */
 static struct slice find_refused(struct nats_conn *conn, struct slice subject, struct slice body)
 {
     struct arena arena;
@@ -316,7 +317,7 @@ struct slice nats_guard_answer(struct nats_conn *conn, const struct wire_nats_re
 
 bool nats_guard_delivers(struct nats_conn *conn, const struct nats_message *message)
 {
-    /* A consumer's delivery is a record of the stream that its acknowledgement subject names. */
+    /* A consumer's delivery is a record of the stream named in its ack subject. */
     struct slice ack = message->to.data ? behind(message->reply, "$JS.ACK.") : SLICE_NULL;
     return is_subject_allowed(conn, nats_conn_address(message), SECURITY_ACL_READ) &&
            (!ack.data || !nats_guard_is_bound(conn) || is_ack_allowed(conn, ack));

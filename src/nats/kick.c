@@ -1,4 +1,4 @@
-// Looks for a client on one core after the other, and sends it away.
+// Searches the cores in turn for a client and disconnects it.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/kick.h"
 
@@ -12,8 +12,8 @@ struct search {
     uint64_t id;
     bool is_gentle;
     bool is_found;
-    const char *reason; /* NULL: it was told */
-    unsigned next;      /* core */
+    const char *reason; /* NULL on success */
+    unsigned next;      /* next core to visit */
     nats_kick_fn fn;
     void *arg;
 };

@@ -1,4 +1,4 @@
-// Sends single clients away.
+// Disconnects a single client or puts it into lame duck mode.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,8 +7,8 @@
 
 struct nats;
 
-/* On core 0. reason: why the client has not been told, in nats-server's words; NULL: it has. */
+/* Called on core 0. reason is nats-server's error text, or NULL on success. */
 typedef void (*nats_kick_fn)(void *arg, const char *reason);
 
-/* Core 0. Closes the connection with this number; is_gentle: asks the client to go elsewhere. */
+/* Core 0. Closes the connection with this id or, if is_gentle, sends it a lame duck INFO. */
 void nats_kick_client(struct nats *nats, uint64_t id, bool is_gentle, nats_kick_fn fn, void *arg);

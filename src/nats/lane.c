@@ -1,4 +1,4 @@
-// Lets a service write messages straight into the output of the client that gets them.
+// Lets a service write messages directly into the output buffer of the receiving client.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/lane.h"
 
@@ -6,7 +6,7 @@
 #include "nats/space.h"
 #include "nats/view.h"
 
-/* Nothing about a message decides whether the subscription gets it. */
+/* Returns whether the subscription accepts every message without a per-message check. */
 static bool takes_all(const struct nats_sub *sub)
 {
     return nats_conn_is_open(sub->conn) && !sub->conn->replies && !sub->is_filtered &&
@@ -37,7 +37,7 @@ bool nats_lane_open(struct nats_core *home, struct exchange_lane *lane, size_t s
         (conn->config->no_stall && conn_output_full(conn->conn)))
         return false;
     if (home->fill && buf_is_exclusive(home->fill))
-        home->fill_used = 0; /* bytes that were just sent are still in the processor's cache */
+        home->fill_used = 0; /* reuse the buffer while it is in the CPU cache */
     lane->at = nats_deliver_room(home, size);
     if (!lane->at)
         return false;

@@ -1,4 +1,4 @@
-// Judges logins: tokens, passwords, NKeys.
+// Authenticates clients by token, password or NKey.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/login.h"
 
@@ -41,8 +41,8 @@ static bool gives_nothing(const struct nats_credentials *given)
            given->nkey.size == 0;
 }
 
-/* nats-server looks for the key first, and for the user only without one. NULL: nobody is named, or
- * nobody like that is there. */
+/* Like nats-server, looks up the nkey if one is given and the user name otherwise. Returns NULL if
+ * the credentials name no known user. */
 static const struct nats_user *user_of(const struct nats_config *config,
                                        const struct nats_credentials *given)
 {
@@ -79,12 +79,12 @@ const struct security_principal *nats_login_judge(struct nats_config *config,
     if (gives_nothing(given) && config->no_auth_user)
         return nats_login_silent(config);
     const struct nats_user *user = user_of(config, given);
-    if (user && user->is_nkey) /* whoever the silent ones are needs no proof */
+    if (user && user->is_nkey) /* no_auth_user needs no signature */
         return user == config->no_auth_user || has_signed(user, given)
                    ? admit(config, user, SECURITY_LOGIN_NKEY)
                    : NULL;
     if (user && user->password.size == 0 && config->tls.maps)
-        return NULL; /* its certificate is its proof */
+        return NULL; /* this user must authenticate by certificate */
     if (user)
         return security_password_check(user->password, given->pass)
                    ? admit(config, user, SECURITY_LOGIN_PASSWORD)
@@ -119,7 +119,7 @@ static void find_like(struct search *search, const struct text *subject,
             (void)find_user(search, user->name);
 }
 
-/* The whole subject comes first: as it is written, spelled differently, or in another order. */
+/* Tries the full subject first: exactly, then spelled differently, then in another order. */
 static void find_subject(struct search *search, const struct ssl_st *ssl)
 {
     static const enum security_certificate_form forms[] = {

@@ -7,7 +7,7 @@
 #include "security/certificate.h"
 #include "security/principal.h"
 
-/* From CONNECT, with the nonce of the preceding INFO; null: not given. */
+/* Fields of CONNECT and the nonce of the preceding INFO. Absent fields are null. */
 struct nats_credentials {
     union {
         struct {
@@ -18,7 +18,7 @@ struct nats_credentials {
             struct slice jwt;
             struct slice sig;
             struct slice nonce;
-            struct slice address; /* of the client; ends with NUL */
+            struct slice address; /* the client's address, NUL-terminated */
         };
         struct slice all[8];
     };
@@ -26,29 +26,30 @@ struct nats_credentials {
 };
 
 struct nats_verdict {
-    const struct security_principal *principal; /* a reference; NULL: refused */
+    const struct security_principal *principal; /* owned reference; NULL if denied */
     enum nats_error error;
-    const char *why;    /* for the server's log; NULL: admitted */
-    bool lacks_account; /* the resolver may get the token of `account` */
+    const char *why;    /* reason for the log; NULL if accepted */
+    bool lacks_account; /* the resolver may be able to fetch the JWT of `account` */
     uint8_t account[SECURITY_NKEY_TEXT_SIZE];
 };
 
-/* Whether the check is slow (a hash or a signature) and belongs on a helper thread. */
+/* Returns whether the check needs a hash or a signature and so belongs on a worker thread. */
 bool nats_login_is_slow(const struct nats_config *config, const struct nats_credentials *given);
-/* Returns a reference to the client's principal; NULL: refused, or out of memory. Any thread. */
+/* Authenticates a client, on any thread. Returns a reference to its principal, or NULL if it is
+ * denied or memory is short. */
 const struct security_principal *nats_login_judge(struct nats_config *config,
                                                   const struct nats_credentials *given);
-/* The principal named by a certificate; password is for users that need both. */
+/* Returns the principal that a certificate maps to. password is for users that need both. */
 const struct security_principal *
 nats_login_certificate(struct nats_config *config, const struct ssl_st *ssl, struct slice password);
-/* The principal of clients without credentials; NULL: refused. */
+/* Returns the principal for clients without credentials, or NULL if they are denied. */
 const struct security_principal *nats_login_silent(struct nats_config *config);
-/* Whether the client has to log in again under a new configuration: its user belongs to another
- * account, or is for a callout to decide on. */
+/* Returns whether the client must log in again under a new configuration, because its user now
+ * belongs to another account or is subject to a callout. */
 bool nats_login_has_moved(const struct security_principal *principal,
                           const struct nats_config *config);
-/* The client's principal under a new configuration: compares secrets of the configurations instead
- * of checking them again. NULL: no longer admitted. */
+/* Returns the client's principal under a new configuration, or NULL if it is now denied. Compares
+ * the secrets in the two configurations instead of verifying the credentials again. */
 const struct security_principal *nats_login_renew(const struct security_principal *principal,
                                                   const struct nats_config *old,
                                                   struct nats_config *config);

@@ -1,9 +1,9 @@
-// Keeps the newest tokens of makers whom no configuration names, and judges all makers anew.
+// Stores the latest JWT of each creator who is not a configured user, and reauthorizes creators.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A token is kept in the catalogue as it was shown, but for its signature: nobody can log in with
-// what lies there. Key: account, 0, name of the user. Value:
-//   u8 1: by a callout's service, 0: by the client itself; then the token, header.claims.AAA...
+// A JWT is stored in the catalogue with its signature blanked, so that it cannot be used to log in.
+// The key is the account, a 0 byte and the user name. The value is:
+//   u8 (1: issued by a callout, 0: presented by the client), then the JWT as header.claims.AAA...
 #include "nats/maker.h"
 
 #include <arpa/inet.h>
@@ -23,15 +23,15 @@
 
 struct maker {
     struct table_entry entry;
-    struct slice value; /* behind the entry's own bytes */
+    struct slice value; /* points to bytes */
     uint8_t bytes[];
 };
 
-/* A token that is not durable yet counts already. */
+/* A JWT that is being stored. It takes effect before it is durable. */
 struct learning {
     struct broker_call call;
     struct core_message message;
-    struct nats *nats; /* NULL: it has been closed */
+    struct nats *nats; /* NULL after nats_maker_close() */
     struct list node;
     struct slice key;
     struct slice value;
@@ -71,7 +71,7 @@ static void entry_encode(const struct table_entry *entry, struct text *out)
 static const struct broker_table_kind table = {
     .id = BROKER_TABLE_MAKER,
     .prefix = "maker/",
-    .what = "who asked for lasting work",
+    .what = "the tokens of stream and consumer creators",
     .count_max = MAKERS_MAX,
     .decode = entry_decode,
     .encode = entry_encode,
@@ -79,7 +79,7 @@ static const struct broker_table_kind table = {
 
 const struct broker_module nats_maker_module = {.table = &table};
 
-/* --- learning --------------------------------------------------------------------------------- */
+/* --- storing tokens --------------------------------------------------------------------------- */
 
 static bool has_token(const struct security_principal *principal)
 {
@@ -137,7 +137,7 @@ static void learn_done(struct broker_call *call)
     struct learning *learning = CONTAINER_OF(call, struct learning, call);
     if (call->err && learning->nats)
         log_error(learning->nats->options.logger, "nats",
-                  "who asked for lasting work cannot be kept, and it does not go on: %s",
+                  "cannot store the creator's token; their background work stops: %s",
                   err_text(call->err));
     list_remove(&learning->node);
     free(learning);
@@ -164,7 +164,7 @@ static void learn(struct nats_conn *conn, struct slice key, struct slice value)
     struct core *core = conn->home->core;
     struct learning *learning = malloc(sizeof(*learning) + key.size + value.size);
     if (!learning)
-        return; /* the work waits until its maker comes again */
+        return; /* the background work pauses until its creator connects again */
     *learning = (struct learning){.call.done = learn_done,
                                   .message.run = learn_run,
                                   .nats = conn->home->nats,
@@ -179,7 +179,7 @@ static void learn(struct nats_conn *conn, struct slice key, struct slice value)
         core_send(core, 0, &learning->message);
 }
 
-/* is_maker: whether it asks for work now. */
+/* Stores the client's JWT if it is new or newer. is_maker: the client is creating work now. */
 static void look_at_token(struct nats_conn *conn, bool is_maker)
 {
     const struct security_principal *principal = conn->principal;
@@ -207,7 +207,7 @@ void nats_maker_renew(struct nats_conn *conn)
     look_at_token(conn, false);
 }
 
-/* --- mandates --------------------------------------------------------------------------------- */
+/* --- run-as identities ------------------------------------------------------------------------ */
 
 bool nats_maker_is_named(const struct nats_conn *conn)
 {
@@ -222,7 +222,7 @@ void nats_maker_write(struct nats_conn *conn, struct slice subject, struct text 
     broker_mandate_write(&caller, subject, out);
 }
 
-/* --- judging ---------------------------------------------------------------------------------- */
+/* --- authorization ---------------------------------------------------------------------------- */
 
 static struct slice find_token(const struct nats_core *home, struct slice key)
 {
@@ -242,7 +242,7 @@ static void resolved(struct core *core, struct nats_resolver_wait *wait)
     free(wait);
 }
 
-/* Nobody of the account has come since the start: its token says whether the maker still counts. */
+/* Fetches the JWT of an account that has had no login since startup, to check its creator. */
 static void fetch_account(struct nats_core *home, const struct nats_verdict *verdict)
 {
     struct nats_resolver_wait *wait = calloc(1, sizeof(*wait));
@@ -275,15 +275,15 @@ static const struct security_principal *judge_token(struct nats_core *home,
     return verdict.principal;
 }
 
-/* The action that is checked against a maker's permissions. */
+/* The action that is checked against a creator's permissions. */
 struct question {
     struct nats_core *home;
     struct slice account;
     struct broker_mandate mandate;
-    struct slice adopted; /* the stored name of a topic that becomes a stream; null: none */
+    struct slice adopted; /* stored name of a topic that becomes a stream, or null */
 };
 
-/* The owner of a stream reads and writes its topic, and can delete it. */
+/* The owner of a stream must be allowed to read, write and delete its topic. */
 static bool may_own(const struct question *question, const struct security_permissions *permissions)
 {
     const struct security_principal user = {.account = question->account,
@@ -299,7 +299,7 @@ static bool may_own(const struct question *question, const struct security_permi
     text_add(&deletion, broker_account_topic_plain(topic, memory));
     bool may = !deletion.failed && security_permissions_publish(permissions, text_slice(&deletion));
     text_deinit(&deletion);
-    if (!may || broker_topic_name_is_hidden(topic)) /* no subject stands for an account's topic */
+    if (!may || broker_topic_name_is_hidden(topic)) /* an account's topic has no view subject */
         return may;
     return security_permissions_publish(
         permissions,
@@ -323,15 +323,15 @@ static int64_t judge_principal(const struct security_principal *principal,
     return may_ask ? until_ms : 0;
 }
 
-/* Whom the configuration names; its view for WebSocket clients may have others. */
+/* Checks a user defined in the configuration. The WebSocket view may define other users. */
 static bool is_user(const struct nats_config *config, const struct question *question)
 {
     struct slice name = question->mandate.name;
-    if (config->token.data) /* all who have it are one user */
+    if (config->token.data) /* all clients with the token are one user */
         return slice_equal_text(name, "token");
     const struct nats_user *user = nats_config_user(config, name);
     if (!user && config->no_auth_user && slice_equal(config->no_auth_user->name, name))
-        user = config->no_auth_user; /* need not be one of those who log in */
+        user = config->no_auth_user; /* may be absent from this view's users */
     struct slice own =
         user && user->account ? user->account->name : SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
     return user && slice_equal(own, question->account) && permits(question, user->permissions);
@@ -365,7 +365,7 @@ int64_t nats_maker_counts_until(struct nats_core *home, struct slice account, st
     struct question question = {.home = home, .account = account};
     if (!broker_mandate_read(text, &question.mandate))
         return 0;
-    /* Some stored mandates have no subject to ask about. */
+    /* Some stored identities have no subject to check. */
     return question.mandate.subject.data ? judge(&question) : INT64_MAX;
 }
 
@@ -383,7 +383,7 @@ void nats_maker_close(struct nats *nats)
     struct list *node;
     while (nats->makers && (node = list_pop_front(&nats->makers->learning)) != NULL) {
         list_init(node);
-        LIST_ENTRY(node, struct learning, node)->nats = NULL; /* its call ends with the broker */
+        LIST_ENTRY(node, struct learning, node)->nats = NULL; /* the broker completes its call */
     }
     free(nats->makers);
 }

@@ -1,26 +1,27 @@
-// Who asked for lasting work in JetStream: whether that user might still ask for it now.
+// Tracks the creators of JetStream background work and rechecks their authorization.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "nats/conn.h"
 
-struct nats_makers; /* core 0: tokens on their way to the disk */
+struct nats_makers; /* core 0: JWTs being written to disk */
 
-/* Whether work that the client asks for has a maker: not where nobody has a name. */
+/* Returns whether the client's background work records a creator. It does not for anonymous clients
+ * on a server without ACLs. */
 bool nats_maker_is_named(const struct nats_conn *conn);
-/* Adds the client as broker/mandate.h has it, with the subject on which it asks; the server then
- * knows the client's token after the client has left, too. */
+/* Appends the client's run-as identity (broker/mandate.h) with the request subject. Also stores the
+ * client's JWT, so that it can be checked after the client has disconnected. */
 void nats_maker_write(struct nats_conn *conn, struct slice subject, struct text *out);
-/* The client has logged in: if it is a maker, a newer token takes the place of the one before. */
+/* Call after a login. If the user is a known creator, a newer JWT replaces the stored one. */
 void nats_maker_renew(struct nats_conn *conn);
-/* Core 0. Until when the maker's login counts and may publish on that subject, if nothing changes:
- * wall clock in ms; 0: it may not. */
+/* Core 0. Returns the wall-clock time in ms until which the creator may log in and publish to the
+ * request subject, if nothing changes. Returns 0 if the creator is not authorized. */
 int64_t nats_maker_counts_until(struct nats_core *home, struct slice account, struct slice mandate);
-/* Core 0. exchange_ops.may_adopt. */
+/* Core 0. Implements exchange_ops.may_adopt. */
 bool nats_maker_may_adopt(struct nats_core *home, struct slice account, struct slice mandate,
                           struct slice topic);
-/* After the reactor has stopped. */
+/* Call after the reactor has stopped. */
 void nats_maker_close(struct nats *nats);
 
-/* The tokens of makers, as a table of the broker. */
+/* The broker table that stores creators' JWTs. */
 extern const struct broker_module nats_maker_module;

@@ -75,7 +75,7 @@ bool nats_mapping_apply(const struct nats_mapping *list, struct slice subject, u
     return true;
 }
 
-/* Removes the beginning from *text. False: it has another one, or nothing after it. */
+/* Removes a prefix from *text. Returns false if it does not match or nothing follows it. */
 static bool skip(struct slice *text, struct slice beginning)
 {
     if (text->size <= beginning.size || memcmp(text->data, beginning.data, beginning.size) != 0)

@@ -1,4 +1,4 @@
-// Reads the tokens of operators and accounts, and judges those of users.
+// Loads operator and account JWTs, and validates user JWTs.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/operator.h"
 
@@ -10,7 +10,7 @@
 #include "security/jwt.h"
 #include "security/nkey.h"
 
-#define TARGETS_MAX 100 /* of a mapping */
+#define TARGETS_MAX 100 /* per mapping */
 
 /* --- operators -------------------------------------------------------------------------------- */
 
@@ -24,7 +24,7 @@ static bool add_trusted(struct nats_config *config, struct slice key)
     return true;
 }
 
-/* nsc publishes accounts below the address that it notes. */
+/* nsc publishes accounts under the accounts/ path of the operator's account server URL. */
 static bool keep_server(struct nats_config *config, struct slice server)
 {
     struct text text;
@@ -41,7 +41,7 @@ enum err nats_operator_trust(struct nats_config *config, struct slice token, str
     struct security_jwt jwt = {0};
     const char *why = security_jwt_decode(token, SECURITY_JWT_OPERATOR, true, &config->arena, &jwt);
     if (!why && !slice_equal(jwt.issuer, jwt.subject))
-        why = "another operator has signed it";
+        why = "it is not self-signed";
     if (why)
         return nats_claims_complain(diag, &jwt, why);
     const struct security_claim *keys = security_jwt_get(jwt.nats, "signing_keys");
@@ -96,7 +96,7 @@ static enum err add_mappings(struct nats_config *config, struct nats_account *ac
         for (const struct security_claim *to = at->first; to; to = to->next) {
             int64_t weight = security_jwt_number(to, "weight");
             if (security_jwt_text(to, "cluster").size > 0)
-                continue; /* for the servers of a cluster: this one is in none */
+                continue; /* cluster-scoped; this server is not in a NATS cluster */
             if (count == TARGETS_MAX)
                 return nats_claims_complain(diag, jwt, "a mapping has too many destinations");
             targets[count++] = (struct nats_mapping_target){
@@ -121,7 +121,7 @@ static int64_t positive_limit(const struct security_claim *limits, const char *k
     return limit > 0 ? limit : -1;
 }
 
-/* Of tiered limits, those for one replica apply to a single server. */
+/* With tiered limits, tier R1 applies to a single server. */
 static struct exchange_account read_jetstream(const struct security_claim *limits)
 {
     const struct security_claim *tier =
@@ -148,7 +148,7 @@ enum err nats_operator_add(struct nats_config *config, struct nats_claims *claim
 {
     const struct security_jwt *jwt = &claims->jwt;
     if (!nats_operator_trusts(config, jwt->issuer))
-        return nats_claims_complain(diag, jwt, "no trusted operator has signed it");
+        return nats_claims_complain(diag, jwt, "it is not signed by a trusted operator");
     struct nats_account *account = arena_alloc_array(&config->arena, 1, sizeof(*account));
     if (!account)
         return ERR_NO_MEMORY;
@@ -167,7 +167,7 @@ enum err nats_operator_add(struct nats_config *config, struct nats_claims *claim
         err = nats_config_add_account(config, account);
     if (!err)
         nats_claims_ref(claims);
-    return err == ERR_EXISTS ? nats_claims_complain(diag, jwt, "the account is there twice") : err;
+    return err == ERR_EXISTS ? nats_claims_complain(diag, jwt, "duplicate account") : err;
 }
 
 static enum err add_exports(struct nats_config *config, const struct nats_account *account)
@@ -197,7 +197,7 @@ static enum err add_exports(struct nats_config *config, const struct nats_accoun
     return ERR_OK;
 }
 
-/* skipped: gets a line for each import that no export allows; NULL: such a one is an error. */
+/* An import that no export allows adds a line to skipped, or is an error if skipped is NULL. */
 static enum err add_imports(struct nats_config *config, struct nats_account *account,
                             struct text *skipped, struct diag *diag)
 {
@@ -287,8 +287,8 @@ struct slice nats_operator_token(const struct security_principal *principal)
     return ((const struct nats_claims_user *)principal->owner)->token;
 }
 
-/* The scope of a signing key; *out stays NULL for a key without one. False: the account does not
- * have the key. */
+/* Finds a signing key and sets *out to its scope; *out stays NULL for an unscoped key. Returns
+ * false if the account does not have the key. */
 static bool find_signer(const struct nats_account *account, struct slice issuer,
                         const struct security_claim **out)
 {
@@ -311,7 +311,7 @@ bool nats_operator_has_signer(const struct nats_account *account, struct slice k
     return find_signer(account, key, &scope);
 }
 
-/* A user of a scoped key has no permissions and limits of its own. */
+/* A user signed by a scoped key must not have its own permissions or limits. */
 static bool has_own_rules(const struct security_claim *claims)
 {
     static const char *const lists[] = {"src", "times", "allowed_connection_types", "resp"};
@@ -357,16 +357,16 @@ struct judging {
     const struct nats_config *config;
     struct nats_claims_user *owner;
     const struct nats_credentials *given;
-    struct slice name;                  /* of the account; null: not read yet */
-    const struct nats_account *account; /* NULL: there is none that counts */
+    struct slice name;                  /* the account's name; null until it is parsed */
+    const struct nats_account *account; /* NULL if the account is unknown or expired */
     struct security_jwt user;
-    const struct security_claim *rules; /* the user's, or its signing key's */
+    const struct security_claim *rules; /* from the user JWT, or from its signing key's scope */
     const struct security_permissions *permissions;
     int64_t expires_ms;
     unsigned trusts; /* enum nats_operator_trust */
 };
 
-/* Who signed whom. */
+/* Validates the chain of trust from the account to the user. */
 static const char *check_chain(struct judging *judging, enum nats_error *out_error)
 {
     struct security_jwt *user = &judging->user;
@@ -407,7 +407,7 @@ static const char *check_chain(struct judging *judging, enum nats_error *out_err
     return why ? why : *out_error == NATS_ERROR_USER_REVOKED ? "the user is revoked" : NULL;
 }
 
-/* What the rules demand of the connection. */
+/* Checks the connection against the user's restrictions. */
 static const char *check_rules(struct judging *judging)
 {
     const struct security_claim *rules = judging->rules;
@@ -428,7 +428,7 @@ static const char *check_rules(struct judging *judging)
     return NULL;
 }
 
-/* What another server may know about the account. */
+/* Returns whether the resolver may be able to supply the missing account. */
 static bool may_be_fetched(const struct judging *judging)
 {
     uint8_t key[SECURITY_NKEY_BYTES];
@@ -436,14 +436,14 @@ static bool may_be_fetched(const struct judging *judging)
            security_nkey_decode(judging->name, SECURITY_NKEY_ACCOUNT, key);
 }
 
-/* A token of a callout needs no limits to have none. */
+/* In a JWT issued by a callout, an absent limit means unlimited. */
 static int64_t limit_of(const struct judging *judging, const char *key)
 {
     return judging->trusts & NATS_OPERATOR_VOUCHED ? nats_claims_limit(judging->rules, key)
                                                    : security_jwt_number(judging->rules, key);
 }
 
-/* Takes the owner. Returns NULL, or the reason for the server's log. */
+/* Takes over the attempt's owner. Returns NULL, or the reason for the log. */
 static const char *admit(struct judging *judging, const struct security_principal **out)
 {
     const struct nats_account *account = judging->account;

@@ -8,7 +8,7 @@
 #include "nats/space.h"
 #include "nats/view.h"
 
-/* Adds `to`, with the parts of the subject that the wildcards of `from` match in their places. */
+/* Appends `to`, with its wildcards replaced by the tokens that the wildcards of `from` match. */
 static void fill_wildcards(struct slice subject, struct slice from, struct slice to,
                            struct text *out)
 {
@@ -54,7 +54,7 @@ static bool has_here(struct nats_core *home, uint32_t account, struct slice subj
     return space && question->has(question->arg, nats_view_interest(space, subject), subject);
 }
 
-/* Takes the same ways as a message does in crossing.c. */
+/* Follows the same import routes as a message does in crossing.c. */
 static bool has_behind(struct nats_core *home, const struct nats_crossing *crossings,
                        struct slice subject, const struct question *question, unsigned depth)
 {

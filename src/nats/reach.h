@@ -4,20 +4,20 @@
 
 #include "nats/conn.h"
 
-#define NATS_REACH_DEPTH_MAX 8 /* accounts that one request may pass */
+#define NATS_REACH_DEPTH_MAX 8 /* accounts that one request may pass through */
 
-/* Whether the subject has the kind of subscriber that the caller looks for in this interest. */
+/* Returns whether this interest has the kind of subscriber that the caller looks for. */
 typedef bool (*nats_reach_fn)(const void *arg, struct interest *interest, struct slice subject);
 
-/* Adds the subject that a message has after the crossing, whose from_filter matches the subject. */
+/* Appends the subject as the receiving account sees it. subject must match from_filter. */
 void nats_reach_rename(struct nats_core *home, const struct nats_crossing *crossing,
                        struct slice subject, struct text *out);
-/* Whether `has` holds in some account that gets what is published on the literal subject. */
+/* Returns whether `has` is true in any account that receives messages on the literal subject. */
 bool nats_reach_any(struct nats_core *home, uint32_t account, struct slice subject,
                     nats_reach_fn has, const void *arg);
 /* Whether a message on the literal subject has a subscriber in any account, on any core. */
 bool nats_reach_wants(struct nats_core *home, uint32_t account, struct slice subject);
-/* Whether subscriptions to the filter in the account can affect the answer for the watched subject.
- * It may be true although they cannot. */
+/* Returns whether subscriptions to the filter in the account can affect interest in the watched
+ * subject. False positives are possible. */
 bool nats_reach_concerns(const struct nats_core *home, const struct exchange_watch *watch,
                          uint32_t account, struct slice filter);

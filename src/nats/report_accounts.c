@@ -1,4 +1,4 @@
-// Writes nats-server's pages about accounts: /accountz and /accstatz.
+// Writes nats-server's account monitoring endpoints, /accountz and /accstatz.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,14 +10,14 @@
 #include "nats/space.h"
 #include "nats/tally.h"
 
-/* A page that waits for the tally. */
+/* A request that waits for the account statistics. */
 struct question {
     struct nats *nats;
     bool has_unused;
     nats_report_fn fn;
     void *arg;
     size_t names_size;
-    uint8_t names[]; /* a line each; none: all accounts */
+    uint8_t names[]; /* one per line; empty selects all accounts */
 };
 
 static void ask(const struct question *asked, struct slice names, nats_tally_fn tally_fn)
@@ -41,8 +41,8 @@ static void answer(struct question *question, struct text *text)
     free(question);
 }
 
-/* The accounts of now: $G first, and the system account although nobody may use it. out_account
- * NULL: $G, or an account without users. */
+/* Iterates over the current accounts: $G first, then the system account even if it is unused. Sets
+ * out_account to NULL for $G and for an account without users. */
 static bool next_account(const struct nats_config *config, size_t *position, unsigned *stage,
                          struct slice *out_name, const struct nats_account **out_account)
 {
@@ -155,10 +155,10 @@ struct import {
     struct slice exporter;
     struct slice local; /* the subject in the importing account */
     bool is_service;
-    bool is_shared; /* the exporter sees who asks */
+    bool is_shared; /* the exporter sees the requester's details */
 };
 
-/* subject: in the account that exports it. */
+/* subject is the subject in the exporting account. */
 static void add_import(struct text *out, struct slice subject, const struct import *import)
 {
     text_add_text(out, "{\"subject\":");
@@ -176,13 +176,13 @@ static void add_import(struct text *out, struct slice subject, const struct impo
                     import->is_shared ? "true" : "false");
 }
 
-/* What the server answers in every account, which nats-server calls an import of the system's. */
+/* Lists the services available in every account, which nats-server shows as system imports. */
 static const char *add_services(const struct nats_config *config, struct slice importer,
                                 bool has_jetstream, struct text *out)
 {
     static const struct {
         const char *local;
-        const char *kind; /* of $SYS.REQ.kind.importer.name */
+        const char *kind; /* as in $SYS.REQ.kind.importer.name */
         const char *name;
         bool is_shared;
     } all[] = {
@@ -214,7 +214,7 @@ static const char *add_services(const struct nats_config *config, struct slice i
     return before;
 }
 
-/* A crossing belongs to the account whose messages cross: the importer of a service, the exporter
+/* An import route is stored with the publishing account: the importer of a service or the exporter
  * of a stream. */
 static void add_imports(const struct nats_config *config, const struct nats_account *importer,
                         const char *before, struct text *out)
@@ -259,7 +259,7 @@ static void add_mappings(const struct nats_mapping *mapping, struct text *out)
     text_add_text(out, "}");
 }
 
-/* account NULL: $G, or one without users. */
+/* account is NULL for $G and for an account without users. */
 static void add_account(const struct question *question, struct slice name,
                         const struct nats_account *account, const struct nats_tally_account *tally,
                         struct text *out)
@@ -353,7 +353,7 @@ void nats_report_accountz(struct nats *nats, struct slice name, nats_report_fn f
 
 /* --- connections of one account --------------------------------------------------------------- */
 
-/* Who wants to know of the connections. */
+/* A pending request for an account's connection count. */
 struct conns_question {
     struct nats *nats;
     const struct nats_tenant *tenant;

@@ -1,8 +1,8 @@
-// Keeps the accounts that were fetched, and makes configurations of them.
+// Caches fetched accounts and builds configurations from them.
 // SPDX-License-Identifier: Apache-2.0
 //
-// An account that arrives makes a new configuration, with all that are known, on a helper thread.
-// Cores and connections get it as they get one from a file; those of other accounts notice nothing.
+// When an account arrives, a worker thread builds a new configuration with all known accounts. It
+// is applied like a reloaded configuration file; connections of other accounts are unaffected.
 #include "nats/resolver.h"
 
 #include <stdlib.h>
@@ -13,55 +13,55 @@
 #include "nats/operator.h"
 
 #define NS_PER_MS UINT64_C(1000000)
-#define CHAIN_MAX 8 /* accounts that import from each other */
+#define CHAIN_MAX 8 /* longest import chain that is followed */
 
-/* An account that was asked for. */
+/* An account that was requested. */
 struct entry {
     uint8_t key[SECURITY_NKEY_TEXT_SIZE];
     struct nats_resolver *resolver;
-    struct nats_claims *claims; /* NULL: not found */
-    bool is_busy;               /* fetched, read, or in the queue for that */
+    struct nats_claims *claims; /* NULL if not found */
+    bool is_busy;               /* queued, being fetched or being parsed */
     uint64_t asked_ns;
-    struct list node;             /* of the queue */
-    struct http_request *request; /* NULL: none */
-    struct core_work work;        /* reads the token */
+    struct list node;             /* in the fetch queue */
+    struct http_request *request; /* the fetch in flight, or NULL */
+    struct core_work work;        /* parses the token */
     struct text token;
-    size_t charged;           /* for it */
-    struct nats_claims *made; /* by it */
+    size_t charged;           /* bytes charged to the budget for token */
+    struct nats_claims *made; /* result of work */
     struct diag why;
-    struct list waiting; /* struct nats_resolver_wait: for this one, or for one that imports it */
-    uint64_t mark;       /* of the last search that passed here */
+    struct list waiting; /* struct nats_resolver_wait, for this account or an importer of it */
+    uint64_t mark;       /* the last search that visited this entry */
 };
 
-/* A configuration being made. */
+/* A configuration that is being built. */
 struct making {
     struct core_work work;
     struct nats_resolver *resolver;
     struct nats_config *settings;
-    struct nats_config *made; /* NULL: out of memory */
-    struct text skipped;      /* what it lacks, in lines */
-    struct list waiting;      /* logins that go on with it */
+    struct nats_config *made; /* NULL if out of memory */
+    struct text skipped;      /* one line for each ignored part */
+    struct list waiting;      /* logins that resume with this configuration */
     size_t count;
     struct nats_claims *claims[];
 };
 
 struct nats_resolver {
     struct nats *nats;
-    struct nats_config *settings; /* NULL: they name no such server */
+    struct nats_config *settings; /* NULL if no URL resolver is configured */
     struct map entries;           /* struct entry by key */
-    size_t unknown_count;         /* of them without a token */
-    struct list queue;            /* to be fetched */
-    size_t fetch_count;           /* under way */
-    struct list ready;            /* logins that go on with the next configuration */
-    bool is_dirty;                /* it has to be made */
+    size_t unknown_count;         /* entries without a token */
+    struct list queue;            /* entries waiting to be fetched */
+    size_t fetch_count;           /* fetches in flight */
+    struct list ready;            /* logins that resume with the next configuration */
+    bool is_dirty;                /* a new configuration must be built */
     bool is_making;
-    bool has_warned;            /* the server is not there */
-    struct security_tls *tls;   /* trusts whom the system trusts; NULL: not needed yet */
-    struct core_work tls_work;  /* makes it, which takes a while */
-    bool is_preparing;          /* fetches wait for that */
-    struct http_request *probe; /* of the server alone, at the start */
-    struct core_task make_task; /* at the end of a turn in which accounts have come */
-    struct text skipped;        /* as last told */
+    bool has_warned;            /* the server was logged as unreachable */
+    struct security_tls *tls;   /* uses the system trust store; NULL until needed */
+    struct core_work tls_work;  /* creates tls, which is slow */
+    bool is_preparing;          /* fetches wait for tls_work */
+    struct http_request *probe; /* initial request that checks the server is reachable */
+    struct core_task make_task; /* runs at the end of a turn in which accounts arrived */
+    struct text skipped;        /* the ignored parts that were last logged */
     uint64_t mark;
 };
 
@@ -80,7 +80,7 @@ static struct slice key_of(const struct entry *entry)
     return slice_make(entry->key, sizeof(entry->key));
 }
 
-/* --- answers to logins ------------------------------------------------------------------------ */
+/* --- resuming logins -------------------------------------------------------------------------- */
 
 static void answer_run(struct core *core, struct core_message *message)
 {
@@ -88,7 +88,7 @@ static void answer_run(struct core *core, struct core_message *message)
     wait->done(core, wait);
 }
 
-/* Behind the configuration that was sent before. */
+/* These messages arrive after the configuration that was sent before them. */
 static void answer_all(struct nats_resolver *resolver, struct list *waiting)
 {
     struct list *node;
@@ -137,15 +137,15 @@ static void making_free(struct making *making)
     free(making);
 }
 
-/* lines: ends with a line break; null: all is well. */
+/* lines ends with a newline, or is null if nothing was ignored. */
 static void tell(const struct nats_resolver *resolver, struct slice lines)
 {
     if (lines.size > 0)
-        log_warn(logger_of(resolver), "nats", "parts of accounts are left out: %.*s",
+        log_warn(logger_of(resolver), "nats", "ignoring parts of accounts: %.*s",
                  (int)MIN(lines.size - 1, (size_t)1000), (const char *)lines.data);
 }
 
-/* What is wrong with accounts is told once. */
+/* Logs the ignored parts of accounts only when they change. */
 static void tell_skipped(struct nats_resolver *resolver, struct text *skipped)
 {
     struct text before = resolver->skipped;
@@ -160,17 +160,17 @@ static void make_done(struct core *core, struct core_work *work)
     struct making *making = CONTAINER_OF(work, struct making, work);
     struct nats_resolver *resolver = making->resolver;
     resolver->is_making = false;
-    if (making->settings != resolver->settings) { /* others have come */
+    if (making->settings != resolver->settings) { /* the settings were replaced meanwhile */
         list_splice_back(&resolver->ready, &making->waiting);
     } else if (!making->made || nats_reload_apply(resolver->nats, making->made) != ERR_OK) {
-        log_error(logger_of(resolver), "nats", "accounts cannot be taken over: %s",
+        log_error(logger_of(resolver), "nats", "cannot apply the fetched accounts: %s",
                   err_text(ERR_NO_MEMORY));
     } else {
         tell_skipped(resolver, &making->skipped);
     }
     answer_all(resolver, &making->waiting);
     making_free(making);
-    core_task_post(core, &resolver->make_task); /* more may have come meanwhile */
+    core_task_post(core, &resolver->make_task); /* more accounts may have arrived meanwhile */
 }
 
 static void make_begin(struct nats_resolver *resolver)
@@ -181,7 +181,7 @@ static void make_begin(struct nats_resolver *resolver)
     size_t position = 0;
     resolver->is_dirty = false;
     if (!making) {
-        log_error(logger_of(resolver), "nats", "accounts cannot be taken over: %s",
+        log_error(logger_of(resolver), "nats", "cannot apply the fetched accounts: %s",
                   err_text(ERR_NO_MEMORY));
         answer_all(resolver, &resolver->ready);
         return;
@@ -201,7 +201,7 @@ static void make_begin(struct nats_resolver *resolver)
     core_work_submit(home_of(resolver), CORE_LANE_BULK, &making->work);
 }
 
-/* Logins that wait go on, now or with the configuration that is due. */
+/* Resumes waiting logins, either now or after building the pending configuration. */
 static void make_task_run(struct core *core, struct core_task *task)
 {
     struct nats_resolver *resolver = CONTAINER_OF(task, struct nats_resolver, make_task);
@@ -213,15 +213,14 @@ static void make_task_run(struct core *core, struct core_task *task)
         answer_all(resolver, &resolver->ready);
 }
 
-/* --- who waits for what ----------------------------------------------------------------------- */
+/* --- dependencies between accounts ------------------------------------------------------------ */
 
 static struct entry *entry_of(const struct nats_resolver *resolver, struct slice key)
 {
     return map_get(&resolver->entries, key);
 }
 
-/* The account itself or one that it imports from, directly or through others, which is on its way;
- * NULL: none. */
+/* Returns a busy entry among the account and its direct or indirect exporters, or NULL. */
 static struct entry *find_busy(struct entry *entry, unsigned depth)
 {
     if (!entry || depth == CHAIN_MAX || entry->mark == entry->resolver->mark)
@@ -273,7 +272,7 @@ static void forget_unknown(struct nats_resolver *resolver)
             entry_free(entry);
 }
 
-/* NULL: out of memory, or too many are asked for that nobody knows. */
+/* Returns NULL if out of memory or if too many unknown accounts were requested. */
 static struct entry *entry_add(struct nats_resolver *resolver, struct slice key)
 {
     if (resolver->unknown_count >= NATS_RESOLVER_UNKNOWN_MAX)
@@ -314,7 +313,7 @@ static void entry_finish(struct entry *entry)
         core_task_post(home_of(resolver), &resolver->make_task);
 }
 
-/* claims NULL: there is no such account. */
+/* take_claims is NULL if the account does not exist. */
 static void entry_set(struct entry *entry, struct nats_claims *take_claims)
 {
     struct nats_resolver *resolver = entry->resolver;
@@ -348,9 +347,8 @@ static void read_run(struct core_work *work)
 
 static void refuse(const struct entry *entry, const char *why)
 {
-    log_info(logger_of(entry->resolver), "nats",
-             "no token of the account can be had: %s account=%.*s", why, (int)sizeof(entry->key),
-             (const char *)entry->key);
+    log_info(logger_of(entry->resolver), "nats", "cannot get the account's token: %s account=%.*s",
+             why, (int)sizeof(entry->key), (const char *)entry->key);
 }
 
 static void read_done(struct core *core, struct core_work *work)
@@ -361,9 +359,9 @@ static void read_done(struct core *core, struct core_work *work)
     entry->made = NULL;
     const char *why = made ? NULL : entry->why.text;
     if (made && !slice_equal(made->jwt.subject, key_of(entry)))
-        why = "it is another account's";
+        why = "it belongs to another account";
     if (!why && resolver->settings && !nats_operator_trusts(resolver->settings, made->jwt.issuer))
-        why = "no trusted operator has signed it";
+        why = "it is not signed by a trusted operator";
     if (why)
         refuse(entry, why);
     if (why || (entry->claims && slice_equal(made->token, entry->claims->token)))
@@ -379,7 +377,7 @@ static void tell_absence(struct nats_resolver *resolver, const char *why)
 {
     if (!resolver->has_warned)
         log_warn(logger_of(resolver), "nats",
-                 "the account resolver does not answer: %s; logins that need it fail url=%.*s", why,
+                 "the account resolver is unreachable: %s; logins that need it fail url=%.*s", why,
                  (int)resolver->settings->resolver_url.size,
                  (const char *)resolver->settings->resolver_url.data);
     resolver->has_warned = true;
@@ -416,7 +414,7 @@ static void fetch_done(void *arg, const struct http_result *result)
     }
     refuse(entry, result->why ? result->why : err_text(ERR_NO_MEMORY));
     if (result->status == 404 && entry->claims)
-        entry_set(entry, NULL); /* it was deleted */
+        entry_set(entry, NULL); /* the account was deleted */
     entry_finish(entry);
 }
 
@@ -445,7 +443,7 @@ static struct http_request *get(struct nats_resolver *resolver, struct slice key
     return request;
 }
 
-/* Who has waited in the queue for as long as a fetch may take waits no longer. */
+/* Starts queued fetches. A login gives up after NATS_RESOLVER_FETCH_MS in the queue. */
 static void fetch_next(struct nats_resolver *resolver)
 {
     uint64_t now_ns = core_now_ns(home_of(resolver));
@@ -471,7 +469,7 @@ static void fetch(struct entry *entry)
     fetch_next(entry->resolver);
 }
 
-/* Fetches the account if it is not there, or has expired; but not again at once. */
+/* Fetches a missing or expired account, at most once per NATS_RESOLVER_AGAIN_MS. */
 static void need(struct nats_resolver *resolver, struct slice key)
 {
     struct core *core = home_of(resolver);
@@ -532,7 +530,7 @@ static void tls_run(struct core_work *work)
         .is_outgoing = true, .version_min = SECURITY_TLS_1_2, .version_max = SECURITY_TLS_1_3};
     struct diag diag;
     if (security_tls_new(&options, &resolver->tls, &diag) != ERR_OK)
-        resolver->tls = NULL; /* requests say that it is missing */
+        resolver->tls = NULL; /* https requests will report the missing context */
 }
 
 static void tls_done(struct core *core, struct core_work *work)
@@ -542,7 +540,7 @@ static void tls_done(struct core *core, struct core_work *work)
     begin(resolver);
 }
 
-/* At once, unless TLS has to be prepared first. */
+/* Starts fetching, after creating the TLS context if one is needed. */
 static void prepare(struct nats_resolver *resolver)
 {
     struct http_url url;

@@ -1,4 +1,4 @@
-// Accounts whose tokens lie on a web server (`resolver: URL(...)`): fetched when a login needs one.
+// The URL account resolver (`resolver: URL(...)`): fetches an account JWT when a login needs it.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,29 +9,29 @@ struct nats_resolver; /* on core 0 */
 
 enum nats_resolver_limit {
     NATS_RESOLVER_FETCH_MS = 2000, /* as in nats-server */
-    NATS_RESOLVER_AGAIN_MS = 1000, /* an account is not asked for again sooner */
+    NATS_RESOLVER_AGAIN_MS = 1000, /* minimum interval between fetches of one account */
     NATS_RESOLVER_FETCHES_MAX = 64,
-    NATS_RESOLVER_UNKNOWN_MAX = 1024, /* accounts that were asked for and not found */
+    NATS_RESOLVER_UNKNOWN_MAX = 1024, /* accounts that were requested but not found */
 };
 
-/* A login that needs an account; in the caller's memory. */
+/* A login that waits for an account. The caller owns the memory. */
 struct nats_resolver_wait {
     struct core_message message;
     struct list node;
     struct nats_resolver *resolver;
     unsigned core;
     uint8_t account[SECURITY_NKEY_TEXT_SIZE];
-    /* Once, on the core that asked, or after the reactor has stopped: the account is in the newest
-     * configuration, or cannot be had now. */
+    /* Called once, on the requesting core or after the reactor has stopped. The account is then
+     * either in the latest configuration or currently unavailable. */
     void (*done)(struct core *core, struct nats_resolver_wait *wait);
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct nats_resolver *nats_resolver_new(struct nats *nats);
 void nats_resolver_free(struct nats_resolver *resolver); /* NULL is allowed */
-/* Core 0. The settings from now on: true if they name such a server. Then every core gets them with
- * the accounts that are known, which are fetched again. */
+/* Core 0. Adopts new settings and returns true if they configure a URL resolver. In that case every
+ * core receives them with the known accounts added, and these accounts are fetched again. */
 bool nats_resolver_take(struct nats_resolver *resolver, struct nats_config *config);
-/* Any core. account and done are set. */
+/* Requests an account, from any core. The caller sets account and done. */
 void nats_resolver_ask(struct nats_resolver *resolver, struct core *core,
                        struct nats_resolver_wait *wait);

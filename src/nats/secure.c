@@ -1,8 +1,8 @@
-// TLS of NATS clients: after INFO, before it, or as the client likes.
+// TLS for NATS clients: handshake after INFO, before INFO, or optional.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/conn.h"
 
-#define TLS_HANDSHAKE 0x16 /* first byte of a client that speaks TLS at once */
+#define TLS_HANDSHAKE 0x16 /* first byte of a TLS handshake record */
 
 void nats_secure(struct nats *nats, struct security_tls *tls)
 {

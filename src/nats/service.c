@@ -1,4 +1,4 @@
-// Answers requests about the caller and its account, as any client of nats-server may ask them.
+// Serves the requests about its own user and account that any nats-server client may send.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/service.h"
 
@@ -12,17 +12,17 @@
 
 #define PREFIX          "$SYS.REQ."
 #define NS_PER_MS       1000000
-#define LIMIT_CONNS     1024 /* as the page /connz */
-#define FLAGS_JETSTREAM 7    /* what nats-server 2.15 with JetStream can */
+#define LIMIT_CONNS     1024 /* default limit, as for /connz */
+#define FLAGS_JETSTREAM 7    /* capability flags of nats-server 2.15 with JetStream */
 
-/* A question for core 0, which asks the others. */
+/* A request to core 0, which collects the data from the other cores. */
 struct question {
     struct core_message message;
-    struct core *core; /* the one that answers */
-    unsigned home;     /* the one that asks */
+    struct core *core; /* the core that collects the data */
+    unsigned home;     /* the requester's core */
     uint32_t account;
-    struct slice account_name;          /* behind reply */
-    struct nats_report_options options; /* of the page /connz */
+    struct slice account_name;          /* stored after reply */
+    struct nats_report_options options; /* for /connz */
     struct text body;
     size_t reply_size;
     uint8_t reply[];
@@ -54,7 +54,7 @@ void nats_service_server(const struct nats_core *home, struct text *out)
                     (int)(now_ms % 1000));
 }
 
-/* The data follows. */
+/* Opens the response; the caller appends the data. */
 static void add_server(const struct nats_core *home, struct text *out)
 {
     text_add_text(out, "{");
@@ -116,7 +116,7 @@ static void answer(struct nats_core *home, uint32_t account, struct slice reply,
     nats_answer_end(&answers);
 }
 
-/* --- what other cores know -------------------------------------------------------------------- */
+/* --- data from other cores -------------------------------------------------------------------- */
 
 static void question_returns(struct core *core, struct core_message *message)
 {
@@ -168,7 +168,7 @@ static void ask_statz(struct core *core, struct core_message *message)
     nats_tally_take(nats, statz_is_there, question);
 }
 
-/* What the request's JSON object asks of the page; names that mean nothing here are ignored. */
+/* Parses the /connz options in the request's JSON object and ignores unknown keys. */
 static struct nats_report_options read_options(const struct wire_nats_request *request)
 {
     struct nats_report_options options = {.limit = LIMIT_CONNS};
@@ -242,7 +242,7 @@ bool nats_service_handle(struct nats_conn *conn, const struct wire_nats_request 
     if (which == COUNT_OF(names) || !request->reply.data)
         return false;
     if (which > 0 && slice_equal(conn->principal->account, conn->home->config->system_account))
-        return false; /* it is asked about all accounts there */
+        return false; /* in the system account these requests cover all accounts */
     struct text json;
     text_init(&json);
     add_server(conn->home, &json);

@@ -1,12 +1,12 @@
-// The services below $SYS.REQ that every NATS account has.
+// The $SYS.REQ services that are available in every NATS account.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "nats/conn.h"
 
-/* Adds "server":{...}: who answers, with the number of the answer. */
+/* Appends "server":{...}, with the server's identity and the response's sequence number. */
 void nats_service_server(const struct nats_core *home, struct text *out);
 
-/* Answers a request to $SYS.REQ.USER.INFO, $SYS.REQ.ACCOUNT.PING.CONNZ or .STATZ. False: another
- * subject, or no reply subject. */
+/* Responds to $SYS.REQ.USER.INFO, $SYS.REQ.ACCOUNT.PING.CONNZ or .STATZ. Returns false for any
+ * other subject, or if there is no reply subject. */
 bool nats_service_handle(struct nats_conn *conn, const struct wire_nats_request *request);

@@ -1,4 +1,4 @@
-// Makes and finds the interest of accounts.
+// Creates and looks up the per-account state.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/space.h"
 

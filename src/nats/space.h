@@ -1,4 +1,4 @@
-// Accounts: each has its own subjects, and its own interest on every core.
+// Account state: each account has its own subject space and its own interest on every core.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,24 +7,24 @@
 /* The state of an account that all cores share; it exists until the server stops. */
 struct nats_tenant {
     _Atomic uint32_t conn_count;
-    uint32_t number;     /* names the account in messages between cores; $G is 0 */
-    struct list changed; /* core 0: for events.c */
+    uint32_t number;     /* identifies the account in messages between cores; $G is 0 */
+    struct list changed; /* core 0: list node for events.c */
     size_t name_size;
     uint8_t name[];
 };
 
-/* Sets the tenants of the configuration's accounts. Core 0, before other cores see it. */
+/* Attaches the shared state to each account. Core 0, before other cores see the configuration. */
 NODISCARD enum err nats_space_enroll(struct nats *nats, struct nats_config *config);
-/* The account on this core; NULL: this core knows no subscription in it. */
+/* Returns the account's state on this core, or NULL if the core knows no subscription in it. */
 static inline struct nats_space *nats_space_get(struct nats_core *home, uint32_t account)
 {
     if (account == 0)
         return &home->global;
     return account < home->space_count ? home->spaces[account] : NULL;
 }
-/* The same, created if missing; NULL: out of memory. */
+/* The same, but creates the state if it is missing. Returns NULL if out of memory. */
 struct nats_space *nats_space_open(struct nats_core *home, uint32_t account);
-/* The exports and imports through which messages leave the account; NULL: none. */
+/* Returns the import routes through which messages leave the account, or NULL. */
 static inline const struct nats_crossing *nats_space_crossings(const struct nats_core *home,
                                                                uint32_t account)
 {

@@ -1,4 +1,4 @@
-// Finds the stream that listens to a subject, from the settings of the streams' topics.
+// Finds the stream that captures a subject, using the settings of the streams' topics.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/streams.h"
 
@@ -11,8 +11,8 @@
 #include "wire/nats_json.h"
 
 #define CACHE_ENTRIES 64
-#define GLOBAL_KEY    "_24G." /* "$G", as the names of hidden topics have it */
-/* A topic of no account: the guard refuses it to every user. */
+#define GLOBAL_KEY    "_24G." /* "$G", escaped as in the names of hidden topics */
+/* A topic that belongs to no account, so the authorizer denies it to every user. */
 #define UNKNOWN_TOPIC BROKER_TOPIC_NAME_HIDDEN "."
 
 struct nats_streams {

@@ -1,4 +1,4 @@
-// Counts on one core after the other who uses which account.
+// Collects per-account statistics from each core in turn.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/tally.h"
 
@@ -10,7 +10,7 @@
 struct walk {
     struct core_message message;
     struct nats *nats;
-    unsigned next; /* core */
+    unsigned next; /* next core to visit */
     nats_tally_fn fn;
     void *arg;
     struct nats_tally tally;

@@ -1,11 +1,11 @@
-// Who uses the accounts: counts of connections, subscriptions and messages over all cores.
+// Per-account statistics: connections, subscriptions and messages, summed over all cores.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "nats/conn.h"
 
 struct nats_tally_account {
-    uint64_t conns; /* now */
+    uint64_t conns; /* currently open */
     uint64_t slow_consumers;
     struct nats_traffic traffic;
     struct interest_stats interest;
@@ -13,15 +13,15 @@ struct nats_tally_account {
 
 struct nats_tally {
     uint32_t count;
-    struct nats_tally_account accounts[]; /* by number; $G is 0 */
+    struct nats_tally_account accounts[]; /* indexed by account number; $G is 0 */
 };
 
-/* Called on core 0 and valid during the call; tally NULL: out of memory. */
+/* Called on core 0. The statistics are valid during the call, and NULL if out of memory. */
 typedef void (*nats_tally_fn)(void *arg, const struct nats_tally *tally);
 
-/* Asks every core in turn. Core 0. */
+/* Core 0. Collects the statistics from each core in turn. */
 void nats_tally_take(struct nats *nats, nats_tally_fn fn, void *arg);
-/* NULL: the account came later. */
+/* Returns NULL if the account was added after the collection started. */
 static inline const struct nats_tally_account *nats_tally_get(const struct nats_tally *tally,
                                                               uint32_t account)
 {

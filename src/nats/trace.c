@@ -1,8 +1,8 @@
-// Gathers what happens to a traced message on all cores, and publishes it as nats-server does.
+// Collects a traced message's events from all cores and publishes them as nats-server does.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A trace has a part for each place that the message goes to: the publisher's core, other cores,
-// streams. Parts travel home when they are complete; the last one publishes the event.
+// A trace has one part for each place that the message reaches: the publisher's core, other cores
+// and streams. Complete parts return to the publisher's core, and the last one publishes the event.
 #include "nats/trace.h"
 
 #include <inttypes.h>
@@ -19,19 +19,18 @@
 
 #define DISABLED "trace disabled"
 
-/* What the parts have in common. */
+/* State shared by all parts of a trace. */
 struct whole {
     uint32_t home;          /* the publisher's core */
-    uint32_t account;       /* that the event is published in */
-    _Atomic uint32_t parts; /* that are not complete */
+    uint32_t account;       /* account in which the event is published */
+    _Atomic uint32_t parts; /* number of incomplete parts */
     bool is_only;
-    bool
-        names_coding; /* the client asked for a compressed event: it is told that this one is not */
+    bool names_coding; /* the client sent Accept-Encoding; respond with "identity" */
     bool is_refused;
-    struct text start;  /* the message, and how it came in */
-    struct text events; /* each with a comma before it */
+    struct text start;  /* the request and its ingress event */
+    struct text events; /* each preceded by a comma */
     size_t to_size;
-    uint8_t to[]; /* where the event goes */
+    uint8_t to[]; /* destination subject of the event */
 };
 
 struct nats_trace {
@@ -58,7 +57,7 @@ static int field_compare(const void *a, const void *b)
     return (one->value.data > other->value.data) - (one->value.data < other->value.data);
 }
 
-/* Sorted by name, equal ones in order. */
+/* Appends the headers sorted by name; values of the same name keep their order. */
 static void add_fields(struct text *out, struct slice block)
 {
     struct wire_nats_headers headers;
@@ -214,7 +213,7 @@ bool nats_trace_is_only(const struct nats_trace *trace)
     return trace->whole->is_only;
 }
 
-/* NULL: the destination is no subject. False: the client may not publish there. */
+/* Sets *out to NULL if the destination is invalid. Returns false if it is denied to the client. */
 static bool whole_new(struct nats_conn *conn, const struct wire_nats_request *request,
                       struct slice to, struct whole **out)
 {

@@ -191,7 +191,7 @@ static void refused_log(struct nats_live *live)
 {
     if (live->refused > 0)
         log_error(live->home->nats->options.logger, "nats",
-                  "%zu partitions cannot be watched for subscribers: %s", live->refused,
+                  "cannot watch %zu partitions for subscribers: %s", live->refused,
                   err_text(ERR_NO_MEMORY));
     live->refused = 0;
 }

@@ -67,7 +67,7 @@ static void who_cannot_be_served_for_lack_of_memory_hears_so(void **state)
     peer_send(p, "SUB kafka.> 1\r\n");
     peer_expect(p, "-ERR 'Insufficient Memory for Subscription to \"kafka.>\"'");
     assert_true(peer_is_closed(p));
-    assert_non_null(strstr(p->logged.data, "1 partitions cannot be watched for subscribers"));
+    assert_non_null(strstr(p->logged.data, "cannot watch 1 partitions for subscribers"));
     budget_release(&p->budget, taken);
     until_readers(p, 0);
     peer_redial(p);
@@ -87,7 +87,7 @@ static void new_partitions_are_tried_again(void **state)
     peer_expect(p, "PONG");
     size_t taken = memory_take(p, topic_size + 5 * sizeof(struct nats_reader) / 2);
     peer_create(p, "t", 5, NULL);
-    PEER_UNTIL(p, p->logged.data && strstr(p->logged.data, "3 partitions cannot be watched"));
+    PEER_UNTIL(p, p->logged.data && strstr(p->logged.data, "cannot watch 3 partitions"));
     budget_release(&p->budget, taken);
     until_readers(p, 10);
     peer_send(p, "PUB kafka.t 1\r\nx\r\n");

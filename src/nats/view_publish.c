@@ -406,7 +406,7 @@ static enum err append_record(struct nats_conn *conn, const struct wire_nats_req
         err = is_allowed(conn, target, &record) ? ERR_OK : ERR_ACCESS;
     }
     if (err == ERR_ACCESS)
-        diag_set(diag, "the record's subject may not be published to");
+        diag_set(diag, "publishing to the record's subject is not allowed");
     if (!err)
         err = gather(conn, target, &record, request->reply);
     arena_deinit(&arena);
@@ -503,7 +503,8 @@ void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_req
     enum broker_subject_kind kind = broker_subject_parse(
         conn->home->nats->view_prefix, request->subject, memory, &name, &partition);
     if (kind != BROKER_SUBJECT_TOPIC) {
-        refuse(conn, request, BAD_REQUEST, "records are published to the subject of their topic");
+        refuse(conn, request, BAD_REQUEST,
+               "records must be published to the subject of their topic");
         return;
     }
     const struct broker_topic *topic = broker_look_topic(core, name);

@@ -104,7 +104,7 @@ static void subjects_that_take_nothing_are_refused(void **state)
     peer_create(p, "t", 1, NULL);
     come_in(p);
     publish(p, "kafka.t.0 r", "", "x");
-    assert_answer(p, "records are published to the subject of their topic");
+    assert_answer(p, "records must be published to the subject of their topic");
     publish(p, "kafka r", "", "x"); /* an ordinary subject: nobody answers */
     publish(p, "kafka.__consumer_offsets r", "", "x");
     assert_answer(p, "names of internal topics are reserved");

@@ -149,8 +149,8 @@ static void reader_locate(struct nats_core *home, struct nats_reader *reader)
 static void reader_begin_anew(struct nats_core *home, struct nats_reader *reader)
 {
     log_warn(home->nats->options.logger, "nats",
-             "topic %.*s partition %d ends before offset %lld now: subscribers continue with what "
-             "is appended from now on",
+             "topic %.*s partition %d now ends before offset %lld: subscribers continue with newly "
+             "appended records",
              (int)reader->topic->name.size, (const char *)reader->topic->name.data,
              reader->partition, (long long)reader->offset);
     reader->offset = -1;
@@ -162,8 +162,8 @@ static void reader_refused(struct nats_core *home, struct nats_reader *reader)
 {
     if (!reader->is_refused)
         log_error(home->nats->options.logger, "nats",
-                  "subscribers of topic %.*s partition %d get nothing: the cluster does not let "
-                  "this node read the topic",
+                  "subscribers of topic %.*s partition %d receive no records: the cluster denies "
+                  "this node access to the topic",
                   (int)reader->topic->name.size, (const char *)reader->topic->name.data,
                   reader->partition);
     reader->is_refused = true;

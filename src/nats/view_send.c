@@ -215,7 +215,7 @@ static enum nats_live_result send_batch(struct sending *sending, struct slice ba
     opened->left = 0;
     if (err) {
         log_error(sending->home->nats->options.logger, "nats",
-                  "records of topic %.*s partition %d from offset %lld are not sent: %s",
+                  "cannot send records of topic %.*s partition %d from offset %lld: %s",
                   (int)reader->topic->name.size, (const char *)reader->topic->name.data,
                   reader->partition, (long long)header->base_offset, err_text(err));
         return NATS_LIVE_MORE;

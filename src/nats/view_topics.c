@@ -1,4 +1,4 @@
-// Under which subject NATS clients see a partition.
+// Determines the subject under which NATS clients see a partition.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/look.h"
 #include "nats/view.h"

@@ -2,5 +2,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-/* Runs no exit handlers, which could free what those threads use. */
+/* Runs no exit handlers, because they could free memory that those threads use. */
 _Noreturn void os_exit_now(int status);

@@ -1,4 +1,4 @@
-// Sockets of the fake kernels: packets on their way, streams that break, who wakes when.
+// Sockets of the fake kernels: packets in flight, stream resets and wake-up times.
 // SPDX-License-Identifier: Apache-2.0
 #include "os/fake_net.h"
 
@@ -13,16 +13,16 @@
 #define NEVER        UINT64_MAX
 #define DELAY_MIN_NS 50000
 #define DELAY_MAX_NS 500000
-#define WINDOW       ((size_t)256 << 10) /* bytes on their way in one direction */
+#define WINDOW       ((size_t)256 << 10) /* bytes in flight per direction */
 #define PORT_FIRST   30000
-#define SHORT_ONE_IN 16 /* sends that take a part */
+#define SHORT_ONE_IN 16 /* one in this many sends is partial */
 #define FILE_PART    ((size_t)64 << 10)
 
 enum packet_kind { PACKET_DATA, PACKET_END, PACKET_RESET };
 
 struct packet {
     struct packet *next;
-    uint64_t at_ns; /* NEVER: the link is cut */
+    uint64_t at_ns; /* arrival time; NEVER while the link is cut */
     enum packet_kind kind;
     size_t size;
     size_t taken;
@@ -30,20 +30,20 @@ struct packet {
 };
 
 struct os_fake_socket {
-    struct os_fake_socket *next; /* of the net */
+    struct os_fake_socket *next; /* in net->sockets */
     struct os_fake *host;
-    unsigned remote; /* host */
+    unsigned remote; /* number of the remote host */
     uint16_t port;
     uint16_t remote_port;
     bool is_listening;
     bool is_dialing;
     bool is_shut;
-    bool is_unheard;               /* it has sent something to a host that does not know it */
-    int error;                     /* of connecting */
-    uint64_t ready_ns;             /* connected, or failed, from then on */
-    struct os_fake_socket *peer;   /* NULL: closed, or not connected */
-    struct os_fake_socket *waiter; /* listening: the first of those to accept; else the next one */
-    struct packet *first;          /* on their way to it */
+    bool is_unheard;               /* sent data to a host that no longer knows the stream */
+    int error;                     /* errno of connect */
+    uint64_t ready_ns;             /* when connect succeeds or fails */
+    struct os_fake_socket *peer;   /* NULL if closed or not connected */
+    struct os_fake_socket *waiter; /* accept queue: its head in a listener, else the next entry */
+    struct packet *first;          /* packets in flight to this socket */
     struct packet *last;
     size_t queued;
 };
@@ -106,7 +106,7 @@ static void packet_drop(struct os_fake_socket *socket)
     free(packet);
 }
 
-/* The other side does not know the stream any more. */
+/* Handles a send on a stream that the remote host no longer knows. */
 static void unheard(struct os_fake_net *net, struct os_fake_socket *socket)
 {
     socket->is_unheard = true;
@@ -177,7 +177,7 @@ static void dial(struct os_fake_net *net, struct os_fake_socket *socket)
     uint64_t there_ns = socket->host->mono_ns + delay(net);
     if (is_silent(net, socket->host) || is_silent(net, net->hosts[socket->remote]) ||
         net->is_cut[own][socket->remote] || net->is_cut[socket->remote][own])
-        return; /* it goes on trying */
+        return; /* stays in the dialing state and is retried */
     struct os_fake_socket *listener = listener_find(net, socket->remote, socket->remote_port);
     socket->is_dialing = false;
     socket->host->next_ns = net->hosts[socket->remote]->next_ns = 0;
@@ -208,7 +208,7 @@ static void address_fill(unsigned host, uint16_t port, struct sockaddr_storage *
     address->sin_addr.s_addr = htonl(10u << 24 | host);
 }
 
-/* --- the table -------------------------------------------------------------------------------- */
+/* --- os_ops functions ------------------------------------------------------------------------- */
 
 int os_fake_net_socket(struct os *os, int domain, int type)
 {
@@ -283,7 +283,7 @@ int os_fake_net_sockopt(struct os *os, int fd, int level, int name, const void *
     return socket_of(os, fd) ? 0 : -ENOTSUP;
 }
 
-/* SO_ERROR is the only one that anybody asks for. */
+/* Supports only SO_ERROR, the one option that the server reads. */
 int os_fake_net_sockopt_get(struct os *os, int fd, int level, int name, void *out, socklen_t *size)
 {
     struct os_fake_socket *socket = socket_of(os, fd);
@@ -306,7 +306,7 @@ ssize_t os_fake_net_recv(struct os *os, int fd, void *data, size_t size)
     while (socket->first && socket->first->at_ns <= socket->host->mono_ns && got < size) {
         struct packet *packet = socket->first;
         if (packet->kind == PACKET_END)
-            return (ssize_t)got; /* it stays, and says so again */
+            return (ssize_t)got; /* the packet stays queued, so later calls also see EOF */
         size_t part = MIN(size - got, packet->size - packet->taken);
         memcpy((uint8_t *)data + got, packet->data + packet->taken, part);
         got += part;
@@ -394,7 +394,7 @@ int os_fake_net_resolve(struct os *os, const char *host, struct sockaddr_storage
     return 1;
 }
 
-/* --- who wakes when --------------------------------------------------------------------------- */
+/* --- readiness and wake-up times -------------------------------------------------------------- */
 
 uint32_t os_fake_net_readiness(const struct os_fake_socket *socket, uint32_t events,
                                uint64_t *out_next_ns)
@@ -432,7 +432,7 @@ uint64_t os_fake_net_wake_ns(struct os_fake *fake)
     return fake->next_ns;
 }
 
-/* --- what a test does to it ------------------------------------------------------------------- */
+/* --- test controls ---------------------------------------------------------------------------- */
 
 struct os_fake_net *os_fake_net_new(uint64_t seed)
 {
@@ -474,7 +474,7 @@ void os_fake_net_delay_set(struct os_fake_net *net, uint64_t min_ns, uint64_t ma
     net->delay_max_ns = max_ns;
 }
 
-/* What waited is sent again, and those who dial try again. */
+/* Retransmits held packets and retries pending connects. */
 static void repeat(struct os_fake_net *net)
 {
     for (struct os_fake_socket *each = net->sockets; each; each = each->next) {

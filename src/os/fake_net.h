@@ -1,32 +1,33 @@
-// A simulated network between several fake kernels: streams with delays, cut links, silent hosts.
+// A simulated network between fake kernels, with delays, cut links and powered-off hosts.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "os/fake.h"
 
-/* Hosts with the addresses 10.0.0.1 and up, whose clocks run together. poll_wait of a host never
- * waits: a test asks os_fake_net_wake_ns() who has something to do next, and moves the clocks. */
+/* Hosts have the addresses 10.0.0.1 and up, and their clocks advance together. A host's poll_wait
+ * never blocks: the test calls os_fake_net_wake_ns() to find the next host with work, and advances
+ * the clocks. */
 struct os_fake_net;
 
 enum { OS_FAKE_NET_HOSTS_MAX = 16 };
 
 struct os_fake_net *os_fake_net_new(uint64_t seed);
-/* After its hosts. */
+/* Call after freeing the hosts. */
 void os_fake_net_free(struct os_fake_net *net);
-/* The last byte of the new host's address, which is at least 1. */
+/* Adds a host and returns the last byte of its address, which is at least 1. */
 unsigned os_fake_net_join(struct os_fake_net *net, struct os_fake *fake);
-/* Moves both clocks of all hosts on. */
+/* Advances the monotonic and wall clocks of all hosts. */
 void os_fake_net_advance(struct os_fake_net *net, uint64_t ns);
-/* When poll_wait of this host returns something, or its last timeout is over, by mono_ns;
- * UINT64_MAX: not before another host does something. */
+/* Returns the mono_ns time at which this host's poll_wait has an event or its last timeout expires.
+ * Returns UINT64_MAX if the host is idle until another host acts. */
 uint64_t os_fake_net_wake_ns(struct os_fake *fake);
 
-/* Each packet takes a time between these, 50 us and 500 us at first; a stream keeps its order. */
+/* Sets the range of packet delays (default 50 us to 500 us). Each stream stays in order. */
 void os_fake_net_delay_set(struct os_fake_net *net, uint64_t min_ns, uint64_t max_ns);
-/* What is sent from one host to the other waits while the link is cut, as TCP repeats it. */
+/* While a link is cut, data sent in that direction is held back, as if TCP retransmitted it. */
 void os_fake_net_cut(struct os_fake_net *net, unsigned from, unsigned to, bool is_cut);
-/* Streams between the two hosts break, and both ends hear of it. */
+/* Resets the streams between the two hosts; both ends see the reset. */
 void os_fake_net_reset(struct os_fake_net *net, unsigned one, unsigned other);
-/* A host without power sends nothing, also when its descriptors are closed: others wait for it
- * until it is back and knows nothing of their streams. */
+/* A powered-off host sends nothing, even when its descriptors are closed. Its peers wait until it
+ * is back, when it no longer knows their streams. */
 void os_fake_net_power(struct os_fake *fake, bool is_on);

@@ -1,4 +1,4 @@
-// Tests of the simulated network: delays and order, cut links, resets, hosts without power.
+// Tests the simulated network: delays and ordering, cut links, resets and powered-off hosts.
 // SPDX-License-Identifier: Apache-2.0
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -82,7 +82,7 @@ static ssize_t put(struct os *os, int fd, const char *text)
 {
     struct iovec part = {(void *)(uintptr_t)text, strlen(text)};
     size_t done = 0;
-    while (done < strlen(text)) { /* a send may take a part */
+    while (done < strlen(text)) { /* a send may be partial */
         ssize_t sent = os->ops->sendv(os, fd, &part, 1, false);
         if (sent < 0)
             return sent;
@@ -105,7 +105,7 @@ static ssize_t got(struct os *os, int fd)
     return os->ops->recv(os, fd, data, sizeof(data));
 }
 
-/* A stream between both, which has been accepted. */
+/* Opens and accepts a stream between the two hosts. */
 static void connected(struct world *w, int *out_client, int *out_server)
 {
     *out_client = dial(w, PORT);
@@ -215,7 +215,7 @@ static void test_who_reads_slowly_stops_the_sender(void **state)
     free(data);
 }
 
-/* Polls never wait: the test learns whose turn is next. */
+/* Polls never block; the test queries which host wakes next. */
 static void test_who_wakes_when(void **state)
 {
     struct world *w = *state;

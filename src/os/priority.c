@@ -1,14 +1,14 @@
-// Tells the kernel which threads come last.
+// Lowers the scheduling priority of a thread.
 // SPDX-License-Identifier: Apache-2.0
 #include "os/priority.h"
 
 #include <sys/resource.h>
 
-#define PRIORITY_LOW 10 /* more, as nice(1) gives */
+#define PRIORITY_LOW 10 /* increment, the same as the default of nice(1) */
 
 void os_priority_lower(void)
 {
-    /* Linux takes 0 for the calling thread, not for the process, and cuts what is too much. A
-     * server that comes last itself has threads that come after it. */
+    /* On Linux, 0 means the calling thread and not the process, and too large a value is clamped.
+     * The change is relative so that it also works in a server that is already niced. */
     (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + PRIORITY_LOW);
 }

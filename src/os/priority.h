@@ -1,6 +1,6 @@
-// Threads whose work can wait.
+// Scheduling priority for background threads.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-/* The calling thread runs when others leave it time; no effect if the kernel refuses. */
+/* Lowers the priority of the calling thread. Has no effect if the kernel refuses. */
 void os_priority_lower(void);

@@ -221,7 +221,7 @@ void balance_start(struct reactor *reactor, const struct balance_options *option
     core_timer_set(reactor->cores[0], &balance->timer, reactor->cores[0]->now_ns + BALANCE_TICK_NS);
     return;
 fail:
-    log_error(reactor->options.logger, "reactor", "no memory: all connections stay on core 0");
+    log_error(reactor->options.logger, "reactor", "out of memory: all connections stay on core 0");
     balance_free(balance);
     reactor->balance = NULL;
 }

@@ -1,20 +1,20 @@
-// Tests of how connections share a turn: one that wants much does not stop the others.
+// Tests that connections share a turn fairly, so that a busy one does not starve the others.
 // SPDX-License-Identifier: Apache-2.0
 #include "reactor/conn_fixture.h"
 
-#define HEAVY_NS 5000000u /* what a frame with a payload takes; one without takes nothing */
+#define HEAVY_NS 5000000u /* cost of a frame with a payload; an empty frame costs nothing */
 #define MANY     40u
 
 /* Time passes only while frames are handled. */
 struct clock {
     struct app *app;
     uint64_t now_ns;
-    unsigned heavy;       /* frames that took time */
-    unsigned heavy_light; /* the same when the light one was handled */
+    unsigned heavy;       /* costly frames handled so far */
+    unsigned heavy_light; /* value of heavy when the empty frame was handled */
     bool has_light;
 };
 
-static struct clock the_clock; /* the table of functions has no room for it */
+static struct clock the_clock; /* os_ops has no context pointer for it */
 
 static uint64_t clock_mono_ns(struct os *os)
 {
@@ -67,7 +67,7 @@ static void one_connection_with_many_requests(void **state)
     app_free(app);
 }
 
-/* Who comes after them with little does not wait for all of them, and each has its turn. */
+/* A later, cheap request does not wait for all of them, and every connection gets its turn. */
 static void many_connections_with_one_request(void **state)
 {
     struct app *app = clock_app(1);
@@ -89,7 +89,7 @@ static void many_connections_with_one_request(void **state)
     app_free(app);
 }
 
-/* Late ones are paused, resumed and closed as any other. */
+/* Deferred connections are paused, resumed and closed like any other. */
 static void late_ones_pause_and_close(void **state)
 {
     struct app *app = clock_app(1);
@@ -116,7 +116,7 @@ static void late_ones_pause_and_close(void **state)
     app_free(app);
 }
 
-/* Its input goes along, and what it has not read yet. */
+/* A deferred connection moves together with its buffered and its unread input. */
 static void late_ones_may_move(void **state)
 {
     struct app *app = clock_app(2);
@@ -139,7 +139,7 @@ static void late_ones_may_move(void **state)
     app_free(app);
 }
 
-/* What a client sent before it went is handled, though its connection is broken meanwhile. */
+/* Input that a client sent before it disconnected is handled although the connection is broken. */
 static void late_ones_are_read_to_their_end(void **state)
 {
     struct app *app = clock_app(1);

@@ -1,4 +1,4 @@
-// The side of a connection that a layer sees: bytes from below, output to make frames of.
+// The connection functions that a framing layer uses: raw input, and framing of the output.
 // SPDX-License-Identifier: Apache-2.0
 #include "reactor/conn_tls.h"
 

@@ -1,8 +1,9 @@
-// TLS between a connection and its socket: the handshake, records opened, output sealed.
+// TLS between a connection and its socket: handshake, decryption and encryption.
 // SPDX-License-Identifier: Apache-2.0
 //
-// OpenSSL never sees the socket. It reads whole records from a buffer that was received at once, so
-// that it keeps none of its own in between, and writes into a buffer that leaves with one sendv.
+// OpenSSL never accesses the socket. It reads only complete records from a receive buffer, so that
+// it needs no buffer of its own between calls, and writes into a buffer that is sent with one
+// sendv.
 #include "reactor/conn_tls.h"
 
 #include <arpa/inet.h>
@@ -14,9 +15,9 @@
 
 #include "base/endian.h"
 
-#define TLS_HANDSHAKE 0x16 /* type of the first record */
+#define TLS_HANDSHAKE 0x16 /* content type of the first record */
 
-/* --- OpenSSL's side --------------------------------------------------------------------------- */
+/* --- the BIO for OpenSSL ---------------------------------------------------------------------- */
 
 static int bio_read(BIO *bio, char *data, int size)
 {
@@ -32,7 +33,7 @@ static int bio_read(BIO *bio, char *data, int size)
     return (int)count;
 }
 
-/* Room behind the records that are there. */
+/* Reserves size bytes after the buffered records. */
 static bool out_make_room(struct conn_tls *tls, size_t size)
 {
     uint32_t used = tls->out_end - tls->out_start;
@@ -92,7 +93,7 @@ void conn_tls_core_deinit(struct core *core)
     BIO_meth_free(core->conns.tls_method);
 }
 
-/* --- beginning and end ------------------------------------------------------------------------ */
+/* --- setup and teardown ----------------------------------------------------------------------- */
 
 void conn_secure(struct conn *conn, struct ssl_ctx_st *take_context, unsigned timeout_ms)
 {
@@ -155,7 +156,7 @@ void conn_tls_free(struct conn *conn)
     conn->tls = NULL;
 }
 
-/* One more; the one that takes longest gives way when there are too many. */
+/* Registers a handshake. At the limit, the oldest one is aborted. */
 static void handshake_enter(struct conn_tls *tls)
 {
     struct core_conns *conns = &tls->conn->core->conns;
@@ -168,7 +169,7 @@ static void handshake_enter(struct conn_tls *tls)
     conns->handshake_count++;
 }
 
-/* The session between the own buffers. */
+/* Creates the TLS session on top of this connection's buffers. */
 static int tls_start(struct conn_tls *tls)
 {
     if (!tls_charge(tls, CONN_TLS_HANDSHAKE_SIZE))
@@ -204,7 +205,7 @@ bool conn_tls_goodbye(struct conn *conn)
     tls->has_said_goodbye = true;
     size_t size = conn->out_size;
     ERR_clear_error();
-    (void)SSL_shutdown(tls->ssl); /* 0: the peer has not said it; nobody waits for that */
+    (void)SSL_shutdown(tls->ssl); /* do not wait for the peer's close_notify */
     return conn->out_size > size;
 }
 
@@ -224,7 +225,7 @@ static void in_clear(struct conn_tls *tls)
     tls->in_start = tls->in_whole = tls->in_end = 0;
 }
 
-/* The unread bytes go to the beginning of buf. */
+/* Moves the unread bytes to the start of buf. */
 static void in_move_to(struct conn_tls *tls, struct buf *buf)
 {
     uint32_t size = tls->in_end - tls->in_start;
@@ -239,7 +240,7 @@ static void in_move_to(struct conn_tls *tls, struct buf *buf)
     tls->in_end = size;
 }
 
-/* What claims to be longer than a record may be is OpenSSL's to refuse. */
+/* Finds the end of the complete records. An oversized record is passed on for OpenSSL to reject. */
 static void in_find_whole(struct conn_tls *tls)
 {
     while (tls->in_end - tls->in_whole >= CONN_TLS_HEAD_SIZE) {
@@ -254,7 +255,7 @@ static void in_find_whole(struct conn_tls *tls)
     }
 }
 
-/* As recv, into the own buffer; *out_more: the socket may have more. */
+/* Like recv(), into the TLS input buffer. Sets *out_more if the socket may have more data. */
 static ssize_t in_recv(struct conn_tls *tls, bool *out_more)
 {
     struct core *core = tls->conn->core;
@@ -331,7 +332,7 @@ static void log_failure(const struct conn_tls *tls, const char *why)
     log_info(core_logger(tls->conn->core), "reactor", "TLS handshake error: %s peer=%s", why, host);
 }
 
-/* Why OpenSSL refuses; the words of the first error, which caused the others. */
+/* Returns the message of OpenSSL's first error, which caused the others. */
 static const char *reason_text(const struct conn_tls *tls)
 {
     long verdict = SSL_get_verify_result(tls->ssl);
@@ -339,7 +340,7 @@ static const char *reason_text(const struct conn_tls *tls)
         return X509_verify_cert_error_string(verdict);
     unsigned long error = ERR_peek_error();
     const char *text = error ? ERR_reason_error_string(error) : NULL;
-    return text ? text : "the peer broke it off";
+    return text ? text : "the peer aborted the handshake";
 }
 
 void conn_set_vetter(struct reactor *reactor, const struct conn_vetter *vetter)
@@ -380,7 +381,7 @@ void conn_dismiss(struct conn *conn)
     conn_close_with(conn, CONN_CLOSED_TLS);
 }
 
-/* 0: ready; -EAGAIN: it goes on with more input. */
+/* Returns 0 when the handshake is complete, or -EAGAIN if it needs more input. */
 static ssize_t tls_handshake(struct conn_tls *tls)
 {
     if (tls->in_end == tls->in_start)
@@ -444,7 +445,7 @@ bool conn_tls_greet(struct conn *conn, const char *host, struct diag *why)
     return true;
 }
 
-/* Bytes that were opened; -EAGAIN: no whole record is there. */
+/* Returns the number of decrypted bytes, or -EAGAIN if no complete record is buffered. */
 static ssize_t tls_open(struct conn_tls *tls, uint8_t *data, size_t size)
 {
     ERR_clear_error();
@@ -491,7 +492,7 @@ ssize_t conn_tls_recv(struct conn *conn, uint8_t *data, size_t size)
             continue;
         tls->is_over = got != -EAGAIN && got != -EINTR && got != -ENOMEM && got != -EBUSY;
         tls->over_result = (int)got;
-        tls->has_said_goodbye |= got == -EPROTO; /* what is wrong has been said */
+        tls->has_said_goodbye |= got == -EPROTO; /* OpenSSL has already sent an alert */
         break;
     }
     if (tls->out)
@@ -501,8 +502,8 @@ ssize_t conn_tls_recv(struct conn *conn, uint8_t *data, size_t size)
 
 /* --- output ----------------------------------------------------------------------------------- */
 
-/* How much of the queue is copied into one record: all that is left, if one can hold it, else what
- * comes before a range that makes records of its own. */
+/* Returns how much of the queue to copy into one record: the whole rest if it fits, otherwise the
+ * bytes before the next range that is large enough for records of its own. */
 static size_t out_copied(const struct conn *conn)
 {
     size_t size = 0;
@@ -519,7 +520,7 @@ static size_t out_copied(const struct conn *conn)
     return CONN_TLS_DATA_MAX;
 }
 
-/* The next bytes of the queue for one record: where they lie, or gathered in scratch. */
+/* Returns the plaintext for the next record, either in place or gathered in scratch. */
 static ssize_t out_next(struct conn *conn, uint8_t *scratch, const uint8_t **out)
 {
     const struct conn_segment *head = &conn->out_first->segments[conn->out_first->first];
@@ -533,7 +534,7 @@ static ssize_t out_next(struct conn *conn, uint8_t *scratch, const uint8_t **out
     return conn_output_copy(conn, scratch, out_copied(conn));
 }
 
-/* Makes records of queued output, as many as leave at once. */
+/* Encrypts as much queued output as one send can carry. */
 static int tls_seal(struct conn_tls *tls)
 {
     struct conn *conn = tls->conn;
@@ -550,7 +551,7 @@ static int tls_seal(struct conn_tls *tls)
             return 0;
         ssize_t size = out_next(conn, scratch, &data);
         if (size <= 0)
-            return size < 0 ? (int)size : -EIO; /* the file is shorter than it was said to be */
+            return size < 0 ? (int)size : -EIO; /* the file is shorter than expected */
         ERR_clear_error();
         if (SSL_write(tls->ssl, data, (int)size) != size)
             return -EPROTO;

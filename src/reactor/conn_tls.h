@@ -1,4 +1,4 @@
-// TLS between a connection and its socket; for the files of this room only.
+// TLS between a connection and its socket; private to this room.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,53 +6,54 @@
 
 #include "reactor/conn_state.h"
 
-#define CONN_TLS_HEAD_SIZE      5u             /* of a record */
-#define CONN_TLS_DATA_MAX       16384u         /* of the peer or for it, in one record */
+#define CONN_TLS_HEAD_SIZE      5u             /* record header */
+#define CONN_TLS_DATA_MAX       16384u         /* plaintext per record, in either direction */
 #define CONN_TLS_DIRECT_MIN     4096u          /* shorter ranges are copied to share a record */
-#define CONN_TLS_RECORD_MAX     (16384u + 512) /* with head, tag and padding */
-#define CONN_TLS_SEALED_MAX     (4 * CONN_TLS_RECORD_MAX) /* made before the kernel takes them */
-#define CONN_TLS_IDLE_SIZE      ((size_t)16 << 10)        /* what OpenSSL keeps, as measured */
-#define CONN_TLS_HANDSHAKE_SIZE ((size_t)64 << 10)        /* what it takes meanwhile */
-#define CONN_TLS_HANDSHAKES_MAX 1024u                     /* at the same time on one core */
+#define CONN_TLS_RECORD_MAX     (16384u + 512) /* including header, tag and padding */
+#define CONN_TLS_SEALED_MAX     (4 * CONN_TLS_RECORD_MAX) /* encrypted ahead of sending */
+#define CONN_TLS_IDLE_SIZE      ((size_t)16 << 10)        /* OpenSSL's idle memory, measured */
+#define CONN_TLS_HANDSHAKE_SIZE ((size_t)64 << 10)        /* its memory during a handshake */
+#define CONN_TLS_HANDSHAKES_MAX 1024u                     /* concurrent, per core */
 
 struct conn_tls {
     struct conn *conn;
-    SSL_CTX *context; /* one reference */
-    SSL *ssl;         /* NULL: the peer has said nothing yet */
-    struct list node; /* of core->conns.handshakes while ssl is new */
-    bool is_ready;    /* the handshake is over */
-    bool is_over;     /* the peer ended, or broke the rules: over_result says it again */
+    SSL_CTX *context; /* owned reference */
+    SSL *ssl;         /* NULL until the peer sends data */
+    struct list node; /* in core->conns.handshakes during the handshake */
+    bool is_ready;    /* the handshake is complete */
+    bool is_over;     /* EOF or protocol error; reads return over_result */
     bool has_said_goodbye;
     int over_result;
     size_t charged;
-    uint64_t deadline_ns; /* of the handshake */
-    size_t plain_size;    /* of the output that was queued before TLS began */
-    void *vetting;        /* NULL: none is under way */
-    struct diag *why;     /* outgoing: gets the reason of a failed handshake; NULL: accepted */
+    uint64_t deadline_ns; /* for the handshake */
+    size_t plain_size;    /* output bytes queued before TLS started */
+    void *vetting;        /* the peer verification in progress, or NULL */
+    struct diag *why;     /* outgoing: receives the handshake error; NULL if incoming */
 
-    struct buf *in; /* as received; NULL: nothing */
+    struct buf *in; /* received ciphertext, or NULL */
     uint32_t in_start;
-    uint32_t in_whole; /* to here it is whole records, which OpenSSL may read */
+    uint32_t in_whole; /* end of the complete records, which OpenSSL may read */
     uint32_t in_end;
-    struct buf *out; /* records that the kernel has not taken; NULL: none */
+    struct buf *out; /* encrypted records not yet sent, or NULL */
     uint32_t out_start;
     uint32_t out_end;
 };
 
-/* After conn_secure: begins the handshake of an outgoing connection. The server needs a certificate
- * for host, signed by an authority that the context trusts. False: the connection is closing. */
+/* Starts the handshake of an outgoing connection; call it after conn_secure. The server must
+ * present a certificate for host, signed by a CA that the context trusts. Returns false if the
+ * connection is closing. */
 bool conn_tls_greet(struct conn *conn, const char *host, struct diag *why);
-/* As recv, and -ENOMEM: the budget refuses, -EPROTO: no TLS or against its rules. */
+/* Like recv(). Also returns -ENOMEM if over budget, and -EPROTO for non-TLS or invalid input. */
 ssize_t conn_tls_recv(struct conn *conn, uint8_t *data, size_t size);
-/* Something waits here of which the poll set knows nothing. False without TLS, too. */
+/* Returns whether input is buffered here, where epoll cannot see it. False without TLS. */
 bool conn_tls_has_input(const struct conn *conn);
-/* After reading: a beginning of a record keeps no large buffer, and has its deadline. */
+/* Call after reading. Shrinks the buffer of a partial record and starts its deadline. */
 void conn_tls_rest(struct conn *conn);
-/* What a handler left of its input when it called conn_secure is the peer's first record. */
+/* Treats the input that the handler left unconsumed at conn_secure as the first TLS record. */
 void conn_tls_take_input(struct conn *conn);
-/* Seals queued output and sends it; what the kernel took, or a negative errno. */
+/* Encrypts and sends queued output. Returns the bytes sent or a negative errno. */
 ssize_t conn_tls_send(struct conn *conn, size_t *out_asked);
-/* Queues the alert that ends a conversation; false: there is none to be said. */
+/* Queues a close_notify alert. Returns false if there is none to send. */
 bool conn_tls_goodbye(struct conn *conn);
 void conn_tls_free(struct conn *conn);
 void conn_tls_core_deinit(struct core *core);

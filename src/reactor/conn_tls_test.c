@@ -1,4 +1,4 @@
-// Tests of connections over TLS: bytes, files, slow peers, handshakes that never end.
+// Tests TLS connections: data, files, slow peers and handshakes that never finish.
 // SPDX-License-Identifier: Apache-2.0
 #include <fcntl.h>
 #include <openssl/err.h>
@@ -16,7 +16,7 @@ struct secure {
     unsigned secured;
 };
 
-/* The fixture's ops know only the app. */
+/* A global, because the fixture's callbacks receive only the app. */
 static struct secure *now;
 
 static void on_open(struct conn *conn, void *arg)
@@ -143,7 +143,7 @@ static void test_frames_of_all_sizes(void **state)
     assert_int_equal(secure->secured, 2);
 }
 
-/* Pieces that are copied, that share a record, and that have records of their own. */
+/* Sizes that are copied, that share a record, and that get their own records. */
 static const uint32_t piece_sizes[] = {1,    100,   16400, 4095, 4096, 4097, 16384, 3,     200,
                                        5000, 70000, 7,     1000, 8192, 513,  32768, 16385, 2};
 
@@ -154,7 +154,7 @@ static void answer_in_pieces(struct app *app, struct conn *conn, struct buf_rang
         uint32_t size = piece_sizes[i * 5 % COUNT_OF(piece_sizes)];
         assert_true(at + size <= frame.offset + frame.size);
         assert_true(conn_write_buf(conn, (struct buf_range){buf_ref(frame.buf), at, size}));
-        at += size + 1; /* so that no two join */
+        at += size + 1; /* a gap keeps the ranges from merging */
     }
 }
 
@@ -199,7 +199,7 @@ static void answer_with_file(struct app *app, struct conn *conn, struct buf_rang
     assert_true(conn_write(conn, SLICE_LITERAL("tail")));
 }
 
-/* Then the server ends, and says so. */
+/* After sending the file, the server closes with close_notify. */
 static void test_files_and_the_end(void **state)
 {
     struct secure *secure = *state;
@@ -234,7 +234,7 @@ static void test_files_and_the_end(void **state)
     free(bytes);
 }
 
-/* Input that OpenSSL has opened, or that lies in whole records, goes on when the handler does. */
+/* Decrypted input and buffered complete records are delivered when the handler resumes. */
 static void test_pauses(void **state)
 {
     struct secure *secure = *state;
@@ -264,7 +264,7 @@ static void test_a_peer_without_tls(void **state)
     close(fd);
 }
 
-/* The first bytes of a handshake and no more: it ends in time, and its memory comes back. */
+/* A handshake that stalls after its first bytes times out and releases its memory. */
 static void test_a_handshake_that_never_ends(void **state)
 {
     struct secure *secure = *state;

@@ -67,8 +67,8 @@ static struct os_queue *own_queue(struct core *core, enum core_lane lane)
                                             &helper->thread);
     if (error == 0)
         return helper->queue;
-    log_error(core_logger(core), "reactor", "no helper thread, %s block core=%u",
-              lane == CORE_LANE_SYNC ? "journal commits" : "look-ups of host names", core->id);
+    log_error(core_logger(core), "reactor", "cannot start a worker thread; %s will block core=%u",
+              lane == CORE_LANE_SYNC ? "journal commits" : "host name lookups", core->id);
     if (helper->queue)
         os_queue_free(helper->queue);
     helper->queue = NULL;
@@ -101,7 +101,8 @@ static struct os_queue *bulk_queue(struct core *core)
     if (atomic_compare_exchange_strong(&reactor->bulk_state, &state, REACTOR_BULK_STARTING)) {
         state = bulk_start(reactor) ? REACTOR_BULK_ON : REACTOR_BULK_OFF;
         if (state == REACTOR_BULK_OFF)
-            log_error(core_logger(core), "reactor", "no helper threads, cold reads block");
+            log_error(core_logger(core), "reactor",
+                      "cannot start worker threads; cold reads will block");
         atomic_store(&reactor->bulk_state, state);
     }
     return state == REACTOR_BULK_ON ? reactor->bulk_queue : NULL;

@@ -1,4 +1,4 @@
-// Opens outgoing connections: looks the name up on a helper thread, then tries its addresses.
+// Opens outgoing connections: resolves the name on a worker thread, then tries each address.
 // SPDX-License-Identifier: Apache-2.0
 #include "reactor/dial.h"
 
@@ -12,22 +12,22 @@
 
 struct dial {
     struct core *core;
-    struct dial_options options; /* host lies in this struct */
-    SSL_CTX *context;            /* one reference; NULL: plain text */
-    struct names_wait name;      /* its look-up */
-    bool is_over;                /* nobody waits any more */
+    struct dial_options options; /* options.host points to host below */
+    SSL_CTX *context;            /* owned reference; NULL for plaintext */
+    struct names_wait name;      /* the pending name lookup */
+    bool is_over;                /* completed or cancelled */
     struct sockaddr_storage addresses[NAMES_ADDRESSES_MAX];
-    int address_count; /* 0: they are not known yet */
+    int address_count; /* 0 until the name is resolved */
     int address_next;
-    struct core_watch watch; /* of the socket that connects; fd -1: none */
+    struct core_watch watch; /* the connecting socket; fd is -1 if there is none */
     struct core_timer timer;
     uint64_t deadline_ns;
-    struct conn *conn; /* its handshake is under way; NULL: none */
+    struct conn *conn; /* the connection whose handshake is in progress, or NULL */
     struct diag why;
     char host[NAMES_HOST_SIZE_MAX + 1];
 };
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- completion ------------------------------------------------------------------------------- */
 
 static void socket_close(struct dial *dial)
 {
@@ -44,7 +44,7 @@ static void dial_free(struct dial *dial)
     free(dial);
 }
 
-/* The struct goes when no connection has it. */
+/* Ends the attempt. If a connection still refers to the struct, on_close frees it. */
 static void dial_leave(struct dial *dial)
 {
     dial->is_over = true;
@@ -99,10 +99,10 @@ static void on_close(struct conn *conn, enum conn_close_reason reason)
     else if (dial->why.text[0])
         dial_fail(dial, NULL);
     else
-        dial_fail(dial, reason == CONN_CLOSED_TLS       ? "no TLS handshake in time"
+        dial_fail(dial, reason == CONN_CLOSED_TLS       ? "the TLS handshake timed out"
                         : reason == CONN_CLOSED_MEMORY  ? "out of memory"
                         : reason == CONN_CLOSED_BY_PEER ? "the server closed the connection"
-                                                        : "the connection broke");
+                                                        : "the connection was lost");
 }
 
 static struct conn_taken on_input(struct conn *conn, struct buf_range range)
@@ -119,7 +119,7 @@ static uint64_t left_ms(const struct dial *dial)
     return dial->deadline_ns > now_ns ? (dial->deadline_ns - now_ns) / CONN_NS_PER_MS : 0;
 }
 
-/* The connection has the socket from now on. */
+/* Hands the connected socket over to a new connection. */
 static void dial_connected(struct dial *dial)
 {
     struct core *core = dial->core;
@@ -143,7 +143,7 @@ static void dial_connected(struct dial *dial)
     dial->conn = conn;
     SSL_CTX_up_ref(dial->context);
     conn_secure(conn, dial->context, (unsigned)left_ms(dial));
-    (void)conn_tls_greet(conn, dial->host, &dial->why); /* else on_close follows */
+    (void)conn_tls_greet(conn, dial->host, &dial->why); /* on failure, on_close is called */
 }
 
 /* --- the connection --------------------------------------------------------------------------- */
@@ -198,7 +198,7 @@ static int connect_begin(struct dial *dial, struct sockaddr_storage *address)
     return error;
 }
 
-/* Each address has its share of the time that is left. */
+/* Each address gets an equal share of the remaining time. */
 static void connect_next(struct dial *dial)
 {
     while (dial->address_next < dial->address_count && left_ms(dial) > 0) {
@@ -211,19 +211,19 @@ static void connect_next(struct dial *dial)
         }
         diag_set(&dial->why, "cannot connect: %s", strerrordesc_np(-error));
     }
-    dial_fail(dial, dial->why.text[0] ? NULL : "no time is left");
+    dial_fail(dial, dial->why.text[0] ? NULL : "timed out");
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct dial *dial = CONTAINER_OF(timer, struct dial, timer);
     if (dial->address_count == 0)
-        dial_fail(dial, "the look-up of the host name takes too long");
+        dial_fail(dial, "the host name lookup timed out");
     else
         connect_failed(dial, ETIMEDOUT);
 }
 
-/* --- the name --------------------------------------------------------------------------------- */
+/* --- name lookup ------------------------------------------------------------------------------ */
 
 static void name_found(struct names_wait *wait, const struct sockaddr_storage *addresses, int count)
 {
@@ -235,7 +235,7 @@ static void name_found(struct names_wait *wait, const struct sockaddr_storage *a
         dial->address_count = count;
         connect_next(dial);
     } else {
-        dial_fail(dial, count == -EAGAIN ? "the host name cannot be looked up now"
+        dial_fail(dial, count == -EAGAIN ? "the host name lookup failed temporarily"
                                          : "the host name is unknown");
     }
 }

@@ -1,27 +1,29 @@
-// Outgoing connections: name, address, connection and TLS, within one deadline.
+// Outgoing connections: name lookup, connect and TLS handshake within one deadline.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "reactor/conn.h"
 #include "reactor/names.h"
 
-struct dial; /* one attempt */
+struct dial; /* one connection attempt */
 
 struct dial_options {
-    const char *host; /* a name or an address; the server's certificate must have it */
+    const char *host; /* a name or an address; must match the server's certificate */
     uint16_t port;
-    struct ssl_ctx_st *take_context;  /* who may sign that certificate; one reference, also when out
-                                         of memory; NULL: plain text */
-    unsigned timeout_ms;              /* for all of it */
-    const struct conn_ops *ops;       /* of the connection; on_open is not called */
-    const struct conn_limits *limits; /* live as long as the connection, like ops */
-    /* Called once, on the calling core, never inside dial_start(). conn: connected, and secured if
-     * a context was given; call conn_set_state here. NULL: why says what failed. */
+    /* TLS context with the trusted CAs, or NULL for plaintext. One reference is consumed, even on
+     * failure. */
+    struct ssl_ctx_st *take_context;
+    unsigned timeout_ms;              /* for lookup, connect and handshake together */
+    const struct conn_ops *ops;       /* for the connection; on_open is not called */
+    const struct conn_limits *limits; /* like ops, must outlive the connection */
+    /* Called once on the calling core, never from within dial_start(). On success conn is
+     * connected, with TLS if a context was given; call conn_set_state here. On failure conn is NULL
+     * and why describes the error. */
     void (*done)(void *arg, struct conn *conn, const char *why);
     void *arg;
 };
 
-/* NULL: out of memory. Never falls back from TLS to plain text. */
+/* Returns NULL if out of memory. Never falls back from TLS to plaintext. */
 struct dial *dial_start(struct core *core, const struct dial_options *options);
-/* Before done was called: it will not be. */
+/* Cancels an attempt whose done has not been called yet; done will not be called. */
 void dial_cancel(struct dial *dial);

@@ -12,7 +12,7 @@
 
 struct caller {
     struct app *app;
-    SSL_CTX *server; /* NULL: it speaks plain text */
+    SSL_CTX *server; /* NULL for a plaintext server */
     SSL_CTX *client;
     uint16_t port;
     struct conn *conn;
@@ -22,7 +22,7 @@ struct caller {
     char why[512];
 };
 
-/* The fixture's ops know only the app. */
+/* A global, because the fixture's callbacks receive only the app. */
 static struct caller *now;
 
 static void server_on_open(struct conn *conn, void *arg)
@@ -49,7 +49,7 @@ static const struct conn_ops client_ops = {.on_input = client_on_input,
                                            .on_close = client_on_close};
 static const struct conn_limits client_limits = {0};
 
-/* A certificate that signs itself. */
+/* Creates a self-signed certificate. */
 static void certify(SSL_CTX *server, SSL_CTX *client, const char *names)
 {
     EVP_PKEY *key = EVP_EC_gen("P-256");
@@ -176,11 +176,11 @@ static void test_certificates(void **state)
                         "TLS handshake error: self-signed certificate");
 }
 
-/* It waits for a frame, as servers without TLS do. */
+/* The server waits for a frame, as servers without TLS do. */
 static void test_a_server_without_tls(void **state)
 {
     struct caller *caller = *state;
-    assert_string_equal(reason(caller, "127.0.0.1", true, 100), "no TLS handshake in time");
+    assert_string_equal(reason(caller, "127.0.0.1", true, 100), "the TLS handshake timed out");
     assert_null(caller->conn);
     PUMP_UNTIL(caller->app, caller->app->closed == 1);
     assert_int_equal(caller->app->frames, 0);
@@ -203,10 +203,10 @@ static void test_cancel(void **state)
         for (unsigned i = 0; i < 3; i++)
             core_run_once(caller->app->core, 0);
     }
-    assert_true(caller->done); /* the last was late enough */
+    assert_true(caller->done); /* the last attempt completed before it was cancelled */
 }
 
-/* The reactor closes with an attempt under way: the caller hears of it. */
+/* Closing the reactor during an attempt notifies the caller. */
 static void test_close(void **state)
 {
     struct caller *caller = *state;

@@ -69,12 +69,12 @@ static enum err listener_bind(struct listener *listener, struct diag *diag)
         error = os->ops->sockname(os, fd, &listener->address);
     enum err err = error == 0 ? ERR_OK : err_from_errno(-error);
     if (error == -EADDRINUSE)
-        diag_set(diag,
-                 "the address is in use already: stop what listens there, or name another port");
+        diag_set(diag, "the address is in use already: stop the process that listens on it, or "
+                       "choose another port");
     else if (error == -EADDRNOTAVAIL)
         diag_set(diag,
-                 "this machine does not have the address: name one that it has, or ':%u' for every "
-                 "interface",
+                 "this machine does not have the address: choose a local address, or ':%u' for "
+                 "every interface",
                  port_of(&options->address));
     else if (error != 0)
         diag_set(diag, "cannot listen on the address: %s", err_text(err));
@@ -346,7 +346,7 @@ static void listener_run(struct core *core, struct core_watch *watch, uint32_t e
             if (shortage_is_news(core))
                 log_warn(core_logger(core), "reactor", "cannot accept for now errno=%d: %s", -fd,
                          fd == -EMFILE || fd == -ENFILE ? "no descriptor is left; " WAY_OUT
-                                                        : "the kernel has no memory for it");
+                                                        : "the kernel is out of memory");
             listener_pause(listener);
         }
         return;

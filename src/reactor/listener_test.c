@@ -274,7 +274,7 @@ static void addresses_in_use_are_told(void **state)
     struct diag diag;
     listener_address(app->listener, &options.address);
     assert_int_not_equal(listener_open(app->core, &options, &second, &diag), ERR_OK);
-    assert_non_null(strstr(diag.text, "the address is in use already: stop what"));
+    assert_non_null(strstr(diag.text, "the address is in use already: stop the process"));
     listener_close(app->listener);
     assert_int_equal(listener_open(app->core, &options, &app->listener, &diag), ERR_OK);
     app_free(app);

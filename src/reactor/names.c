@@ -1,4 +1,4 @@
-// Remembers addresses for a moment, so that many connections to one host cost one look-up.
+// Caches addresses briefly, so that many connections to one host need only one lookup.
 // SPDX-License-Identifier: Apache-2.0
 #include "reactor/names.h"
 
@@ -7,18 +7,18 @@
 #include "reactor/conn_state.h"
 
 struct name {
-    struct list node; /* of core->conns.names */
+    struct list node; /* in core->conns.names */
     struct core_work work;
-    struct core_task task; /* answers from memory */
+    struct core_task task; /* delivers the cached result */
     struct list waiting;
-    bool is_busy; /* the helper thread has it */
+    bool is_busy; /* a lookup is running on the worker thread */
     uint64_t until_ns;
     int count;
     struct sockaddr_storage addresses[NAMES_ADDRESSES_MAX];
     char host[NAMES_HOST_SIZE_MAX + 1];
 };
 
-/* Who hears of it may ask for other names, and this one may go then. */
+/* Works on copies, because a callback may look up other names and thereby free this entry. */
 static void answer(struct name *name)
 {
     struct list waiting, *node;
@@ -60,7 +60,7 @@ static void name_free(struct name *name)
     free(name);
 }
 
-/* NULL: not there. Those that count no longer go. */
+/* Returns the host's entry or NULL, and frees other entries that have expired. */
 static struct name *find(struct core *core, const char *host)
 {
     struct name *found = NULL;

@@ -1,25 +1,26 @@
-// Addresses of hosts: looked up on a helper thread, once for all who ask at a time.
+// A DNS cache: resolves host names on a worker thread and merges concurrent lookups.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "reactor/reactor.h"
 
 enum names_limit {
-    NAMES_HOST_SIZE_MAX = 253, /* of a name in the DNS */
-    NAMES_ADDRESSES_MAX = 4,   /* of one name */
-    NAMES_KEEP_MS = 5000,      /* an answer counts so long */
+    NAMES_HOST_SIZE_MAX = 253, /* longest DNS name */
+    NAMES_ADDRESSES_MAX = 4,   /* per name */
+    NAMES_KEEP_MS = 5000,      /* how long a result is cached */
 };
 
-/* One who asks, in the caller's memory. */
+/* A pending lookup. The caller owns the memory. */
 struct names_wait {
     struct list node;
-    /* Once, later than the call. count: of addresses, without ports; or a negative errno. */
+    /* Called once, asynchronously. count is the number of addresses, which have no ports, or a
+     * negative errno. */
     void (*done)(struct names_wait *wait, const struct sockaddr_storage *addresses, int count);
 };
 
-/* host: a name or an address. False: out of memory. */
+/* Resolves host, which is a name or an address. Returns false if out of memory. */
 NODISCARD bool names_find(struct core *core, const char *host, struct names_wait *wait);
-/* Before done was called: it will not be. */
+/* Cancels a lookup whose done has not been called yet; done will not be called. */
 void names_forget(struct names_wait *wait);
-/* When the core ends. */
+/* Call when the core shuts down. */
 void names_deinit(struct core *core);

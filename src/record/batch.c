@@ -97,11 +97,11 @@ static const char *produced_attributes_fault(const struct batch_header *header)
     if (header->attributes & BATCH_CONTROL)
         return "control batches cannot be produced by clients";
     if (header->attributes & BATCH_LOG_APPEND_TIME)
-        return "the timestamp type LogAppendTime is the server's to set";
+        return "only the server may set the timestamp type LogAppendTime";
     if (header->attributes & BATCH_DELETE_HORIZON)
-        return "the delete horizon is the server's to set";
+        return "only the server may set the delete horizon";
     if (header->attributes & BATCH_DELIVERED)
-        return "that subscribers have the records is the server's to say";
+        return "only the server may mark a batch as delivered to subscribers";
     return NULL;
 }
 
@@ -114,7 +114,7 @@ static const char *produced_numbers_fault(const struct batch_header *header)
     size_t records_size = header->size - BATCH_HEADER_SIZE;
     if (batch_codec(header) == BATCH_CODEC_NONE &&
         (size_t)header->record_count > records_size / RECORD_SIZE_MIN)
-        return "more records announced than the batch has room for";
+        return "the record count is too large for the size of the batch";
     return NULL;
 }
 

@@ -1,4 +1,4 @@
-// How Kafka's records of internal topics write integers, texts, arrays and tags.
+// Reads and writes integers, strings, arrays and tags in records of Kafka's internal topics.
 // SPDX-License-Identifier: Apache-2.0
 #include "record/form.h"
 

@@ -1,9 +1,9 @@
-// Encoding of integers, texts, arrays and tags in the records of Kafka's internal topics.
+// Encoding of integers, strings, arrays and tags in the records of Kafka's internal topics.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Integers are big-endian. In a flexible structure a text or array begins with its size + 1 as an
-// unsigned varint (0: null), and a section of tags (their number; of each its number, size, bytes)
-// ends it. The first error is kept; all steps after it do nothing.
+// Integers are big-endian. In a flexible structure, a string or array begins with its size + 1 as
+// an unsigned varint (0 means null), and the structure ends with its tagged fields: their count,
+// then the tag, size and bytes of each. The first error is kept, and later calls do nothing.
 #pragma once
 
 #include "record/codec.h"
@@ -18,14 +18,14 @@ void form_put_i8(struct form_out *w, int8_t value);
 void form_put_i16(struct form_out *w, int16_t value);
 void form_put_i32(struct form_out *w, int32_t value);
 void form_put_i64(struct form_out *w, int64_t value);
-/* As varint; ERR_TOO_LARGE beyond INT32_MAX. */
+/* Writes an unsigned varint. A count above INT32_MAX sets ERR_TOO_LARGE. */
 void form_put_count(struct form_out *w, size_t count);
 void form_put_text(struct form_out *w, struct slice text);
-/* Null becomes empty. */
+/* Writes a null string as an empty one. */
 void form_put_text_not_null(struct form_out *w, struct slice text);
-/* One tag of a section whose count has been put. */
+/* Writes one tagged field. The section's count must have been written before. */
 void form_put_tag(struct form_out *w, uint32_t tag, const void *bytes, size_t size);
-/* For keys and non-flexible structures: i16 size and bytes. */
+/* Writes a string as an i16 size and its bytes, for keys and non-flexible structures. */
 void form_put_key_text(struct form_out *w, struct slice text);
 
 struct form_in {
@@ -33,7 +33,7 @@ struct form_in {
     enum err err;
 };
 
-/* NULL on error. */
+/* Consumes size bytes. Returns NULL on error. */
 const uint8_t *form_take(struct form_in *r, size_t size);
 int8_t form_take_i8(struct form_in *r);
 int16_t form_take_i16(struct form_in *r);

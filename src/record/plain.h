@@ -4,18 +4,19 @@
 
 #include "record/batch.h"
 
-/* Bytes before the key of a plain record: attributes and four numbers. */
+/* Maximum bytes before the key of a plain record: the attributes and four varints. */
 #define RECORD_PLAIN_HEAD_SIZE_MAX 9
 
-/* A number of one or two bytes, zigzag not undone; 1 << 14 and more: it is longer. */
+/* Reads a varint of one or two bytes without zigzag decoding. A result of 1 << 14 or more means
+ * that the varint is longer. */
 static INLINE size_t record_plain_number(const uint8_t **at)
 {
     size_t first = *(*at)++;
     return first < 0x80 ? first : (first & 0x7f) | (size_t) * (*at)++ << 7;
 }
 
-/* Nearly every record has short numbers that are not negative, a value, and no headers: read with
- * few checks. False: record_next() decides; cursor is unchanged. */
+/* Fast path for the usual record, which has short non-negative varints, a value and no headers.
+ * Returns false, with cursor unchanged, if record_next() must parse the record instead. */
 static INLINE bool record_plain_next(struct slice *cursor, struct record *out)
 {
     const size_t odd_or_long = 1 | ~(size_t)0 << 14;

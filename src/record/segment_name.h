@@ -5,5 +5,5 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* out: the first offset of the segment. False: not a segment file. */
+/* Sets *out to the segment's base offset. Returns false if name is not a segment file. */
 bool segment_name_parse(const char *name, int64_t *out);

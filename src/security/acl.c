@@ -1,12 +1,12 @@
-// Compiles ACLs into hash tables, and asks them.
+// Compiles ACLs into hash tables and evaluates requests against them.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A pattern is a kind of resource with a name or prefix. Its rules for all users stand in the
-// pattern, and so do those of one user; those of others are grants. Each is a mask of operations,
-// what an operation implies included; only rules for single addresses are looked at one by one. A
-// question costs one look for the user, one for the whole name, and one for each length that a
-// prefix of that kind has. With many rules, the time is that of the memory which is touched: a
-// pattern is one line of the cache, with all but long names.
+// A pattern is a resource type with a name or prefix. It stores the rules for all users and for one
+// specific user inline; the rules of further users are grants. Rules are stored as masks of
+// operations, including implied operations; only rules for specific addresses are scanned. A query
+// costs one lookup for the user, one for the whole name, and one for each distinct prefix length of
+// the resource type. With many rules, memory access dominates, so a pattern fits in one cache line
+// together with its name, unless that is long.
 #include "security/acl.h"
 
 #include <stdlib.h>
@@ -15,7 +15,7 @@
 
 #define NONE UINT32_MAX
 
-/* Rules for one address; next: of the same pattern and user. */
+/* Rules for one address. next links the entries of the same pattern and user. */
 struct host {
     uint32_t next;
     uint16_t allow;
@@ -23,44 +23,44 @@ struct host {
     uint8_t address[SECURITY_ACL_ADDRESS_SIZE];
 };
 
-/* By operation: bit n is operation n. */
+/* Operation masks: bit n is operation n. */
 struct masks {
     uint16_t allow;
     uint16_t deny;
-    uint32_t hosts; /* the first; NONE: only rules for all addresses */
+    uint32_t hosts; /* first host entry; NONE if all rules apply to every address */
 };
 
 #define NAME_SIZE_SHORT 36
 
 struct pattern {
-    struct masks all;    /* of User:* */
-    struct masks first;  /* of first_user */
-    uint32_t first_user; /* NONE: there are no rules for single users */
+    struct masks all;    /* rules for User:* */
+    struct masks first;  /* rules for first_user */
+    uint32_t first_user; /* NONE if there are no per-user rules */
     uint16_t name_size;
     uint8_t resource;
     uint8_t kind;
     union {
-        uint8_t name[NAME_SIZE_SHORT];   /* up to that size */
-        uint8_t name_at[sizeof(void *)]; /* else a pointer to it */
+        uint8_t name[NAME_SIZE_SHORT];   /* a short name, stored inline */
+        uint8_t name_at[sizeof(void *)]; /* pointer to a longer name */
     };
-    uint32_t grant_count; /* users with rules beside the first one */
+    uint32_t grant_count; /* users with rules, other than first_user */
 };
-_Static_assert(sizeof(struct pattern) == 64, "one line of the cache");
+_Static_assert(sizeof(struct pattern) == 64, "one cache line");
 
-/* Rules of a user in a pattern that has another first_user. */
+/* The rules of a user other than the pattern's first_user. */
 struct grant {
     uint32_t pattern;
     uint32_t user;
     struct masks masks;
 };
 
-/* Who is named by rules, and the super users. */
+/* A user who appears in a rule or is a super user. */
 struct user {
     struct slice name; /* without "User:" */
     bool is_super;
 };
 
-/* Open addressing: index + 1 beside some bits of the hash. */
+/* Open addressing: each cell holds index + 1 and some bits of the hash. */
 struct table {
     uint64_t *cells;
     uint64_t mask;
@@ -68,16 +68,17 @@ struct table {
 
 #define START_SIZE 4
 
-/* What tells most names from all prefixes of a kind of resource without a look at any. */
+/* A filter on the first bytes of a name that rules out most prefixes without a table lookup. */
 struct starts {
-    uint64_t lengths[START_SIZE][256]; /* of prefixes with that byte there, or that end before: bit
-                                          n is length n, the last bit all longer ones */
+    /* Lengths of the prefixes that have this byte at this position or end before it. Bit n is
+     * length n; the last bit covers all longer prefixes. */
+    uint64_t lengths[START_SIZE][256];
 };
 
 /* Prefixes of one length. */
 struct length {
     uint16_t size;
-    uint64_t ends[4]; /* bit n: one of them ends with byte n */
+    uint64_t ends[4]; /* bit n is set if one of them ends with byte n */
 };
 
 struct security_acl_set {
@@ -87,7 +88,7 @@ struct security_acl_set {
     struct table patterns_by_name;
     struct table grants_by_user;
     struct table users_by_name;
-    uint64_t *prefix_bits; /* one for each prefix, by its hash: most lengths need no look */
+    uint64_t *prefix_bits; /* one bit per prefix hash; avoids the lookup for most lengths */
     uint64_t prefix_mask;
     struct pattern *patterns;
     struct grant *grants;
@@ -97,10 +98,10 @@ struct security_acl_set {
     uint32_t pattern_count;
     uint32_t grant_count;
     uint32_t host_count;
-    uint32_t anything[SECURITY_ACL_RESOURCE_END]; /* the literal pattern "*"; NONE */
-    /* Which lengths prefixes of a kind have, in order. */
+    uint32_t anything[SECURITY_ACL_RESOURCE_END]; /* the literal pattern "*", or NONE */
+    /* The distinct prefix lengths of each resource type, in ascending order. */
     struct length *lengths[SECURITY_ACL_RESOURCE_END];
-    struct starts *starts[SECURITY_ACL_RESOURCE_END]; /* where there are any */
+    struct starts *starts[SECURITY_ACL_RESOURCE_END]; /* only for types that have prefixes */
     uint32_t length_count[SECURITY_ACL_RESOURCE_END];
 };
 
@@ -108,7 +109,7 @@ struct security_acl_set {
 
 #define FACTOR UINT64_C(0x9e3779b97f4a7c15)
 
-/* What is known of a name after its first `at` bytes, a multiple of eight. */
+/* The hash state after the first `at` bytes of a name; `at` is a multiple of eight. */
 struct hash {
     uint64_t state;
     size_t at;
@@ -122,7 +123,7 @@ static inline void hash_to(struct hash *hash, struct slice name, size_t size)
     }
 }
 
-/* The bytes from `at` to `end`, fewer than eight, as a number. */
+/* Loads the bytes from `at` to `end`, fewer than eight, as an integer. */
 static inline uint64_t bytes_between(struct slice name, size_t at, size_t end)
 {
     size_t count = end - at;
@@ -138,7 +139,7 @@ static inline uint64_t bytes_between(struct slice name, size_t at, size_t end)
     return bytes;
 }
 
-/* Of the first `size` bytes; salt: what else tells two of them apart. Lengths come in order. */
+/* Hashes the first `size` bytes together with salt. Calls must use ascending sizes. */
 static inline uint64_t hash_prefix(struct hash *hash, struct slice name, size_t size, unsigned salt)
 {
     hash_to(hash, name, size);
@@ -164,7 +165,7 @@ static inline uint64_t hash_grant(uint32_t user, uint32_t pattern)
     return (hash ^ hash >> 32) * FACTOR;
 }
 
-/* A cell has the upper half of the hash, and the index + 1; 0 is free. */
+/* A cell holds the upper half of the hash and index + 1. An empty cell is 0. */
 static uint64_t cell_of(uint64_t hash, uint32_t index)
 {
     return (hash & ~(uint64_t)UINT32_MAX) | (index + 1);
@@ -188,7 +189,7 @@ static void table_add(struct table *table, uint64_t hash, uint32_t index)
     table->cells[at] = cell_of(hash, index);
 }
 
-/* The next index that may have this hash; NONE at the end. at begins as the hash. */
+/* Returns the next candidate index for the hash, or NONE. Initialize *at to the hash. */
 static inline uint32_t table_next(const struct table *table, uint64_t hash, uint64_t *at)
 {
     for (;;) {
@@ -201,7 +202,7 @@ static inline uint32_t table_next(const struct table *table, uint64_t hash, uint
     }
 }
 
-/* --- looking up ------------------------------------------------------------------------------- */
+/* --- lookups ---------------------------------------------------------------------------------- */
 
 static inline struct slice name_of(const struct pattern *pattern)
 {
@@ -236,7 +237,7 @@ static inline uint32_t user_find(const struct security_acl_set *set, uint64_t ha
     return index;
 }
 
-/* NULL: there are no rules of the user there. */
+/* Returns NULL if the pattern has no rules for the user. */
 static inline const struct masks *masks_find(const struct security_acl_set *set, uint32_t pattern,
                                              uint32_t user)
 {
@@ -287,7 +288,7 @@ static void masks_add(struct security_acl_set *set, struct masks *masks,
     *(acl->permission == SECURITY_ACL_DENY ? deny : allow) |= mask_of(acl);
 }
 
-/* Small enough for the processor's first cache. */
+/* Keeps the bitmap small enough for the L1 cache. */
 static bool prefix_bits_init(struct security_acl_set *set, size_t count)
 {
     size_t size = 64;
@@ -386,7 +387,8 @@ bool security_acl_fits(const struct security_acl *acl, const struct security_acl
     return mask_of(acl) >> query->operation & 1;
 }
 
-/* A rule for another type of principal fits nobody, but is there. */
+/* A rule for another principal type matches no user, but its pattern still counts as having
+ * ACLs. */
 static bool acl_add(struct security_acl_set *set, const struct security_acl *acl)
 {
     uint32_t index = pattern_add(set, acl);
@@ -468,7 +470,7 @@ static bool super_users_add(struct security_acl_set *set,
     return true;
 }
 
-/* On lines of the cache. */
+/* Aligns the patterns to cache lines. */
 static bool patterns_init(struct security_acl_set *set, size_t count)
 {
     uint8_t *room = arena_alloc_array(&set->arena, count + 1, sizeof(*set->patterns));
@@ -522,12 +524,12 @@ void security_acl_set_free(struct security_acl_set *set)
     free(set);
 }
 
-/* --- asking ----------------------------------------------------------------------------------- */
+/* --- evaluation ------------------------------------------------------------------------------- */
 
-/* What has been found so far. */
+/* The result accumulated from the matching patterns. */
 struct verdict {
     const struct security_acl_query *query;
-    uint32_t user; /* NONE: no rule names it */
+    uint32_t user; /* NONE if no rule names the user */
     unsigned allow;
     unsigned deny;
     bool has_pattern;
@@ -558,7 +560,7 @@ static inline void pattern_read(const struct security_acl_set *set, uint32_t ind
         masks_read(set, own, verdict);
 }
 
-/* All prefixes of the name that are there. *hash is left for the whole name. */
+/* Applies every prefix pattern that matches the name. *hash can then continue to the full name. */
 static inline void prefixes_read(const struct security_acl_set *set, struct hash *hash,
                                  struct verdict *verdict)
 {
@@ -601,8 +603,8 @@ bool security_acl_allows(const struct security_acl_set *set, const struct securi
     return (verdict.allow & bit) && !(verdict.deny & bit);
 }
 
-/* Whether the rules of one pattern allow it, and nothing that covers all of the pattern denies it.
- */
+/* Returns whether a pattern allows the operation and no rule covering the whole pattern denies
+ * it. */
 static bool pattern_allows(const struct security_acl_set *set, uint32_t index,
                            const struct security_acl_query *query, uint32_t user)
 {

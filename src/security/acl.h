@@ -1,11 +1,11 @@
-// Kafka's ACLs, as its StandardAuthorizer decides by them, compiled for fast answers.
+// Kafka ACLs with the semantics of StandardAuthorizer, compiled for fast lookups.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/err.h"
 #include "base/slice.h"
 
-/* The values of these four are Kafka's, in requests and metadata records. */
+/* These four enums use Kafka's values from requests and metadata records. */
 enum security_acl_resource {
     SECURITY_ACL_TOPIC = 2,
     SECURITY_ACL_GROUP = 3,
@@ -17,7 +17,7 @@ enum security_acl_resource {
 };
 
 enum security_acl_pattern {
-    SECURITY_ACL_LITERAL = 3, /* the name "*" stands for all */
+    SECURITY_ACL_LITERAL = 3, /* the name "*" matches every resource */
     SECURITY_ACL_PREFIXED = 4,
 };
 
@@ -45,54 +45,55 @@ enum security_acl_permission { SECURITY_ACL_DENY = 2, SECURITY_ACL_ALLOW = 3 };
 
 enum security_acl_limit {
     SECURITY_ACL_COUNT_MAX = 1 << 20,
-    SECURITY_ACL_NAME_SIZE_MAX = 1024, /* of a resource */
-    SECURITY_ACL_ADDRESS_SIZE = 16,    /* IPv6, or IPv4 mapped into it */
+    SECURITY_ACL_NAME_SIZE_MAX = 1024, /* resource name */
+    SECURITY_ACL_ADDRESS_SIZE = 16,    /* IPv6 or IPv4-mapped */
 };
 
-/* One rule, as a client makes it. */
+/* One ACL, as a client creates it. */
 struct security_acl {
     enum security_acl_resource resource;
     enum security_acl_pattern pattern;
     struct slice name;
-    struct slice principal; /* "User:alice", "User:*"; other types than User never fit */
+    struct slice principal; /* "User:alice" or "User:*"; other types never match */
     struct slice host;      /* an address, or "*" */
     enum security_acl_operation operation;
     enum security_acl_permission permission;
 };
 
-/* Whether it can be enforced. ERR_INVALID with words. */
+/* Validates that an ACL can be enforced. Returns ERR_INVALID with a message in diag. */
 NODISCARD enum err security_acl_check(const struct security_acl *acl, struct diag *diag);
-/* Only the part of that check which a set needs, for ACLs that a controller has accepted: a host
- * that is not an address matches no client. A set also needs names of at most UINT16_MAX bytes,
- * and prefixes of at least one byte. */
+/* Validates only the enum fields, for ACLs that a controller has already accepted; a host that is
+ * not an address matches no client. A set also requires names of at most UINT16_MAX bytes and
+ * prefixes of at least one byte. */
 NODISCARD enum err security_acl_check_kinds(const struct security_acl *acl, struct diag *diag);
 
-/* Which operations Kafka asks for with resources of the kind: bit n is operation n, without ALL. */
+/* Returns the operations that Kafka checks on this resource type: bit n is operation n, and ALL is
+ * excluded. */
 uint32_t security_acl_operations(enum security_acl_resource resource);
-/* "topic", "describe-configs"; NULL: there is no such number. */
+/* Return names such as "topic" and "describe-configs", or NULL for an unknown value. */
 const char *security_acl_resource_name(enum security_acl_resource resource);
 const char *security_acl_operation_name(enum security_acl_operation operation);
-/* "User:alice" without its type; null: another type. */
+/* Strips the type from "User:alice". Returns a null slice for any other principal type. */
 struct slice security_acl_user(struct slice principal);
 
-/* An address as text becomes the bytes that a query has. False: it is none. */
+/* Parses an IP address into the form that a query uses. Returns false if it is invalid. */
 NODISCARD bool security_acl_address(struct slice text, uint8_t out[SECURITY_ACL_ADDRESS_SIZE]);
 
 struct security_acl_query;
-/* For a rule whose name or prefix fits: whether it also fits the user, the address (NULL: one that
- * no rule names) and the operation. Of several that do, one that denies decides. */
+/* Given an ACL whose name or prefix matches, returns whether its user, host and operation also
+ * match. A NULL address matches only the host "*". If several ACLs match, DENY wins. */
 bool security_acl_fits(const struct security_acl *acl, const struct security_acl_query *query);
 
 struct security_acl_options {
     const struct security_acl *acls; /* each has passed security_acl_check */
     size_t count;
-    const struct slice *super_users; /* "User:admin": may do everything, whatever is denied */
+    const struct slice *super_users; /* e.g. "User:admin"; exempt even from DENY */
     size_t super_user_count;
     bool allows_without; /* allow.everyone.if.no.acl.found */
     uint64_t seed;       /* random */
 };
 
-/* What is asked. */
+/* An authorization request. */
 struct security_acl_query {
     enum security_acl_resource resource;
     enum security_acl_operation operation;
@@ -101,16 +102,16 @@ struct security_acl_query {
     const uint8_t *address;
 };
 
-/* Rules that never change: any core may ask. */
+/* An immutable set of ACLs that any core may query. */
 struct security_acl_set;
 
-/* Copies all texts. NULL: out of memory, or more than SECURITY_ACL_COUNT_MAX rules. */
+/* Copies all strings. Returns NULL if out of memory or above SECURITY_ACL_COUNT_MAX rules. */
 struct security_acl_set *security_acl_set_new(const struct security_acl_options *options);
 /* NULL is allowed. */
 void security_acl_set_free(struct security_acl_set *set);
 bool security_acl_allows(const struct security_acl_set *set,
                          const struct security_acl_query *query);
-/* Whether there is some resource of the kind, whatever its name, on which the user may do it: what
- * InitProducerId asks of WRITE on topics. Looks at all rules: for answers that are kept. */
+/* Returns whether the user may perform the operation on at least one resource of the type, as
+ * InitProducerId requires for WRITE on topics. Scans all rules, so cache the result. */
 bool security_acl_allows_any(const struct security_acl_set *set,
                              const struct security_acl_query *query);

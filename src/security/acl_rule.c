@@ -1,4 +1,4 @@
-// Checks ACLs as clients write them, and has the words for what they say.
+// Validates ACLs and provides the names of their resource types and operations.
 // SPDX-License-Identifier: Apache-2.0
 #include <arpa/inet.h>
 
@@ -103,7 +103,7 @@ const char *security_acl_operation_name(enum security_acl_operation operation)
     return (size_t)operation < COUNT_OF(operation_names) ? operation_names[operation] : NULL;
 }
 
-/* --- what is asked ---------------------------------------------------------------------------- */
+/* --- operations and principals ---------------------------------------------------------------- */
 
 uint32_t security_acl_operations(enum security_acl_resource resource)
 {

@@ -1,4 +1,4 @@
-// ACLs: the rules of Kafka's StandardAuthorizer one by one, then against a naive model.
+// Tests each rule of Kafka's StandardAuthorizer, then compares the ACL set with a naive model.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -77,7 +77,7 @@ static void test_deny_goes_first(void **state)
     add(&m, SECURITY_ACL_ALLOW, "User:bob", SECURITY_ACL_ALL, "t1");
     add(&m, SECURITY_ACL_DENY, "User:*", SECURITY_ACL_READ, "t*");
     assert_false(MAY(m, "bob", READ, "t1"));
-    /* A denial implies nothing. */
+    /* DENY does not imply other operations. */
     assert_true(MAY(m, "bob", DESCRIBE, "t1"));
     assert_true(MAY(m, "bob", WRITE, "t1"));
     add(&m, SECURITY_ACL_DENY, "User:bob", SECURITY_ACL_ALL, "*");
@@ -130,7 +130,7 @@ static void test_without_acls(void **state)
 {
     struct model m = {.options.allows_without = true};
     assert_true(MAY(m, "bob", READ, "t"));
-    /* The first rule of a topic locks out everybody else, whomever it is for. */
+    /* Once a topic has any rule, users without a matching rule are denied. */
     add(&m, SECURITY_ACL_ALLOW, "Group:dev", SECURITY_ACL_READ, "t");
     assert_false(MAY(m, "bob", READ, "t"));
     assert_true(MAY(m, "bob", READ, "u"));

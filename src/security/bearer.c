@@ -1,4 +1,4 @@
-// Reads key sets and signed tokens, and checks one with the other.
+// Parses key sets and signed tokens, and verifies tokens against the keys.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/bearer.h"
 
@@ -18,22 +18,23 @@
 #define RSA_BITS_MIN 2048
 #define RSA_BITS_MAX 16384
 
-const char security_bearer_lacks_key[] = "no key of the set has its id and algorithm";
+const char security_bearer_lacks_key[] =
+    "no key in the set matches the token's key id and algorithm";
 
 struct security_bearer_key {
     EVP_PKEY *key;
-    struct slice id;   /* null: it has none */
-    struct slice alg;  /* null: any that fits the kind */
-    const char *curve; /* of the algorithm's name: "ES256", "EdDSA"; NULL: RSA */
+    struct slice id;   /* null if the key has no id */
+    struct slice alg;  /* null allows any algorithm of the key type */
+    const char *curve; /* algorithm name, such as "ES256" or "EdDSA"; NULL for RSA */
 };
 
 /* --- JSON ------------------------------------------------------------------------------------- */
 
-/* A member that is looked for in an object. */
+/* A member to extract from a JSON object. */
 struct member {
     const char *name;
-    enum wire_nats_json_kind kind; /* WIRE_NATS_JSON_NULL: it is not there */
-    struct slice text;             /* of a string; or all of the value, as written */
+    enum wire_nats_json_kind kind; /* WIRE_NATS_JSON_NULL if absent */
+    struct slice text;             /* a string's contents, or the raw text of another value */
 };
 
 static enum err member_read(struct wire_nats_json *json, struct member *member, struct arena *arena)
@@ -44,7 +45,7 @@ static enum err member_read(struct wire_nats_json *json, struct member *member, 
         return err;
     size_t start = json->position - 1;
     if (member && member->kind != WIRE_NATS_JSON_NULL)
-        return ERR_INVALID; /* twice: readers would differ about what it says */
+        return ERR_INVALID; /* duplicate key: parsers would disagree on its value */
     err = wire_nats_json_skip(json, &token);
     if (err || !member)
         return err;
@@ -57,7 +58,7 @@ static enum err member_read(struct wire_nats_json *json, struct member *member, 
     return ERR_OK;
 }
 
-/* False: text is not one object. */
+/* Returns false unless text is exactly one JSON object. */
 static bool members_read(struct slice text, struct member *members, size_t count,
                          struct arena *arena)
 {
@@ -143,7 +144,7 @@ static const struct curve {
     const char *name; /* RFC 7518 */
     const char *openssl;
     const char *alg;
-    size_t size; /* of a coordinate */
+    size_t size; /* bytes per coordinate */
 } curves[] = {
     {"P-256", "prime256v1", "ES256", 32},
     {"P-384", "secp384r1", "ES384", 48},
@@ -177,7 +178,7 @@ static EVP_PKEY *edwards_key(struct slice curve, struct slice x)
     return EVP_PKEY_new_raw_public_key(kind, NULL, x.data, x.size);
 }
 
-/* key_ops, if it is there, lists all that the key is for (RFC 7517, section 4.3). */
+/* If present, key_ops lists every permitted use of the key (RFC 7517, section 4.3). */
 static bool may_verify(const struct member *operations)
 {
     struct wire_nats_json json;
@@ -192,7 +193,7 @@ static bool may_verify(const struct member *operations)
     return false;
 }
 
-/* One that cannot be used leaves key NULL. */
+/* Leaves out->key NULL if the key is unusable. */
 static bool key_read(struct slice text, struct arena *arena, struct security_bearer_key *out)
 {
     enum { KTY, KID, ALG, USE, N, E, CRV, X, Y, OPS };
@@ -259,10 +260,10 @@ enum err security_bearer_load(struct security_bearer *bearer, struct slice set, 
         CHECK(wire_nats_json_skip(&json, &token) == ERR_OK);
         struct slice text = slice_make(keys.text.data + start, json.position - start);
         if (token.kind != WIRE_NATS_JSON_OBJECT || !key_read(text, arena, key))
-            return complain(diag, "one of its keys is not an object, or names a member twice");
+            return complain(diag, "one of its keys is not an object or has a duplicate member");
         bearer->key_count += key->key != NULL;
         if (bearer->key_count == SECURITY_BEARER_KEYS_MAX)
-            return complain(diag, "it has more keys than the 255 that are read");
+            return complain(diag, "it has more than 255 keys");
     }
     return bearer->key_count > 0
                ? ERR_OK
@@ -279,7 +280,7 @@ void security_bearer_deinit(struct security_bearer *bearer)
 
 /* --- the client's message --------------------------------------------------------------------- */
 
-/* What stands before the next byte `end`; both are taken off. */
+/* Splits off the bytes before the next `end`, and consumes the delimiter too. */
 static bool take_until(struct slice *rest, uint8_t end, struct slice *out)
 {
     const uint8_t *at = rest->size > 0 ? memchr(rest->data, end, rest->size) : NULL;
@@ -329,7 +330,7 @@ static const EVP_MD *hash_of(struct slice alg)
     return slice_equal_text(bits, "512") ? EVP_sha512() : NULL;
 }
 
-/* Two numbers of one size become what OpenSSL reads. */
+/* Converts a raw ECDSA signature (r and s, of equal size) to DER for OpenSSL. */
 static int der_of(struct slice signature, uint8_t **out)
 {
     size_t half = signature.size / 2;
@@ -386,12 +387,13 @@ static const char *check_signature(const struct security_bearer *bearer, struct 
     struct member members[] = {
         [ALG] = {.name = "alg"}, [KID] = {.name = "kid"}, [CRIT] = {.name = "crit"}};
     if (!members_read(header, members, COUNT_OF(members), arena))
-        return "its header is not JSON";
+        return "the token's header is not JSON";
     struct slice alg = text_of(&members[ALG]), id = text_of(&members[KID]);
     if (members[CRIT].kind != WIRE_NATS_JSON_NULL)
-        return "its header asks for extensions that are not there (crit)";
+        return "the token's header requires unsupported extensions (crit)";
     if (alg.size != 5 || (!hash_of(alg) && !slice_equal_text(alg, "EdDSA")))
-        return "its algorithm is not EdDSA or one of RS, PS and ES with 256, 384 or 512 bits";
+        return "the token's algorithm is not EdDSA or one of RS, PS and ES with 256, 384 or 512 "
+               "bits";
     bool has_key = false;
     for (size_t i = 0; i < bearer->key_count; i++) {
         if (!is_for(&bearer->keys[i], alg, id))
@@ -400,7 +402,7 @@ static const char *check_signature(const struct security_bearer *bearer, struct 
         if (is_signed_by(&bearer->keys[i], alg, text, signature))
             return NULL;
     }
-    return has_key ? "its signature is wrong" : security_bearer_lacks_key;
+    return has_key ? "the token's signature is wrong" : security_bearer_lacks_key;
 }
 
 /* --- claims ----------------------------------------------------------------------------------- */
@@ -413,7 +415,7 @@ static bool is_wanted(const struct security_bearer *bearer, struct slice audienc
     return false;
 }
 
-/* A text, or a list of texts. */
+/* The aud claim is a string or an array of strings. */
 static bool is_for_us(const struct security_bearer *bearer, const struct member *audience,
                       struct arena *arena)
 {
@@ -453,22 +455,22 @@ static const char *check_claims(const struct security_bearer *bearer, struct sli
     };
     double now = (double)now_ms / 1000, skew = (double)bearer->skew_ms / 1000;
     if (!members_read(payload, members, COUNT_OF(members), arena))
-        return "its claims are not JSON";
+        return "the token's claims are not JSON";
     if (!number_of(&members[EXP], &expires) || !number_of(&members[IAT], &issued))
-        return "it lacks the time of its making (iat) or its end (exp)";
+        return "the token has no iat or no exp claim";
     if (now - skew >= expires)
-        return "it has expired";
+        return "the token has expired";
     if (members[NBF].kind != WIRE_NATS_JSON_NULL &&
         (!number_of(&members[NBF], &begins) || now + skew < begins))
-        return "it does not count yet (nbf)";
+        return "the token is not valid yet (nbf)";
     if (bearer->issuer.data && !slice_equal(text_of(&members[ISS]), bearer->issuer))
-        return "another one issued it (iss)";
+        return "the token has the wrong issuer (iss)";
     if (bearer->audience_count == 0 && members[AUD].kind != WIRE_NATS_JSON_NULL)
-        return "it names an audience (aud), but sasl.oauthbearer.expected.audience is not set";
+        return "the token has an audience (aud), but sasl.oauthbearer.expected.audience is not set";
     if (bearer->audience_count > 0 && !is_for_us(bearer, &members[AUD], arena))
-        return "it is meant for others (aud)";
+        return "the token has the wrong audience (aud)";
     if (is_blank(text_of(&members[SUB])))
-        return "it does not say whose it is (sub)";
+        return "the token has no subject (sub)";
     *out = (struct security_bearer_claims){
         .subject = text_of(&members[SUB]),
         .expires_ms = expires < 9e15 ? (int64_t)(expires * 1000) : INT64_MAX,
@@ -488,7 +490,7 @@ const char *security_bearer_check(const struct security_bearer *bearer, struct s
                                   int64_t now_ms, struct arena *arena,
                                   struct security_bearer_claims *out)
 {
-    static const char no_token[] = "it is not a signed token of three parts";
+    static const char no_token[] = "the token is not a signed JWT with three parts";
     struct slice rest = token, header, payload;
     if (token.size > SECURITY_BEARER_TOKEN_SIZE_MAX || !take_until(&rest, '.', &header) ||
         !take_until(&rest, '.', &payload))

@@ -1,4 +1,4 @@
-// OAUTHBEARER (RFC 7628): tokens signed by a key of a set (JWT, RFC 7519; JWKS, RFC 7517).
+// OAUTHBEARER (RFC 7628): validates JWTs (RFC 7519) against a key set (JWKS, RFC 7517).
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -13,24 +13,24 @@ enum security_bearer_limit {
 
 struct security_bearer_key;
 
-/* What a token must be. Texts and arrays lie in the arena of _load's caller. */
+/* The requirements for a token. Strings and arrays are in the arena passed to _load. */
 struct security_bearer {
     struct security_bearer_key *keys;
     size_t key_count;
-    struct slice issuer;           /* null: any */
-    const struct slice *audiences; /* one of them */
-    size_t audience_count;         /* 0: a token must name none (RFC 7519, 4.1.3) */
-    struct slice subject_claim;    /* null: sub */
-    int64_t skew_ms;               /* how far clocks may differ */
+    struct slice issuer;           /* null accepts any issuer */
+    const struct slice *audiences; /* a token must name one of these */
+    size_t audience_count;         /* if 0, a token must have no audience (RFC 7519, 4.1.3) */
+    struct slice subject_claim;    /* null means "sub" */
+    int64_t skew_ms;               /* allowed clock skew */
 };
 
-/* Reads the keys of a set; those for encryption and of kinds that are not known are left out.
- * ERR_INVALID with words: it is no key set, or no key of it can be used. */
+/* Loads a key set, skipping encryption keys and unknown key types. Returns ERR_INVALID with a
+ * message in diag if the set is malformed or has no usable key. */
 NODISCARD enum err security_bearer_load(struct security_bearer *bearer, struct slice set,
                                         struct arena *arena, struct diag *diag);
 void security_bearer_deinit(struct security_bearer *bearer);
 
-/* What security_bearer_check returns, by address, when a newer set may have the token's key. */
+/* security_bearer_check returns this address if a newer key set might have the token's key. */
 extern const char security_bearer_lacks_key[];
 
 struct security_bearer_claims {
@@ -38,12 +38,12 @@ struct security_bearer_claims {
     int64_t expires_ms;   /* wall clock */
 };
 
-/* Takes the token out of the client's message, "n,," 0x01 "auth=Bearer <token>" 0x01 0x01.
- * out_other: the name that it wants to act for; null: none. */
+/* Extracts the token from the client's message, "n,," 0x01 "auth=Bearer <token>" 0x01 0x01.
+ * out_other receives the authorization identity, or a null slice. */
 NODISCARD bool security_bearer_message(struct slice message, struct slice *out_token,
                                        struct slice *out_other);
-/* Checks signature, times, issuer and audience. About 0.1 ms: on a helper thread. NULL: the token
- * counts; else why it does not, for the server's log. */
+/* Validates signature, times, issuer and audience. Takes about 0.1 ms, so run it on a worker
+ * thread. Returns NULL if the token is valid, otherwise the reason for the log. */
 NODISCARD const char *security_bearer_check(const struct security_bearer *bearer,
                                             struct slice token, int64_t now_ms, struct arena *arena,
                                             struct security_bearer_claims *out);

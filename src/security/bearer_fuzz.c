@@ -1,4 +1,4 @@
-// Fuzz target: key sets, tokens, and the messages that bring them. No made-up token counts.
+// Fuzzes key sets, tokens and OAUTHBEARER messages; no generated token may be accepted.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/bearer.h"
 #include "security/bearer_sample.h"

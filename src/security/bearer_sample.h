@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-/* RSA, its id is k1. */
+/* An RSA key with the id k1. */
 #define BEARER_SAMPLE_SET                                                                          \
     "{\"keys\": [{\"kty\": \"RSA\", \"kid\": \"k1\", \"alg\": \"RS256\", \"use\": \"sig\", \""     \
     "n\": \"txtWvaqh1Rhejrr5CUSmk9iHXyqXKDdMY0p2ln9es3SIW6_71Phue-P46PHRQD6qqiceZlq29tBLe-nOC"     \
@@ -10,7 +10,7 @@
     "SZyogsvRDoecWQY6AVQXhP9WpQ86t9hH8P9WyHzSpxFcu4HzVRBdL9E9EszEUHZVKH22G6YNtFSsTnMZZE7BDVpM"     \
     "bhi8C9ZZp_vqINAUyUcgXiadeo_QLocs8znbwe28HFarjBaOZY7EhiAUemm0MwfANoe2EHuWQXkRr2RRSLF4w\","     \
     " \"e\": \"AQAB\"}]}"
-/* For olga, by https://idp.example, for leat; until 2040. */
+/* Subject olga, issuer https://idp.example, audience leat; valid until 2040. */
 #define BEARER_SAMPLE_VALID                                                                        \
     "eyJhbGciOiAiUlMyNTYiLCAia2lkIjogImsxIn0.eyJzdWIiOiAib2xnYSIsICJpc3MiOiAiaHR0cHM6Ly9pZHAu"     \
     "ZXhhbXBsZSIsICJhdWQiOiAibGVhdCIsICJpYXQiOiAxNzk3NjAwMDAwLCAiZXhwIjogMjIwOTAzMjAwMCwgInNj"     \
@@ -19,7 +19,7 @@
     "dEeaHDyUfqhRsGMDtIxrlrfcwgElnxIkBJEGr1qKLkQQ7iUQUh-iCox02K_CMGUuaXI9Rejz__7P3VoYREMTvuRy"     \
     "4ct4vG1z3U8UB7R8xoZb1LzbjfiKy2RjyEx236xht9uTO96FYW6vs4uMtiq3eYYcUiC3frYxWONiBVPlQBjIeLdB"     \
     "-AIbgyQ"
-/* The same, over since 1797600100 (December 2026). */
+/* The same, but expired at 1797600100 (December 2026). */
 #define BEARER_SAMPLE_EXPIRED                                                                      \
     "eyJhbGciOiAiUlMyNTYiLCAia2lkIjogImsxIn0.eyJzdWIiOiAib2xnYSIsICJpc3MiOiAiaHR0cHM6Ly9pZHAu"     \
     "ZXhhbXBsZSIsICJhdWQiOiAibGVhdCIsICJpYXQiOiAxNzk3NjAwMDAwLCAiZXhwIjogMTc5NzYwMDEwMCwgInNj"     \
@@ -28,7 +28,7 @@
     "9mHtiRZ2uVNq2Squ1nLdBOQeQKnWB6T-xIbS86nBUHsH3oZbpDFqDWCFJ7ILMJN0-50_gK9G9X0WY61DZylCnQez"     \
     "c-yFDuAi9SBjbt_w4Z04hfihcu5FOMlqHdTVdLWM0xEjjbGnfydnH7oIAwvZaYqP7Fbfl8nHzit2FXAV8gLFNztt"     \
     "YxItv8w"
-/* The same, valid, for x. */
+/* The same as the valid token, but with audience x. */
 #define BEARER_SAMPLE_OTHERS                                                                       \
     "eyJhbGciOiAiUlMyNTYiLCAia2lkIjogImsxIn0.eyJzdWIiOiAib2xnYSIsICJpc3MiOiAiaHR0cHM6Ly9pZHAu"     \
     "ZXhhbXBsZSIsICJhdWQiOiAieCIsICJpYXQiOiAxNzk3NjAwMDAwLCAiZXhwIjogMjIwOTAzMjAwMCwgInNjb3Bl"     \

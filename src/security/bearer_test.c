@@ -1,4 +1,4 @@
-// Tokens and key sets: one that counts, and all the ways in which others do not.
+// Tests tokens and key sets: one valid token and each reason for rejection.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,7 +10,7 @@
 #include "security/bearer_sample.h"
 
 #define BEGAN_MS INT64_C(1797600000000)
-#define ENDS_MS  INT64_C(1797600100000) /* of the sample that has expired */
+#define ENDS_MS  INT64_C(1797600100000) /* expiry of the expired sample */
 
 struct fixture {
     struct arena arena;
@@ -39,7 +39,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* NULL: the token counts. */
+/* Returns NULL if the token is valid. */
 static const char *why_not(struct fixture *f, const char *token, int64_t now_ms)
 {
     return security_bearer_check(&f->bearer, slice_text(token), now_ms, &f->arena, &f->claims);
@@ -56,14 +56,15 @@ static void test_valid(void **state)
     assert_true(slice_equal_text(f->claims.subject, "https://idp.example"));
     f->bearer.subject_claim = SLICE_LITERAL("email");
     assert_string_equal(why_not(f, BEARER_SAMPLE_VALID, BEGAN_MS),
-                        "it does not say whose it is (sub)");
+                        "the token has no subject (sub)");
 }
 
 static void test_expired(void **state)
 {
     struct fixture *f = *state;
     assert_null(why_not(f, BEARER_SAMPLE_EXPIRED, ENDS_MS + 29999));
-    assert_string_equal(why_not(f, BEARER_SAMPLE_EXPIRED, ENDS_MS + 30000), "it has expired");
+    assert_string_equal(why_not(f, BEARER_SAMPLE_EXPIRED, ENDS_MS + 30000),
+                        "the token has expired");
 }
 
 static void test_meant_for_others(void **state)
@@ -73,14 +74,16 @@ static void test_meant_for_others(void **state)
     f->bearer.audience_count = 0;
     assert_string_equal(
         why_not(f, BEARER_SAMPLE_OTHERS, BEGAN_MS),
-        "it names an audience (aud), but sasl.oauthbearer.expected.audience is not set");
+        "the token has an audience (aud), but sasl.oauthbearer.expected.audience is not set");
     f->bearer.audiences = audiences;
     f->bearer.audience_count = 2;
     f->bearer.issuer = SLICE_LITERAL("https://idp.example");
     assert_null(why_not(f, BEARER_SAMPLE_VALID, BEGAN_MS));
-    assert_string_equal(why_not(f, BEARER_SAMPLE_OTHERS, BEGAN_MS), "it is meant for others (aud)");
+    assert_string_equal(why_not(f, BEARER_SAMPLE_OTHERS, BEGAN_MS),
+                        "the token has the wrong audience (aud)");
     f->bearer.issuer = SLICE_LITERAL("https://idp.example/");
-    assert_string_equal(why_not(f, BEARER_SAMPLE_VALID, BEGAN_MS), "another one issued it (iss)");
+    assert_string_equal(why_not(f, BEARER_SAMPLE_VALID, BEGAN_MS),
+                        "the token has the wrong issuer (iss)");
 }
 
 static void test_forged(void **state)
@@ -89,16 +92,16 @@ static void test_forged(void **state)
     char token[] = BEARER_SAMPLE_VALID;
     char *claims = strchr(token, '.') + 1;
     claims[20] ^= 1;
-    assert_string_equal(why_not(f, token, BEGAN_MS), "its signature is wrong");
+    assert_string_equal(why_not(f, token, BEGAN_MS), "the token's signature is wrong");
     /* {"alg":"none"}, {"alg":"HS256","kid":"k1"}, {"alg":"ES256","kid":"k1"}, {"alg":"RS256",
      * "kid":"k2"} */
     assert_non_null(why_not(f, "eyJhbGciOiJub25lIn0.e30.", BEGAN_MS));
     assert_non_null(why_not(f, "eyJhbGciOiJub25lIn0.e30.AAAA", BEGAN_MS));
     assert_non_null(why_not(f, "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsxIn0.e30.AAAA", BEGAN_MS));
     assert_string_equal(why_not(f, "eyJhbGciOiJFUzI1NiIsImtpZCI6ImsxIn0.e30.AAAA", BEGAN_MS),
-                        "no key of the set has its id and algorithm");
+                        "no key in the set matches the token's key id and algorithm");
     assert_string_equal(why_not(f, "eyJhbGciOiJSUzI1NiIsImtpZCI6ImsyIn0.e30.AAAA", BEGAN_MS),
-                        "no key of the set has its id and algorithm");
+                        "no key in the set matches the token's key id and algorithm");
     assert_non_null(why_not(f, "", BEGAN_MS));
     assert_non_null(why_not(f, "..", BEGAN_MS));
     assert_non_null(why_not(f, "a.b", BEGAN_MS));
@@ -126,7 +129,7 @@ static void test_sets(void **state)
                          ERR_INVALID);
 }
 
-/* The sample of RFC 7515, appendix A.3, under claims that do not count here. */
+/* The example of RFC 7515, appendix A.3: its signature is valid but its claims are not. */
 static void test_curve(void **state)
 {
     static const char set[] = "{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\","
@@ -142,12 +145,11 @@ static void test_curve(void **state)
     security_bearer_deinit(&f->bearer);
     assert_int_equal(security_bearer_load(&f->bearer, SLICE_LITERAL(set), &f->arena, &diag),
                      ERR_OK);
-    assert_string_equal(why_not(f, token, BEGAN_MS),
-                        "it lacks the time of its making (iat) or its end (exp)");
+    assert_string_equal(why_not(f, token, BEGAN_MS), "the token has no iat or no exp claim");
     char forged[sizeof(token)];
     memcpy(forged, token, sizeof(token));
     forged[sizeof(token) - 10] ^= 1;
-    assert_string_equal(why_not(f, forged, BEGAN_MS), "its signature is wrong");
+    assert_string_equal(why_not(f, forged, BEGAN_MS), "the token's signature is wrong");
 }
 
 static void test_messages(void **state)

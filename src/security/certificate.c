@@ -12,7 +12,7 @@
 
 /* --- printing --------------------------------------------------------------------------------- */
 
-/* RFC 2253 has words for these; others are numbers with their value in hexadecimal. */
+/* RFC 2253 names these attributes. Others are printed as an OID with a hexadecimal value. */
 static const char *word_of(int nid)
 {
     switch (nid) {
@@ -96,7 +96,7 @@ static void add_entry(const X509_NAME_ENTRY *entry, const char *(*words)(int nid
 static void add_name(const X509_NAME *name, const char *(*words)(int nid), struct text *out)
 {
     for (int end = X509_NAME_entry_count(name), begin; end > 0; end = begin) {
-        /* the last part first, but several values of one part in their order */
+        /* Print the parts in reverse order, but keep the order of the values within a part. */
         begin = end - 1;
         while (begin > 0 && X509_NAME_ENTRY_set(X509_NAME_get_entry(name, begin - 1)) ==
                                 X509_NAME_ENTRY_set(X509_NAME_get_entry(name, end - 1)))
@@ -113,8 +113,8 @@ void security_certificate_subject(const struct x509_st *certificate, struct text
     add_name(X509_get_subject_name(certificate), word_of, out);
 }
 
-/* The values of one attribute form one part. Of CN and SERIALNUMBER only the last one counts.
- * Domain components are parts of their own. */
+/* All values of one attribute form one part. For CN and SERIALNUMBER only the last value is used.
+ * Each domain component is a separate part. */
 static void add_attribute(const X509_NAME *name, int nid, size_t begin, struct text *out)
 {
     bool is_single = nid == NID_commonName || nid == NID_serialNumber;
@@ -157,7 +157,7 @@ struct slice security_certificate_host(const struct ssl_st *ssl, const char *add
     X509 *own = SSL_get_certificate(ssl);
     const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
     if (!name && (strcmp(address, "127.0.0.1") == 0 || strcmp(address, "::1") == 0))
-        name = "localhost"; /* Java sends no server name that has no dot */
+        name = "localhost"; /* Java omits SNI for names without a dot */
     if (!own || !name || X509_check_ip_asc(own, address, 0) == 1)
         return SLICE_NULL;
     return X509_check_host(own, name, 0, 0, NULL) == 1 ? slice_text(name) : SLICE_NULL;
@@ -303,7 +303,7 @@ static int next_byte(struct slice value, size_t *position)
     return low >= 0 ? high << 4 | low : at[size - 1];
 }
 
-/* Returns the type of an attribute, which becomes its value. */
+/* Returns the attribute's type and reduces *attribute to its value. */
 static struct slice take_type(struct slice *attribute)
 {
     const uint8_t *start = attribute->data;
@@ -339,7 +339,7 @@ static bool has_same(struct slice a, struct slice b, char separator, bool is_ord
             at = is_ordered ? count : at + 1;
         if (at == count)
             return false;
-        others[at] = others[i]; /* each counts once */
+        others[at] = others[i]; /* each part may match only once */
     }
     return true;
 }

@@ -1,4 +1,4 @@
-// Fuzz target of distinguished names: a line against the rest, both ways.
+// Fuzzes distinguished names: compares the first line with the rest, in both directions.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/certificate.h"
 

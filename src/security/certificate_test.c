@@ -1,4 +1,4 @@
-// Tests of names in certificates: whether two are the same.
+// Tests the comparison of distinguished names.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -37,7 +37,7 @@ static void test_spelling_does_not_count(void **state)
     assert_false(security_certificate_is_equal(slice_text("DC=b,DC=a"), slice_text("DC=a,DC=b")));
 }
 
-/* CVE-2026-33248 was a match that let one of these through. */
+/* CVE-2026-33248 was a comparison that wrongly accepted one of these. */
 static void test_everything_else_counts(void **state)
 {
     assert_false(is_same("CN=alice", "CN=Alice"));

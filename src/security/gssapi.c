@@ -1,4 +1,4 @@
-// Speaks with libgssapi_krb5, which is loaded at run time.
+// Calls libgssapi_krb5, which is loaded at run time.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/gssapi.h"
 
@@ -43,7 +43,7 @@ enum {
     GSS_CODE_MAJOR = 1, /* kinds of status */
     GSS_CODE_MINOR = 2,
 };
-/* Of libkrb5, on which the library stands: where the default realm is configured. */
+/* From libkrb5, which the library depends on; used to read the default realm. */
 #define KRB5_FUNCTIONS(F)                                                                          \
     F(krb5_init_context, (void **))                                                                \
     F(krb5_get_default_realm, (void *, char **))                                                   \
@@ -88,7 +88,7 @@ struct security_gssapi {
 
 /* --- opening ---------------------------------------------------------------------------------- */
 
-/* The words of the library, of the mechanism where it has some. */
+/* Sets diag to the library's error message, preferring that of the mechanism. */
 static void say(const struct functions *library, uint32_t major, uint32_t minor, struct diag *diag)
 {
     uint32_t ignored, more = 0;
@@ -98,7 +98,7 @@ static void say(const struct functions *library, uint32_t major, uint32_t minor,
                                       is_minor ? GSS_CODE_MINOR : GSS_CODE_MAJOR, NULL, &more,
                                       &words);
     diag_set(diag, "%.*s", (int)MIN(words.size, (size_t)300),
-             words.data ? (const char *)words.data : "Kerberos refuses it");
+             words.data ? (const char *)words.data : "unknown Kerberos error");
     (void)library->gss_release_buffer(&ignored, &words);
 }
 
@@ -114,12 +114,13 @@ static enum err load(struct functions *out, struct diag *diag)
 #undef LOAD
     if (found)
         return ERR_OK;
-    diag_set(diag, "the library of Kerberos is not installed (Debian: libgssapi-krb5-2): %s",
+    diag_set(diag, "the Kerberos library is not installed (Debian: libgssapi-krb5-2): %s",
              dlerror());
     return ERR_INVALID;
 }
 
-/* As /etc/krb5.conf has it, else that of the server's own name. NULL: out of memory. */
+/* Returns the default realm of /etc/krb5.conf, or else the realm of the server's principal. Returns
+ * NULL if out of memory. */
 static char *realm_new(const struct functions *library, const char *principal)
 {
     const char *at = strchr(principal, '@');
@@ -160,7 +161,8 @@ static enum err acquire(struct security_gssapi *gssapi,
         (void)library->gss_release_name(&ignored, &name);
     if (!GSS_IS_ERROR(major))
         return ERR_OK;
-    diag_set(diag, "no key of %.200s in %.300s: %s", options->principal, options->keytab, why.text);
+    diag_set(diag, "no key for %.200s in %.300s: %s", options->principal, options->keytab,
+             why.text);
     return ERR_INVALID;
 }
 
@@ -204,7 +206,7 @@ static enum err refuse(struct security_gssapi_login *login, uint32_t major, uint
     return ERR_ACCESS;
 }
 
-/* Takes the library's bytes over. */
+/* Copies a buffer of the library into the arena and releases it. */
 static enum err keep(const struct security_gssapi_login *login, struct gss_bytes *take_bytes,
                      struct arena *arena, struct slice *out)
 {
@@ -215,7 +217,7 @@ static enum err keep(const struct security_gssapi_login *login, struct gss_bytes
     return out->data ? ERR_OK : ERR_NO_MEMORY;
 }
 
-/* One byte with the layers that there are, 1 for none of them, and the size of their messages. */
+/* The offer is one byte of supported layers (1 means none) and the maximum message size. */
 static enum err offer_layer(struct security_gssapi_login *login, struct arena *arena,
                             struct slice *out_answer)
 {
@@ -249,7 +251,7 @@ static enum err take_token(struct security_gssapi_login *login, const struct gss
     return is_empty ? offer_layer(login, arena, out_answer) : ERR_OK;
 }
 
-/* "alice@REALM" becomes a user's name. */
+/* Maps a principal such as "alice@REALM" to a user name. */
 static enum err name_client(struct security_gssapi_login *login, struct arena *arena)
 {
     const struct security_gssapi *gssapi = login->gssapi;
@@ -264,7 +266,7 @@ static enum err name_client(struct security_gssapi_login *login, struct arena *a
                                                  slice_make(principal.data, principal.size), &name,
                                                  &login->why);
     if (!err && !security_principal_name_is_valid(text_slice(&name))) {
-        diag_set(&login->why, "nobody can have the name that the rules give %.*s",
+        diag_set(&login->why, "the rules map %.*s to an invalid user name",
                  (int)MIN(principal.size, (size_t)200), (const char *)principal.data);
         err = ERR_ACCESS;
     }
@@ -277,8 +279,8 @@ static enum err name_client(struct security_gssapi_login *login, struct arena *a
     return login->name.data ? ERR_OK : ERR_NO_MEMORY;
 }
 
-/* The chosen layer, three bytes of size, and whom the client wants to act for: as in Kafka, that is
- * always who the ticket names. */
+/* The message holds the chosen layer, a three-byte size and an authorization identity. As in Kafka,
+ * the client always acts as the principal of its ticket. */
 static enum err take_layer(struct security_gssapi_login *login, const struct gss_bytes *message,
                            struct arena *arena)
 {
@@ -291,7 +293,8 @@ static enum err take_layer(struct security_gssapi_login *login, const struct gss
     bool is_fine = chosen.size >= 4 && *(const uint8_t *)chosen.data == 1;
     (void)login->gssapi->library.gss_release_buffer(&minor, &chosen);
     if (!is_fine) {
-        diag_set(&login->why, "the client wants its messages protected by Kerberos: use TLS");
+        diag_set(&login->why,
+                 "the client requests a Kerberos security layer, which is not supported: use TLS");
         return ERR_ACCESS;
     }
     login->stage = SECURITY_GSSAPI_DONE;
@@ -309,7 +312,7 @@ enum err security_gssapi_take(struct security_gssapi_login *login, struct slice 
     case SECURITY_GSSAPI_EMPTY:
         if (message.size == 0)
             return offer_layer(login, arena, out_answer);
-        diag_set(&login->why, "the client goes on with a ticket that has been accepted");
+        diag_set(&login->why, "the client sent another token after its ticket was accepted");
         return ERR_ACCESS;
     case SECURITY_GSSAPI_LAYER:
         return take_layer(login, &bytes, arena);

@@ -1,4 +1,4 @@
-// Reads entries of Java's login configuration.
+// Parses JAAS login configuration entries.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/jaas.h"
 
@@ -6,11 +6,11 @@
 
 #define SHOWN 80
 
-enum token_kind { TOKEN_END, TOKEN_WORD, TOKEN_SIGN, TOKEN_OPEN /* a quote that never ends */ };
+enum token_kind { TOKEN_END, TOKEN_WORD, TOKEN_SIGN, TOKEN_OPEN /* unterminated quote */ };
 
 struct token {
     enum token_kind kind;
-    struct slice text; /* of a word, without quotes */
+    struct slice text; /* the word, without quotes */
     char sign;
 };
 
@@ -26,7 +26,7 @@ static bool is_word(uint8_t byte)
            (byte >= '0' && byte <= '9') || byte >= 0x80 || (byte && strchr("_-$.", byte) != NULL);
 }
 
-/* Blanks and comments, of both kinds. */
+/* Skips white space and both kinds of comments. */
 static void skip(struct reader *reader)
 {
     struct slice text = reader->text;
@@ -51,7 +51,7 @@ static void skip(struct reader *reader)
     }
 }
 
-/* The byte behind a backslash: \n and its like, \101 and its like, or itself. */
+/* Decodes the byte after a backslash: a named escape (\n), an octal escape (\101) or a literal. */
 static uint8_t read_escape(struct reader *reader)
 {
     static const char names[] = "abfnrtv", bytes[] = "\a\b\f\n\r\t\v";
@@ -132,7 +132,7 @@ static bool is_flag(struct slice text)
     return false;
 }
 
-/* key = value, until the semicolon. */
+/* Reads key = value pairs up to the semicolon. */
 static enum err read_options(struct reader *reader, struct security_jaas_option *options,
                              size_t *out_count, struct diag *diag)
 {
@@ -154,7 +154,7 @@ static enum err read_options(struct reader *reader, struct security_jaas_option 
         if (err)
             return err;
         if (sign.kind != TOKEN_SIGN || sign.sign != '=' || value.kind != TOKEN_WORD)
-            return complain(diag, "there is no =\"value\" behind the option ", key.text);
+            return complain(diag, "=\"value\" is missing after the option ", key.text);
         if (count == SECURITY_JAAS_OPTIONS_MAX)
             return complain(diag, "it has more than 10000 options", SLICE_NULL);
         options[count++] = (struct security_jaas_option){key.text, value.text};
@@ -180,13 +180,13 @@ enum err security_jaas_parse(struct slice text, struct arena *arena, struct secu
     if (!err)
         err = read_token(&reader, &flag);
     if (!err && (flag.kind != TOKEN_WORD || !is_flag(flag.text)))
-        return complain(diag, "the word 'required' is missing behind the login module", SLICE_NULL);
+        return complain(diag, "the word 'required' is missing after the login module", SLICE_NULL);
     *out = (struct security_jaas){.class_name = name.text, .options = options};
     if (!err)
         err = read_options(&reader, options, &out->option_count, diag);
     if (!err)
         err = read_token(&reader, &end);
     if (!err && end.kind != TOKEN_END)
-        return complain(diag, "only one login module may stand in it", SLICE_NULL);
+        return complain(diag, "it may contain only one login module", SLICE_NULL);
     return err;
 }

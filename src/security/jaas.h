@@ -1,4 +1,4 @@
-// The text of sasl.jaas.config: which Java class logs clients in, and its options.
+// The value of sasl.jaas.config: a Java login module and its options.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -15,11 +15,12 @@ struct security_jaas_option {
 struct security_jaas {
     struct slice class_name;
     const struct security_jaas_option
-        *options; /* as written; of two with one key the last counts */
+        *options; /* in source order; for a duplicate key the last one applies */
     size_t option_count;
 };
 
-/* One entry, `Class required key="value" ... ;`, read as Java's StreamTokenizer reads it. Texts lie
- * in the arena. ERR_INVALID with words that hold no value; ERR_NO_MEMORY. */
+/* Parses one entry, `Class required key="value" ... ;`, as Java's StreamTokenizer does. Strings are
+ * allocated in the arena. Returns ERR_NO_MEMORY, or ERR_INVALID with a message that never includes
+ * an option's value. */
 NODISCARD enum err security_jaas_parse(struct slice text, struct arena *arena,
                                        struct security_jaas *out, struct diag *diag);

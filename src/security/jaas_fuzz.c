@@ -1,4 +1,4 @@
-// Fuzz target: the login configuration. Its words fit into what was written.
+// Fuzzes the JAAS parser; the parsed strings must not be larger than the input.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/jaas.h"
 

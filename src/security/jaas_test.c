@@ -1,4 +1,4 @@
-// The login configuration: what users write, and what is no entry.
+// Tests the JAAS parser with typical and invalid entries.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>

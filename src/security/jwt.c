@@ -96,7 +96,7 @@ bool security_jwt_has(const struct security_claim *array, struct slice text)
 
 /* --- tokens ----------------------------------------------------------------------------------- */
 
-/* The next part of a token, decoded; data NULL: it is not base64, or out of memory. */
+/* Decodes the next part of a JWT. Returns a null slice for invalid base64 or if out of memory. */
 static struct slice next_part(struct slice *rest, struct arena *arena)
 {
     const uint8_t *dot = rest->size > 0 ? memchr(rest->data, '.', rest->size) : NULL;
@@ -118,16 +118,16 @@ static const char *check_header(struct slice header, struct arena *arena)
     struct slice algorithm = security_jwt_text(claims, "alg");
     return slice_equal_text(algorithm, "ed25519-nkey") || slice_equal_text(algorithm, "ed25519")
                ? NULL
-               : "the token has another algorithm";
+               : "the token has an unsupported algorithm";
 }
 
-/* Tokens of version 1 have their type outside of "nats", and sign their claims alone. */
+/* Version 1 tokens have their type outside "nats", and their signature covers only the claims. */
 static bool is_old(const struct security_claim *claims)
 {
     return security_jwt_text(claims, "type").size > 0;
 }
 
-/* What version 1 has beside "nats" goes into it. Limits that it does not name are none. */
+/* Moves the top-level fields of version 1 into "nats". Absent limits become unlimited. */
 static const char *modernize(const struct security_claim *claims, struct arena *arena,
                              const struct security_claim **out)
 {
@@ -178,10 +178,10 @@ static const char *read_claims(const struct security_claim *claims, enum securit
     if (why)
         return why;
     if (!slice_equal_text(security_jwt_text(out->nats, "type"), types[type]))
-        return "the token has another type";
+        return "the token has the wrong type";
     if (!is_old(claims) && type != SECURITY_JWT_RESPONSE &&
         security_jwt_number(out->nats, "version") != 2)
-        return "the token has another version";
+        return "the token has an unsupported version";
     if (!security_nkey_decode(out->subject, kinds[type], out->key))
         return "the token's subject is not a valid key";
     return NULL;
@@ -250,9 +250,9 @@ bool security_jwt_sign(struct slice claims, const uint8_t secret[SECURITY_NKEY_B
     return !out->failed;
 }
 
-/* --- where and when --------------------------------------------------------------------------- */
+/* --- address and time restrictions ------------------------------------------------------------ */
 
-/* Writes 4 or 16 bytes; 0: it is not an address. */
+/* Parses an IP address and returns its size, 4 or 16, or 0 if it is invalid. */
 static size_t read_address(const char *text, uint8_t out[16])
 {
     static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
@@ -315,7 +315,7 @@ bool security_jwt_allows_source(const struct security_claim *claims, const char 
     return item != NULL;
 }
 
-/* Seconds since midnight; -1: it is not a time of day. */
+/* Returns seconds since midnight, or -1 if text is not a time of day. */
 static int64_t time_of_day(struct slice text)
 {
     uint64_t hour, minute, second;

@@ -1,4 +1,4 @@
-// Fuzz target of tokens: claims of any shape, as each kind of token, with their permissions.
+// Fuzzes JWTs: decodes arbitrary claims as each token type, including their permissions.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/jwt.h"
 
@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Signed by nobody: the signature is not what is tested. */
+/* The signature is a dummy, because it is not under test. */
 static void add_token(struct text *out, struct slice claims)
 {
     static const char signature[] =

@@ -7,7 +7,7 @@
 #include "security/jwt.h"
 
 #define TEMPLATES_MAX    16 /* in one subject */
-#define RESPONSES_MAX    1  /* as nats-server */
+#define RESPONSES_MAX    1  /* default, as in nats-server */
 #define RESPONSE_TTL_MS  120000
 #define NS_PER_MS        1000000
 #define SUBJECT_SIZE_MAX 4096
@@ -18,7 +18,7 @@ struct expansion {
     struct security_rule *rules;
     size_t capacity;
     size_t count;
-    bool is_deny; /* a subject that cannot be made refuses the login */
+    bool is_deny; /* a subject that cannot be expanded fails the login */
     bool allows_queue;
 };
 
@@ -74,7 +74,7 @@ static bool is_named(struct slice text, const char *name)
     return text.size == strlen(name) && has_prefix(text, name);
 }
 
-/* The number-th value that the template stands for; null: there are fewer. */
+/* Returns the template's value with this index, or a null slice if it has fewer values. */
 static struct slice value_of(const struct security_jwt_names *names, struct slice template,
                              size_t number)
 {
@@ -108,7 +108,7 @@ static struct slice value_of(const struct security_jwt_names *names, struct slic
     return SLICE_NULL;
 }
 
-/* text with value in each place of the template; data NULL: out of memory, or too long. */
+/* Replaces each template in text with value. Returns a null slice if too long or out of memory. */
 static struct slice replace(struct expansion *to, struct slice text, struct slice template,
                             struct slice value)
 {
@@ -152,7 +152,7 @@ static const char *expand(struct expansion *to, struct slice text, unsigned dept
             break;
         if (!is_usable(value)) {
             if (to->is_deny)
-                return "a template has a value that no subject can contain";
+                return "a template value is not valid in a subject";
             continue;
         }
         struct slice made = replace(to, text, whole, value);

@@ -1,4 +1,4 @@
-// Tokens: who signed them, what they allow, from where and when.
+// Tests JWT signatures, permissions, and address and time restrictions.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/jwt.h"
 
@@ -17,7 +17,7 @@
 
 #define SERVER "NCF3ATQ4DOB53XZRD5N43X34KDW6HQEAF5D6Y6LOFIJRZ5ASTDM7G2HC"
 
-/* Made with NATS's own library: what a callout's service answers, and what a server asks it. */
+/* Generated with the NATS JWT library: a callout response and a callout request. */
 static const char RESPONSE[] =
     "eyJ0eXAiOiJKV1QiLCJhbGciOiJlZDI1NTE5LW5rZXkifQ.eyJhdWQiOiJOQ0YzQVRRNERPQjUzWFp"
     "SRDVONDNYMzRLRFc2SFFFQUY1RDZZNkxPRklKUlo1QVNURE03RzJIQyIsImp0aSI6IkNCVUo3MkJHT"
@@ -47,7 +47,7 @@ static void add_part(struct text *out, const char *json)
     text_add_text(out, ".");
 }
 
-/* A user's token with these members of "nats"; its signature is wrong. */
+/* Decodes a user JWT with these members in "nats" and an invalid signature. */
 static const char *read_user(struct arena *arena, const char *header, const char *members,
                              struct security_jwt *out)
 {
@@ -91,7 +91,7 @@ static void test_tokens(void **state)
     arena_deinit(&arena);
 }
 
-/* Version 1 signs the claims alone, and has some of them outside of "nats". */
+/* Version 1 signs only the claims and keeps some of them outside "nats". */
 static void test_old_tokens(void **state)
 {
     static const char header[] = "{\"typ\":\"jwt\",\"alg\":\"ed25519\"}";

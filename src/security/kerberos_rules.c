@@ -7,15 +7,15 @@
 #include "base/regex.h"
 #include "security/letter_case.h"
 
-#define PARTS_MAX 3 /* realm, first part, second part */
+#define PARTS_MAX 3 /* realm, first component, second component */
 #define SHOWN     ((size_t)200)
 
 struct rule {
     bool is_default;
-    size_t part_count; /* of the names that it is for, without the realm */
+    size_t part_count; /* components that a principal must have, excluding the realm */
     struct slice format;
-    struct slice match; /* null: any */
-    struct slice from;  /* null: nothing is replaced */
+    struct slice match; /* null matches any name */
+    struct slice from;  /* null if there is no substitution */
     struct slice to;
     bool repeats;
     char to_case; /* 'L', 'U' or 0 */
@@ -32,7 +32,7 @@ static bool takes(struct slice *rest, const char *word)
     return true;
 }
 
-/* Up to the byte, which is taken, too; false: it does not come. */
+/* Splits off the text before `byte` and consumes both. Returns false if `byte` is absent. */
 static bool take_until(struct slice *rest, char byte, struct slice *out)
 {
     const uint8_t *end = rest->size > 0 ? memchr(rest->data, byte, rest->size) : NULL;
@@ -63,7 +63,7 @@ static bool take_rule(struct slice rest, struct rule *out)
     return rest.size == 0;
 }
 
-/* Cuts the next rule off the list, without blanks around it; false: no more. */
+/* Consumes the next rule of the list and trims it. Returns false at the end. */
 static bool next_rule(struct slice *list, struct slice *out)
 {
     while (list->size > 0) {
@@ -83,7 +83,7 @@ static bool next_rule(struct slice *list, struct slice *out)
 
 /* --- patterns --------------------------------------------------------------------------------- */
 
-/* Whether the pattern asks what stands before it: such a one fits once only, at the beginning. */
+/* Returns whether the pattern depends on preceding text. If so, it can match only at the start. */
 static bool looks_back(struct slice pattern)
 {
     bool is_in_class = false;
@@ -105,7 +105,7 @@ static bool looks_back(struct slice pattern)
     return false;
 }
 
-/* is_search: somewhere in the text; the first and last group are what stands around it. */
+/* With is_search, matches anywhere; the first and last group capture the surrounding text. */
 static enum err compile(struct slice pattern, bool is_search, struct regex **out, struct diag *diag)
 {
     struct diag why = {""};
@@ -118,7 +118,7 @@ static enum err compile(struct slice pattern, bool is_search, struct regex **out
         text.failed ? ERR_NO_MEMORY : regex_new_with_groups(text_slice(&text), out, &why);
     text_deinit(&text);
     if (err == ERR_INVALID)
-        diag_set(diag, "the pattern '%.*s': %s", (int)MIN(pattern.size, SHOWN),
+        diag_set(diag, "invalid pattern '%.*s': %s", (int)MIN(pattern.size, SHOWN),
                  (const char *)pattern.data, why.text);
     return err;
 }
@@ -130,7 +130,7 @@ static enum err check_rule(const struct rule *rule, struct diag *diag)
     bool is_once = rule->from.size > 0 && rule->from.data[0] == '^' &&
                    !memchr(rule->from.data, '|', rule->from.size);
     if (rule->repeats && !is_once && looks_back(rule->from)) {
-        diag_set(diag, "with g behind it, a pattern can look back with a ^ at its beginning only");
+        diag_set(diag, "with the g flag, a pattern may look back only with a leading ^");
         return ERR_INVALID;
     }
     while (take_until(&format, '$', &text))
@@ -167,7 +167,7 @@ enum err security_kerberos_rules_check(struct slice rules, struct diag *diag)
 
 /* --- applying --------------------------------------------------------------------------------- */
 
-/* $1 is what the first group of the pattern took, \$ a dollar. */
+/* $1 is the first captured group, and \$ is a literal dollar sign. */
 static void add_replacement(const struct rule *rule, const struct slice groups[REGEX_GROUPS_MAX],
                             int group_count, struct text *out)
 {
@@ -223,7 +223,7 @@ static enum err make_base(const struct rule *rule, const struct slice parts[PART
     return out->failed ? ERR_NO_MEMORY : ERR_OK;
 }
 
-/* ERR_NOT_FOUND: the rule is not for this name. */
+/* Returns ERR_NOT_FOUND if the rule does not match the name. */
 static enum err apply_rule(const struct rule *rule, const struct slice parts[PARTS_MAX],
                            struct slice realm, struct text *out)
 {
@@ -252,7 +252,7 @@ static enum err apply_rule(const struct rule *rule, const struct slice parts[PAR
     return err;
 }
 
-/* "first@REALM", "first/second@REALM"; nothing that the library had to escape. */
+/* Splits "first@REALM" or "first/second@REALM". Rejects names that contain escapes. */
 static bool split(struct slice principal, struct slice parts[PARTS_MAX])
 {
     struct slice name, rest = principal;
@@ -284,7 +284,7 @@ enum err security_kerberos_rules_apply(struct slice rules, struct slice realm,
     struct text name;
     enum err err = ERR_NOT_FOUND;
     if (principal.size == 0 || !split(principal, parts))
-        return refuse(principal, "is not like name@REALM or name/host@REALM", diag);
+        return refuse(principal, "is not of the form name@REALM or name/host@REALM", diag);
     if (rules.size == 0)
         rules = SLICE_LITERAL("DEFAULT");
     text_init(&name);
@@ -295,10 +295,10 @@ enum err security_kerberos_rules_apply(struct slice rules, struct slice realm,
     if (!err && rule.to_case)
         security_letter_case_change(&name, 0, rule.to_case == 'U');
     if (err == ERR_NOT_FOUND)
-        (void)refuse(principal, "fits no rule of sasl.kerberos.principal.to.local.rules", diag);
+        (void)refuse(principal, "matches no rule of sasl.kerberos.principal.to.local.rules", diag);
     else if (!err && name.size > 0 &&
              (memchr(name.data, '/', name.size) || memchr(name.data, '@', name.size)))
-        err = refuse(principal, "is given a name with / or @ by a rule", diag);
+        err = refuse(principal, "is mapped to a name that contains / or @", diag);
     if (!err)
         text_add(out, text_slice(&name));
     if (!err && (name.failed || out->failed))

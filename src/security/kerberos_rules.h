@@ -1,16 +1,17 @@
-// Kafka's rules that make a user's name of a Kerberos principal's.
+// Kafka's rules for mapping a Kerberos principal to a user name.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/text.h"
 
-/* sasl.kerberos.principal.to.local.rules: a list of DEFAULT and RULE:[n:format](match)s/from/to/g/L
- * with commas between; empty: DEFAULT, which takes the first part of names of the own realm. */
+/* sasl.kerberos.principal.to.local.rules is a comma-separated list of DEFAULT and
+ * RULE:[n:format](match)s/from/to/g/L. An empty list means DEFAULT, which takes the first component
+ * of principals in the default realm. */
 
-/* ERR_INVALID with words, ERR_NO_MEMORY. */
+/* Returns ERR_INVALID with a message in diag, or ERR_NO_MEMORY. */
 NODISCARD enum err security_kerberos_rules_check(struct slice rules, struct diag *diag);
-/* What the first rule that fits makes of principal ("alice@REALM", "svc/host@REALM"), appended to
- * out. ERR_NOT_FOUND with words: the principal is no user here. Any thread. */
+/* Maps principal ("alice@REALM", "svc/host@REALM") with the first matching rule and appends the
+ * result to out. Returns ERR_NOT_FOUND with a message if it maps to no user. Thread-safe. */
 NODISCARD enum err security_kerberos_rules_apply(struct slice rules, struct slice realm,
                                                  struct slice principal, struct text *out,
                                                  struct diag *diag);

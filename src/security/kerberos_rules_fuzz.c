@@ -1,4 +1,4 @@
-// Fuzz target of the rules for Kerberos names: any first line as rules, the rest as a principal.
+// Fuzzes the Kerberos name rules: the first line is the rules and the rest is a principal.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/kerberos_rules.h"
 

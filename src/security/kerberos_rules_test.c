@@ -8,7 +8,7 @@
 
 #include "security/kerberos_rules.h"
 
-/* NULL: the principal is no user. */
+/* expected is NULL if the principal maps to no user. */
 static void assert_name(const char *rules, const char *principal, const char *expected)
 {
     struct text name;
@@ -50,11 +50,11 @@ static void test_rules(void **state)
     assert_name(rules, "joe/x@REALM.COM", "joe");
     assert_name(rules, "joe/x@FOO.COM", NULL);
     assert_name("RULE:[1:$1]/U", "joe@FOO.COM", "JOE");
-    assert_name("RULE:[1:$1@$0]", "joe@FOO.COM", NULL); /* the name would have an @ */
+    assert_name("RULE:[1:$1@$0]", "joe@FOO.COM", NULL); /* the name would contain an @ */
     assert_name("RULE:[1:$1]s/(.)-(.)/$2\\$$1/", "a-b-c@X", "b$a-c");
 }
 
-/* As Java's replaceAll does it. */
+/* The g flag behaves like Java's replaceAll. */
 static void test_repeated(void **state)
 {
     assert_name("RULE:[1:$1]s/a/xy/g", "banana@X", "bxynxynxy");

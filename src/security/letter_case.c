@@ -8,8 +8,8 @@
 struct mapping {
     bool to_upper;
     int32_t first, last, step;
-    int32_t delta;   /* gives the first code point of the result */
-    int32_t more[2]; /* its other code points; 0: none */
+    int32_t delta;   /* added to get the first code point of the result */
+    int32_t more[2]; /* further code points of the result; 0 if unused */
 };
 
 static const struct mapping mappings[] = {
@@ -20,7 +20,7 @@ static const struct mapping mappings[] = {
 #include "security/letter_case.def" // IWYU pragma: keep
 };
 
-/* NULL: the code point stays as it is. */
+/* Returns NULL if the code point has no mapping. */
 static const struct mapping *find(int32_t point, bool to_upper)
 {
     for (size_t i = 0; i < COUNT_OF(mappings); i++) {

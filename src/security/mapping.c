@@ -12,7 +12,7 @@
 #define RULE      "RULE:"
 
 struct rule {
-    struct regex *pattern; /* NULL: DEFAULT */
+    struct regex *pattern; /* NULL for DEFAULT */
     char *replacement;
     char to_case; /* 'L', 'U' or 0 */
 };
@@ -36,7 +36,7 @@ static struct slice skip_blanks(struct slice rest)
     return rest;
 }
 
-/* Up to a slash without a backslash before it, which is taken, too; false: there is none. */
+/* Splits off the text before an unescaped slash and consumes both. Returns false without one. */
 static bool take_part(struct slice *rest, struct slice *out)
 {
     for (size_t i = 0; i < rest->size; i++) {
@@ -67,7 +67,8 @@ static enum err take_rule(struct slice *rest, struct rule *out, struct diag *dia
     if (takes_word(rest, "DEFAULT"))
         return ERR_OK;
     if (!takes_word(rest, RULE) || !take_part(rest, &pattern) || !take_part(rest, &replacement)) {
-        diag_set(diag, "a rule is DEFAULT or RULE:pattern/replacement/, with L or U behind it");
+        diag_set(diag,
+                 "a rule is DEFAULT or RULE:pattern/replacement/, optionally followed by L or U");
         return ERR_INVALID;
     }
     if (rest->size > 0 && (rest->data[0] == 'L' || rest->data[0] == 'U')) {
@@ -76,7 +77,7 @@ static enum err take_rule(struct slice *rest, struct rule *out, struct diag *dia
     }
     enum err err = regex_new_with_groups(pattern, &out->pattern, &why);
     if (err == ERR_INVALID)
-        diag_set(diag, "the pattern '%.*s': %s", (int)MIN(pattern.size, (size_t)200),
+        diag_set(diag, "invalid pattern '%.*s': %s", (int)MIN(pattern.size, (size_t)200),
                  (const char *)pattern.data, why.text);
     if (!err)
         out->replacement = strndup((const char *)replacement.data, replacement.size);
@@ -96,7 +97,7 @@ static enum err take_all(struct slice rest, struct security_mapping *mapping, st
             return err;
         rest = skip_blanks(rest);
         if (rest.size > 0 && !takes_word(&rest, ",")) {
-            diag_set(diag, "a comma stands between rules, not '%.*s'",
+            diag_set(diag, "expected a comma between rules, not '%.*s'",
                      (int)MIN(rest.size, (size_t)40), (const char *)rest.data);
             return ERR_INVALID;
         }
@@ -129,7 +130,7 @@ void security_mapping_free(struct security_mapping *mapping)
 
 /* --- applying --------------------------------------------------------------------------------- */
 
-/* $1 is what the first group took, \$ a dollar; a group that the pattern has not is text. */
+/* $1 is the first captured group and \$ a dollar sign. A nonexistent group is copied literally. */
 static void replace(const struct rule *rule, const struct slice groups[REGEX_GROUPS_MAX],
                     struct text *out)
 {

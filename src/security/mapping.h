@@ -1,4 +1,4 @@
-// Kafka's rules that make a user's name of a certificate's (ssl.principal.mapping.rules).
+// Kafka's rules for mapping a certificate subject to a user name (ssl.principal.mapping.rules).
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,12 +6,12 @@
 
 struct security_mapping;
 
-/* A list of DEFAULT and RULE:pattern/replacement/[LU] with commas between; empty: DEFAULT.
- * ERR_INVALID with words, ERR_NO_MEMORY. */
+/* Parses a comma-separated list of DEFAULT and RULE:pattern/replacement/[LU]; an empty list means
+ * DEFAULT. Returns ERR_INVALID with a message in diag, or ERR_NO_MEMORY. */
 NODISCARD enum err security_mapping_new(struct slice rules, struct security_mapping **out,
                                         struct diag *diag);
 void security_mapping_free(struct security_mapping *mapping); /* NULL is allowed */
-/* What the first rule whose pattern is all of name makes of it: appended to out. ERR_NOT_FOUND:
- * none is. One thread at a time. */
+/* Applies the first rule whose pattern matches the whole name and appends the result to out.
+ * Returns ERR_NOT_FOUND if no rule matches. Not thread-safe. */
 NODISCARD enum err security_mapping_apply(struct security_mapping *mapping, struct slice name,
                                           struct text *out);

@@ -1,4 +1,4 @@
-// Fuzz target of ssl.principal.mapping.rules: any first line as rules, the rest as a name.
+// Fuzzes ssl.principal.mapping.rules: the first line is the rules and the rest is a name.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/mapping.h"
 

@@ -1,4 +1,4 @@
-// Tests of ssl.principal.mapping.rules; the expected names are those of Kafka's SslPrincipalMapper.
+// Tests ssl.principal.mapping.rules against the results of Kafka's SslPrincipalMapper.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -44,7 +44,7 @@ static void test_rules(void **state)
     assert_mapped("RULE:^CN=(.*?),O.*$/$1/", "CN=a,O=b,O=c", "a");
     assert_mapped("RULE:CN=([^,]+)/x\\/$1\\$2/", "CN=a", "x/a$2");
     assert_mapped("RULE:CN=(a)|(b)/$2-$1-$3/", "CN=a", "-a-$3");
-    assert_mapped("RULE:CN=a/b/", "CN=a,O=b", NULL); /* all of it has to match */
+    assert_mapped("RULE:CN=a/b/", "CN=a,O=b", NULL); /* the whole name must match */
 }
 
 static void test_what_is_no_rule(void **state)

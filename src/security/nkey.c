@@ -1,4 +1,4 @@
-// Reads and writes NATS's keys, makes and verifies signatures through OpenSSL.
+// Encodes and decodes NKeys, and creates and verifies signatures with OpenSSL.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/nkey.h"
 
@@ -7,7 +7,7 @@
 
 #include "base/base64.h"
 
-/* Prefix, key, checksum. */
+/* Prefix byte, key and checksum. */
 #define RAW_SIZE 35
 
 static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
@@ -29,7 +29,7 @@ static uint16_t crc16(const uint8_t *bytes, size_t size)
 void security_nkey_encode(enum security_nkey_kind kind, const uint8_t bytes[SECURITY_NKEY_BYTES],
                           char out[SECURITY_NKEY_TEXT_SIZE])
 {
-    uint8_t raw[RAW_SIZE + 1] = {(uint8_t)kind}; /* the last byte is read, not written */
+    uint8_t raw[RAW_SIZE + 1] = {(uint8_t)kind}; /* one padding byte for the loop below */
     memcpy(raw + 1, bytes, SECURITY_NKEY_BYTES);
     uint16_t crc = crc16(raw, RAW_SIZE - 2);
     raw[RAW_SIZE - 2] = (uint8_t)crc;
@@ -100,7 +100,7 @@ bool security_nkey_verify(const uint8_t key[SECURITY_NKEY_BYTES], struct slice m
     return is_right;
 }
 
-/* By libsodium, since the first key of OpenSSL costs a server that needs no other 2 MiB. */
+/* Uses libsodium, because the first OpenSSL key costs 2 MiB in a server that needs no other. */
 bool security_nkey_public(const uint8_t secret[SECURITY_NKEY_BYTES],
                           uint8_t out[SECURITY_NKEY_BYTES])
 {

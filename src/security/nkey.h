@@ -1,4 +1,4 @@
-// NATS's keys: Ed25519 keys as text ("U..."), and the signatures made with them.
+// NKeys: Ed25519 keys in NATS's text encoding ("U..."), and their signatures.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,7 +11,7 @@ enum security_nkey_limit {
     SECURITY_NKEY_SIGNATURE_TEXT_MAX = 88, /* padded base64 */
 };
 
-/* The values are the byte that the text begins with; the letter is the text's first. */
+/* Each value is a key's prefix byte, which encodes to the first letter shown. */
 enum security_nkey_kind {
     SECURITY_NKEY_ACCOUNT = 0x00,  /* A */
     SECURITY_NKEY_CLUSTER = 0x10,  /* C */
@@ -21,21 +21,21 @@ enum security_nkey_kind {
     SECURITY_NKEY_CURVE = 0xb8,    /* X */
 };
 
-/* False: text is no public key of that kind. */
+/* Returns false if text is not a public key of that kind. */
 NODISCARD bool security_nkey_decode(struct slice text, enum security_nkey_kind kind,
                                     uint8_t out[SECURITY_NKEY_BYTES]);
-/* No NUL behind it. */
+/* The output is not NUL-terminated. */
 void security_nkey_encode(enum security_nkey_kind kind, const uint8_t bytes[SECURITY_NKEY_BYTES],
                           char out[SECURITY_NKEY_TEXT_SIZE]);
-/* Base64 of URLs, or the padded standard one, as nats-server accepts both. */
+/* Accepts URL-safe or padded standard base64, as nats-server does. */
 NODISCARD bool security_nkey_signature_decode(struct slice text,
                                               uint8_t out[SECURITY_NKEY_SIGNATURE_BYTES]);
-/* Whether the signature of message was made with key. About 0.1 ms: on a helper thread. */
+/* Verifies the signature of message. Takes about 0.1 ms, so run it on a worker thread. */
 bool security_nkey_verify(const uint8_t key[SECURITY_NKEY_BYTES], struct slice message,
                           const uint8_t signature[SECURITY_NKEY_SIGNATURE_BYTES]);
-/* The public key of a secret one; any 32 random bytes are a secret key. False: out of memory. */
+/* Derives the public key; any 32 random bytes are a secret key. Returns false if out of memory. */
 NODISCARD bool security_nkey_public(const uint8_t secret[SECURITY_NKEY_BYTES],
                                     uint8_t out[SECURITY_NKEY_BYTES]);
-/* Signs with a secret key, as _verify checks. About 0.1 ms. False: out of memory. */
+/* Signs message with a secret key, in about 0.1 ms. Returns false if out of memory. */
 NODISCARD bool security_nkey_sign(const uint8_t secret[SECURITY_NKEY_BYTES], struct slice message,
                                   uint8_t out[SECURITY_NKEY_SIGNATURE_BYTES]);

@@ -1,4 +1,4 @@
-// Fuzz target of keys: what is read as one is written the same.
+// Fuzzes NKeys: any key that decodes must encode to the same text.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/nkey.h"
 

@@ -1,4 +1,4 @@
-// Makes questions and reads answers of OCSP (RFC 6960).
+// Creates OCSP requests and parses OCSP responses (RFC 6960).
 // SPDX-License-Identifier: Apache-2.0
 #include "security/ocsp.h"
 
@@ -8,9 +8,9 @@
 
 #include "base/base64.h"
 
-/* --- questions -------------------------------------------------------------------------------- */
+/* --- requests --------------------------------------------------------------------------------- */
 
-/* The bytes of Base64 that mean something in an address are escaped. */
+/* Percent-encodes the base64 characters that are special in a URL. */
 static void add_base64(struct slice bytes, struct text *out)
 {
     uint8_t *text = OPENSSL_malloc(base64_size(bytes.size));
@@ -48,7 +48,7 @@ enum err security_ocsp_url(const struct security_ocsp *of, struct slice responde
     if (responder.size == 0 && sk_OPENSSL_STRING_num(named) > 0)
         responder = slice_text(sk_OPENSSL_STRING_value(named, 0));
     if (responder.size == 0) {
-        diag_set(diag, "the certificate names no server that knows its status: name one in url");
+        diag_set(diag, "the certificate names no OCSP responder: set one in url");
         err = ERR_INVALID;
     } else {
         while (responder.size > 0 && responder.data[responder.size - 1] == '/')
@@ -61,7 +61,7 @@ enum err security_ocsp_url(const struct security_ocsp *of, struct slice responde
     return err;
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 static OCSP_BASICRESP *parse(struct slice answer)
 {
@@ -74,7 +74,7 @@ static OCSP_BASICRESP *parse(struct slice answer)
     return basic;
 }
 
-/* Signed by the issuer, or by whom the issuer has made its responder. */
+/* The signer must be the issuer or a responder that the issuer has delegated to. */
 static bool is_signed(OCSP_BASICRESP *basic, X509 *issuer)
 {
     X509_STORE *store = X509_STORE_new();
@@ -104,13 +104,13 @@ enum err security_ocsp_read(const struct security_ocsp *of, struct slice answer,
     if (!id)
         fault = err_text(ERR_NO_MEMORY);
     else if (!basic)
-        fault = "this is no status of a certificate";
+        fault = "not a successful OCSP response";
     else if (!OCSP_resp_find_status(basic, id, &status, &reason, &revoked, &since, &next))
-        fault = "this is the status of another certificate";
+        fault = "the OCSP response is for another certificate";
     else if (!is_signed(basic, of->issuer))
-        fault = "the issuer of the certificate has not signed its status";
+        fault = "the OCSP response is not signed by the certificate's issuer";
     else if (!OCSP_check_validity(since, next, (long)skew_s, -1))
-        fault = "the status is too old, or from the future";
+        fault = "the OCSP response has expired or is not valid yet";
     else
         *out = (struct security_ocsp_status){
             .name = OCSP_cert_status_str(status), .since_ms = ms_of(since), .next_ms = ms_of(next)};

@@ -1,4 +1,4 @@
-// Takes a verified chain apart into certificates and those who signed them.
+// Splits a verified chain into pairs of certificate and issuer.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/peer.h"
 
@@ -7,12 +7,12 @@
 #include <stdlib.h>
 
 struct link {
-    struct security_ocsp of; /* references */
+    struct security_ocsp of; /* owned references */
     uint8_t key[SECURITY_PEER_KEY_SIZE];
 };
 
 struct security_peer {
-    X509 *own; /* a reference; NULL: the client has shown none */
+    X509 *own; /* owned reference; NULL if the client presented no certificate */
     size_t count;
     struct link links[];
 };

@@ -1,4 +1,4 @@
-// Breaks PEM that came in one line into the lines that OpenSSL wants.
+// Reformats single-line PEM into the lines that OpenSSL requires.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/pem.h"
 
@@ -21,7 +21,7 @@ static const uint8_t *find(struct slice text, const char *words)
     return text.size > 0 ? memmem(text.data, text.size, words, strlen(words)) : NULL;
 }
 
-/* Lines with a colon ("Proc-Type: 4,ENCRYPTED") are about the block and stay lines. */
+/* Lines with a colon ("Proc-Type: 4,ENCRYPTED") are PEM headers and must not be rewrapped. */
 static bool has_headers(struct slice body)
 {
     return find(body, ":") != NULL;

@@ -1,9 +1,9 @@
-// PEM as settings have it: on one line, with blanks or nothing where lines should end.
+// PEM as it appears in settings: on one line, with spaces or nothing in place of newlines.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/text.h"
 
-/* Appends from with every block of it in lines of 64 characters; what stands between blocks is left
- * out. A block without its end is appended as it is, for its reader to refuse. */
+/* Appends each PEM block of `from` in lines of 64 characters and omits the text between blocks. An
+ * unterminated block is appended unchanged, so that the parser rejects it. */
 void security_pem_lines(struct slice from, struct text *out);

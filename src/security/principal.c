@@ -1,4 +1,4 @@
-// Makes, shares and frees principals.
+// Creates, shares and frees principals.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/principal.h"
 
@@ -53,8 +53,8 @@ security_principal_new(const struct security_principal_options *options)
     return principal;
 }
 
-/* The count is all that ever changes; a static principal, which may lie in read-only memory, has
- * none. */
+/* Returns the reference count, the only mutable field, or NULL for a static principal, which may be
+ * in read-only memory. */
 static _Atomic uint32_t *counted(const struct security_principal *principal)
 {
     _Atomic uint32_t *refs = &((struct security_principal *)principal)->refs;

@@ -1,4 +1,4 @@
-// Principals: copied names, shared ownership, names that nobody may have.
+// Tests principals: copied names, reference counting and invalid names.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>

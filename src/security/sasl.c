@@ -1,4 +1,4 @@
-// Leads a login through its steps: PLAIN, SCRAM, OAUTHBEARER and GSSAPI.
+// Runs the SASL exchanges for PLAIN, SCRAM, OAUTHBEARER and GSSAPI.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/sasl.h"
 
@@ -41,7 +41,7 @@ void security_sasl_init(struct security_sasl *sasl, const struct security_sasl_o
         .gssapi.gssapi = options->gssapi,
         .now_ms = options->now_ms,
     };
-    /* 18 random bytes are 24 printable ones. */
+    /* 18 random bytes encode to 24 printable characters. */
     (void)base64_write(slice_make(options->random, SECURITY_SCRAM_NONCE_SIZE / 4 * 3),
                        BASE64_PADDED, sasl->nonce);
     arena_init(&sasl->arena, SECURITY_BEARER_TOKEN_SIZE_MAX * 2);
@@ -77,7 +77,7 @@ static enum security_sasl_next fail_credentials(struct security_sasl *sasl)
     return fail(sasl, sasl->words);
 }
 
-/* --- PLAIN (RFC 4616): other name, NUL, name, NUL, password ----------------------------------- */
+/* --- PLAIN (RFC 4616): authorization id, NUL, name, NUL, password ----------------------------- */
 
 static enum security_sasl_next plain_take(struct security_sasl *sasl, struct slice message)
 {
@@ -156,7 +156,7 @@ static enum security_sasl_next scram_take(struct security_sasl *sasl, struct sli
     return SECURITY_SASL_ASK;
 }
 
-/* The token may go before the client answers. */
+/* Copies the token's data, because the token may be deleted before the client responds. */
 static bool keep_token(struct security_sasl *sasl, const struct security_credential *credential)
 {
     sasl->owner = arena_copy(&sasl->arena, credential->owner);
@@ -164,7 +164,7 @@ static bool keep_token(struct security_sasl *sasl, const struct security_credent
     return sasl->owner.data != NULL;
 }
 
-/* Who is unknown gets a salt as well, and fails with the proof only. */
+/* An unknown user also gets a salt and fails only at the proof. */
 static enum security_sasl_next scram_know(struct security_sasl *sasl,
                                           const struct security_credential *credential)
 {
@@ -189,7 +189,7 @@ static enum security_sasl_next scram_know(struct security_sasl *sasl,
 
 /* --- OAUTHBEARER ------------------------------------------------------------------------------ */
 
-/* The client hears of a refusal as RFC 7628 wants it, answers with one byte, and fails then. */
+/* As RFC 7628 requires, the client receives this error, replies with one byte, and then fails. */
 #define INVALID_TOKEN "{\"status\":\"invalid_token\"}"
 
 static enum security_sasl_next bearer_take(struct security_sasl *sasl, struct slice message)
@@ -208,7 +208,7 @@ static enum security_sasl_next bearer_work(struct security_sasl *sasl)
         return fail(sasl, "Authentication failed: Invalid OAUTHBEARER client first message");
     sasl->why = security_bearer_check(sasl->bearer, token, sasl->now_ms, &sasl->arena, &claims);
     if (!sasl->why && !security_principal_name_is_valid(claims.subject))
-        sasl->why = "nobody can have the name in it";
+        sasl->why = "the token's subject is not a valid user name";
     if (sasl->why) {
         sasl->has_offered = true;
         sasl->answer = SLICE_LITERAL(INVALID_TOKEN);
@@ -239,7 +239,7 @@ static enum security_sasl_next gssapi_work(struct security_sasl *sasl)
     return SECURITY_SASL_ANSWER;
 }
 
-/* --- all -------------------------------------------------------------------------------------- */
+/* --- dispatch --------------------------------------------------------------------------------- */
 
 enum security_sasl_next security_sasl_take(struct security_sasl *sasl, struct slice message)
 {
@@ -260,7 +260,7 @@ enum security_sasl_next security_sasl_know(struct security_sasl *sasl,
                                            const struct security_credential *credential)
 {
     struct security_credential kept = *credential;
-    if (kept.password.size > 0) { /* the user may go, or change, before the exchange ends */
+    if (kept.password.size > 0) { /* the user may be changed or deleted during the exchange */
         kept.password = arena_copy(&sasl->arena, kept.password);
         if (!kept.password.data)
             return fail_credentials(sasl);

@@ -1,4 +1,4 @@
-// One SASL login on the server's side, whatever the mechanism: messages in, answers out.
+// The server side of one SASL exchange, for any mechanism.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -16,49 +16,50 @@ enum security_sasl_mechanism {
     SECURITY_SASL_COUNT
 };
 
-/* "SCRAM-SHA-256" */
+/* Returns the mechanism's name, such as "SCRAM-SHA-256". */
 const char *security_sasl_name(enum security_sasl_mechanism mechanism);
-/* Names are compared exactly. False: there is no such mechanism here. */
+/* Looks up a mechanism by its exact name. Returns false if it is not supported. */
 bool security_sasl_find(struct slice name, enum security_sasl_mechanism *out);
 
-/* What is stored of a user: a password, or keys made of one. Neither: there is no such user. */
+/* A user's stored password or SCRAM keys. If neither is set, the user does not exist. */
 struct security_credential {
-    struct slice password;                  /* plain, or a bcrypt hash; null: not stored */
-    const struct security_scram_keys *keys; /* NULL: none */
-    struct slice account;                   /* of the user; null: $G */
-    struct slice secret;                    /* the server's: unknown users get a salt made of it */
-    struct slice owner; /* of a delegation token, whose password is its HMAC in Base64 */
-    int64_t expires_ms; /* of the same */
+    struct slice password;                  /* plaintext or bcrypt hash; may be null */
+    const struct security_scram_keys *keys; /* may be NULL */
+    struct slice account;                   /* the user's account; null means $G */
+    struct slice secret; /* server secret from which the salt for unknown users is derived */
+    struct slice owner;  /* owner of a delegation token, whose password is its HMAC in base64 */
+    int64_t expires_ms;  /* expiry of that token */
 };
 
 enum security_sasl_next {
-    SECURITY_SASL_ASK,    /* look the user `name` up, or the delegation token if is_token, then call
-                           * _know */
-    SECURITY_SASL_WORK,   /* call _work on a helper thread: it takes milliseconds */
-    SECURITY_SASL_ANSWER, /* send `answer`, then call _take with the client's next message */
-    SECURITY_SASL_DONE,   /* send `answer`: the client is `name`, as `login` says */
-    SECURITY_SASL_FAILED, /* `answer` has words for the client, which never tell whether a user
-                           * exists
-                           */
+    /* look up `name`, a user or (if is_token) a delegation token; then call security_sasl_know() */
+    SECURITY_SASL_ASK,
+    SECURITY_SASL_WORK, /* call security_sasl_work() on a worker thread; it takes milliseconds */
+    /* send the response; pass the client's next message to security_sasl_take() */
+    SECURITY_SASL_ANSWER,
+    SECURITY_SASL_DONE, /* send the response; the client is authenticated as `name` by `login` */
+    /* the response is an error message that never reveals whether a user exists */
+    SECURITY_SASL_FAILED,
 };
 
 struct security_sasl {
     enum security_sasl_mechanism mechanism;
     enum security_login login;
     struct slice name;
-    struct slice account; /* of the user; null: $G */
+    struct slice account; /* the user's account; null means $G */
     bool is_token;
     struct slice answer;
-    int64_t expires_ms; /* of the credentials, wall clock; 0: never */
-    const char *why;    /* for the server's log, what the client does not hear; NULL: nothing */
-    const struct security_bearer *bearer; /* for OAUTHBEARER; may change before each _work, which
-                                             may be called again when it lacked the token's key */
-    /* the exchange's own */
+    int64_t expires_ms; /* wall-clock expiry of the credentials; 0 if they never expire */
+    const char *why;    /* failure detail for the log, not for the client; may be NULL */
+    /* For OAUTHBEARER. May change before each _work, which may be called again if the token's key
+     * was missing. */
+    const struct security_bearer *bearer;
+    /* Private state of the exchange. */
     bool has_offered;
-    bool needs_keys; /* made of stored_password once the client has proven something */
+    bool needs_keys; /* derive keys from stored_password once the client sends its proof */
     struct slice given_password;
     struct slice stored_password;
-    struct slice owner; /* of the delegation token */
+    struct slice owner; /* owner of the delegation token */
     struct slice message;
     struct security_gssapi_login gssapi;
     int64_t now_ms;
@@ -71,18 +72,19 @@ struct security_sasl {
 
 struct security_sasl_options {
     enum security_sasl_mechanism mechanism;
-    const struct security_bearer *bearer; /* for OAUTHBEARER; lives as long */
-    const struct security_gssapi *gssapi; /* for GSSAPI; lives as long */
+    const struct security_bearer *bearer; /* for OAUTHBEARER; must outlive the exchange */
+    const struct security_gssapi *gssapi; /* for GSSAPI; must outlive the exchange */
     int64_t now_ms;                       /* wall clock */
     uint8_t random[SECURITY_SCRAM_NONCE_SIZE];
 };
 
 void security_sasl_init(struct security_sasl *sasl, const struct security_sasl_options *options);
-/* message lives until the next _take, or the end. */
+/* Processes a client message, which must stay valid until the next one or the end of the
+ * exchange. */
 enum security_sasl_next security_sasl_take(struct security_sasl *sasl, struct slice message);
 enum security_sasl_next security_sasl_know(struct security_sasl *sasl,
                                            const struct security_credential *credential);
-/* Any thread. */
+/* May run on any thread. */
 enum security_sasl_next security_sasl_work(struct security_sasl *sasl);
-/* Wipes what was secret. */
+/* Wipes the secrets. */
 void security_sasl_deinit(struct security_sasl *sasl);

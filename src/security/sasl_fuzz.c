@@ -1,4 +1,4 @@
-// Fuzz target: a login by each mechanism. The first byte chooses it, 0xff ends a message.
+// Fuzzes each SASL mechanism. The first byte selects it, and 0xff ends a message.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/sasl.h"
 
@@ -6,7 +6,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const uint8_t keys_made_up[SECURITY_SCRAM_KEY_MAX] = {1, 2, 3};
 
-/* Nobody is let in without a password that is stored. */
+/* No login may succeed without a stored password. */
 static enum security_sasl_next answer(struct security_sasl *sasl, enum security_sasl_next next)
 {
     struct security_scram_keys keys = {

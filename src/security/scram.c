@@ -83,7 +83,7 @@ bool security_scram_salt(struct security_scram_keys *keys, struct slice secret, 
 
 /* --- the client's first message --------------------------------------------------------------- */
 
-/* Takes "<letter>=value" and the comma behind it off the front. */
+/* Consumes "<letter>=value" and the comma after it. */
 static bool take(struct slice *rest, char letter, struct slice *out)
 {
     if (rest->size < 2 || rest->data[0] != (uint8_t)letter || rest->data[1] != '=')
@@ -95,7 +95,7 @@ static bool take(struct slice *rest, char letter, struct slice *out)
     return true;
 }
 
-/* "=2C" is a comma, "=3D" an equals sign; no other "=" may be there. */
+/* "=2C" is a comma and "=3D" an equals sign; any other "=" is invalid. */
 static bool unescape(struct slice name, uint8_t *out, size_t *out_size)
 {
     size_t size = 0;
@@ -124,7 +124,7 @@ static bool is_printable(struct slice text)
     return text.size > 0;
 }
 
-/* Unknown ones are ignored, but signed with the others. */
+/* Unknown extensions are ignored but still covered by the signature. */
 static bool read_extensions(struct security_scram *scram, struct slice rest)
 {
     static const char token[] = "tokenauth=";
@@ -175,7 +175,7 @@ bool security_scram_first(struct security_scram *scram, struct slice message)
     return true;
 }
 
-/* --- the answers ------------------------------------------------------------------------------ */
+/* --- the server's messages -------------------------------------------------------------------- */
 
 struct slice security_scram_offer(struct security_scram *scram,
                                   const struct security_scram_keys *keys, const uint8_t *nonce)
@@ -199,7 +199,7 @@ struct slice security_scram_offer(struct security_scram *scram,
     return slice_make(start + 1, (size_t)(at - start) - 1);
 }
 
-/* Where ",p=" begins; what stands before it is signed. */
+/* Splits the message at ",p=". The part before it is signed. */
 static bool split_proof(struct slice message, struct slice *out_signed, struct slice *out_proof)
 {
     const uint8_t *comma = memrchr(message.data, ',', message.size);
@@ -211,8 +211,8 @@ static bool split_proof(struct slice message, struct slice *out_signed, struct s
     return true;
 }
 
-/* librdkafka before 2.6.1 puts its own nonce once more in front. The server's part is there, and
- * the proof covers what was sent: Kafka 3.8 took it as well. */
+/* librdkafka before 2.6.1 prepends its own nonce a second time. Kafka 3.8 accepted that too: the
+ * server's part is present, and the proof covers the message as sent. */
 static bool is_our_nonce(const struct security_scram *scram, struct slice nonce)
 {
     return nonce.size >= scram->nonce_size &&

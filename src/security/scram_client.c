@@ -10,7 +10,7 @@
 #include "base/base64.h"
 #include "base/text.h"
 
-/* A server cannot keep its clients busy with more. */
+/* Limits the CPU time that a server can demand from a client. */
 #define ITERATIONS_MAX 1000000
 
 static void add(struct security_scram_client *client, const void *bytes, size_t size)
@@ -42,7 +42,7 @@ struct slice security_scram_client_first(struct security_scram_client *client,
     return slice_make(client->message, client->size + 3);
 }
 
-/* What stands behind ",<letter>=" and before the next comma; null: it is not there. */
+/* Returns the value between ",<letter>=" and the next comma, or a null slice if it is absent. */
 static struct slice part_of(struct slice text, const char *start)
 {
     size_t size = strlen(start);

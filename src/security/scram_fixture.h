@@ -14,7 +14,7 @@
 #include "base/base64.h"
 #include "security/scram.h"
 
-/* The client's side: "c=biws,r=<nonce>,p=<proof>" for the exchange so far. */
+/* Returns the client's final message, "c=biws,r=<nonce>,p=<proof>", for the exchange so far. */
 static inline struct slice scram_prove(const struct security_scram *scram,
                                        const struct security_scram_keys *keys, const char *password,
                                        struct slice nonce)

@@ -1,4 +1,4 @@
-// SCRAM: an exchange recorded from Apache Kafka, keys, and messages that are refused.
+// Tests SCRAM with an exchange recorded from Apache Kafka, key derivation and invalid messages.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,7 +39,7 @@ static void test_keys(void **state)
     assert_false(security_scram_check(&keys, SLICE_LITERAL("")));
 }
 
-/* The server's part of the nonce has another length there than here. */
+/* Kafka's server nonce has a different length than Leat's. */
 static void recorded(struct security_scram *scram)
 {
     static const char server_first[] =
@@ -137,7 +137,7 @@ static void test_refused(void **state)
     assert_false(scram.is_token);
 }
 
-/* The same exchange from the other side: what Kafka's own client said. */
+/* The same exchange from the client side must reproduce the messages of Kafka's client. */
 static void test_client(void **state)
 {
     static const char offer[] =

@@ -1,11 +1,11 @@
-// Finds whose status is asked for, and shows it to clients.
+// Finds the server certificate's issuer and staples OCSP responses to handshakes.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/staple.h"
 
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
-#define STATUS_REQUEST 5 /* the TLS extension that a certificate may demand */
+#define STATUS_REQUEST 5 /* the TLS extension that must-staple requires */
 #define SKEW_SECONDS   300
 
 bool security_staple_is_must(struct security_tls *tls)
@@ -22,8 +22,8 @@ bool security_staple_is_must(struct security_tls *tls)
     return is_must;
 }
 
-/* Who signed the certificate: of its chain, or an authority that signs clients, too. One reference;
- * NULL: not known. */
+/* Finds the certificate's issuer in its chain or among the trusted client CAs. Returns a new
+ * reference, or NULL. */
 static X509 *issuer_of(SSL_CTX *context, X509 *certificate)
 {
     STACK_OF(X509) *chain = NULL;
@@ -41,7 +41,7 @@ static X509 *issuer_of(SSL_CTX *context, X509 *certificate)
     return found;
 }
 
-/* The issuer is a reference. False: it is not known. */
+/* The caller frees out->issuer. Returns false if the issuer is unknown. */
 static bool own(SSL_CTX *context, struct security_ocsp *out)
 {
     out->certificate = SSL_CTX_get0_certificate(context);

@@ -1,4 +1,4 @@
-// Makes contexts of OpenSSL from certificates, keys and rules, one for each certificate.
+// Creates one OpenSSL context per certificate from certificates, keys and rules.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/tls.h"
 
@@ -13,9 +13,9 @@
 #include "security/staple.h"
 #include "security/tls_keys.h"
 
-#define SESSION_ID ((const uint8_t *)"leat") /* resumed only by clients of the same context */
+#define SESSION_ID ((const uint8_t *)"leat") /* sessions resume only within the same context */
 
-/* Unless the options name some: what costs the least where processors have AES comes first. */
+/* Default ciphers, with the cheapest on CPUs with AES instructions first. */
 #define CIPHERS_1_3 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 
 struct security_tls {
@@ -25,12 +25,12 @@ struct security_tls {
     struct security_tls_peer peer;
     size_t pin_count;
     uint8_t (*pins)[SECURITY_TLS_PIN_SIZE];
-    struct slice staple; /* null: none, or it is about another certificate */
+    struct slice staple; /* null if there is none or it is for another certificate */
     size_t context_count;
-    SSL_CTX *contexts[SECURITY_TLS_KEYS_MAX]; /* by certificate */
+    SSL_CTX *contexts[SECURITY_TLS_KEYS_MAX]; /* one per certificate */
 };
 
-/* --- what clients show ------------------------------------------------------------------------ */
+/* --- client certificates ---------------------------------------------------------------------- */
 
 static bool is_pinned(const struct security_tls *tls, X509 *certificate)
 {
@@ -46,7 +46,7 @@ static bool is_pinned(const struct security_tls *tls, X509 *certificate)
     return is_known;
 }
 
-/* Asked for each certificate of the chain, the client's own last. */
+/* Called for each certificate of the chain, with the client's own last. */
 static int verify(int is_fine, X509_STORE_CTX *store)
 {
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
@@ -66,8 +66,9 @@ static bool has_issuer(const struct tls_keys *trusted, X509 *certificate)
     return false;
 }
 
-/* Java and Go trust every certificate of a store; OpenSSL needs a flag to trust non-root ones.
- * It is set only where needed, because a chain that ends early hides its upper part from OCSP. */
+/* Java and Go trust every certificate of a store; OpenSSL needs a flag to trust non-root
+ * certificates. It is set only where needed, because a chain that ends early hides its upper part
+ * from OCSP. */
 static enum err add_anchors(SSL_CTX *context, const struct tls_keys *trusted)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(context);
@@ -100,8 +101,8 @@ static enum err ask_clients(SSL_CTX *context, const struct security_tls_options 
         mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_CTX_set_verify(context, mode, verify);
     if (!options->trusted.certificates.data) {
-        /* whom the system trusts gives everybody a certificate */
-        diag_set(diag, "clients show certificates, but nothing says who may sign them: name the "
+        /* Do not fall back to the system's CAs, which issue certificates to anyone. */
+        diag_set(diag, "client certificates are requested, but no CA is trusted: name the "
                        "authorities in ssl.truststore.location, or in ca_file of the block tls");
         return ERR_INVALID;
     }
@@ -112,7 +113,7 @@ static enum err ask_clients(SSL_CTX *context, const struct security_tls_options 
     return err;
 }
 
-/* --- what servers show ------------------------------------------------------------------------ */
+/* --- server certificates ---------------------------------------------------------------------- */
 
 static int any_host_accept(int is_good, X509_STORE_CTX *store)
 {
@@ -139,9 +140,9 @@ static enum err ask_servers(SSL_CTX *context, const struct security_tls_options 
     return err;
 }
 
-/* --- certificates ----------------------------------------------------------------------------- */
+/* --- own certificates ------------------------------------------------------------------------- */
 
-/* The first that names the host; else the first of all. */
+/* SNI callback: selects the first certificate that matches the host, or else the default. */
 static int choose(SSL *ssl, int *alert, void *arg)
 {
     const struct security_tls *tls = arg;
@@ -167,7 +168,7 @@ static enum err take_keys(struct security_tls *tls, SSL_CTX *context,
         ERR_clear_error();
         if (!SSL_CTX_use_certificate(context, own) || !SSL_CTX_use_PrivateKey(context, keys.key) ||
             !SSL_CTX_set1_chain(context, keys.certificates)) {
-            diag_set(diag, "%s: OpenSSL refuses the certificate: %s", from->name,
+            diag_set(diag, "%s: OpenSSL rejects the certificate: %s", from->name,
                      ERR_reason_error_string(ERR_peek_error()));
             err = ERR_INVALID;
         }
@@ -184,7 +185,7 @@ static void add_name(struct text *list, const char *name)
     text_add_format(list, "%s%s", list->size > 0 ? ":" : "", name);
 }
 
-/* Ciphers of TLS 1.3 and those of before are two lists for OpenSSL, with names of its own. */
+/* OpenSSL uses its own cipher names and separate lists for TLS 1.3 and earlier versions. */
 static enum err sort_ciphers(const char *names, struct text *old, struct text *new,
                              struct diag *diag)
 {
@@ -226,7 +227,7 @@ static enum err set_ciphers(SSL_CTX *context, const struct security_tls_options 
     text_deinit(&new);
     if (err || !is_fine)
         return err ? err : ERR_INVALID;
-    /* a version without a cipher cannot be spoken */
+    /* Disable each protocol version that has no cipher. */
     if (!has_new)
         (void)SSL_CTX_set_max_proto_version(context, SECURITY_TLS_1_2);
     if (!has_old)
@@ -243,7 +244,7 @@ static enum err context_set(struct security_tls *tls, SSL_CTX *context, size_t i
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                      SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-    if (tls->peer.is_on) /* who resumes a session shows no certificate that could be looked up */
+    if (tls->peer.is_on) /* a resumed session presents no certificate to check */
         SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
     if (!options->is_outgoing) {
         SSL_CTX_set_tlsext_servername_callback(context, choose);
@@ -290,7 +291,7 @@ static enum err contexts_make(struct security_tls *tls, const struct security_tl
     return ERR_OK;
 }
 
-/* A status of the certificate before this one counts no longer. */
+/* Ignores a response that belongs to the previous certificate. */
 static enum err take_staple(struct security_tls *tls, struct slice staple)
 {
     uint8_t *copy = staple.size > 0 ? malloc(staple.size) : NULL;
@@ -409,8 +410,8 @@ enum err security_tls_follows(const struct security_tls *before, const struct se
     text_deinit(&names[1]);
     if (err || allowed->hosts || security_certificate_has_names_of(new, old))
         return err;
-    diag_set(diag, "SubjectAltNames do not match: the certificate lacks a name that the one before "
-                   "has; ssl.allow.san.changes=true allows that");
+    diag_set(diag, "SubjectAltNames do not match: the certificate lacks a name of the previous "
+                   "one; ssl.allow.san.changes=true allows that");
     return ERR_INVALID;
 }
 

@@ -1,4 +1,4 @@
-// Reads certificates and private keys: PEM, also in one line, and PKCS#12; says what JKS needs.
+// Parses PEM (also on one line) and PKCS#12; rejects JKS with instructions for converting it.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/tls_keys.h"
 
@@ -19,7 +19,7 @@ static enum err complain(const struct security_tls_key *from, struct diag *diag,
     return ERR_INVALID;
 }
 
-/* OpenSSL asks for a password here rather than on the terminal. */
+/* Password callback, so that OpenSSL does not prompt on the terminal. */
 static int give_password(char *out, int size, int is_writing, void *arg)
 {
     const char *password = arg;
@@ -48,7 +48,7 @@ static enum err read_key(const struct security_tls_key *from, struct slice text,
         return complain(from, diag, "no private key in PEM (-----BEGIN PRIVATE KEY-----)");
     return complain(from, diag,
                     memmem(text.data, text.size, "ENCRYPTED", 9)
-                        ? (password ? "the password does not open the private key"
+                        ? (password ? "wrong password for the private key"
                                     : "the private key is encrypted and no password is given "
                                       "(ssl.key.password)")
                         : "the private key is damaged");
@@ -104,13 +104,14 @@ static enum err take_bag(PKCS12 *store, const struct security_tls_key *from, str
 {
     X509 *own = NULL;
     STACK_OF(X509) *others = NULL;
-    const char *locked = from->password ? "the password does not open it"
+    const char *locked = from->password ? "wrong password"
                                         : "it needs a password (ssl.keystore.password, "
                                           "ssl.truststore.password)";
-    /* The MAC is optional, but OpenSSL 3.0 wants one with a password: this copy gets one. */
+    /* The MAC is optional, but OpenSSL 3.0 requires one with a password, so add one to this
+     * copy. */
     bool has_mac = PKCS12_mac_present(store);
     if (!has_mac && !PKCS12_set_mac(store, from->password, -1, NULL, 0, 1, NULL))
-        return complain(from, diag, "it is a kind of PKCS#12 file that is not supported");
+        return complain(from, diag, "this kind of PKCS#12 file is not supported");
     bool has_password = PKCS12_verify_mac(store, from->password ? from->password : "", -1) == 1;
     if (!has_password && !PKCS12_verify_mac(store, NULL, 0))
         return complain(from, diag, locked);
@@ -160,7 +161,7 @@ enum err security_tls_keys_read(const struct security_tls_key *from, bool wants_
         return ERR_NO_MEMORY;
     if (bytes.size >= sizeof(jks_magic) && memcmp(bytes.data, jks_magic, sizeof(jks_magic)) == 0) {
         diag_set(diag,
-                 "%s: this is Java's own format JKS, convert it with: keytool -importkeystore "
+                 "%s: the JKS format is not supported, convert it with: keytool -importkeystore "
                  "-srckeystore %.120s -destkeystore new.p12 -deststoretype PKCS12",
                  from->name, from->name);
         return ERR_INVALID;
@@ -170,7 +171,7 @@ enum err security_tls_keys_read(const struct security_tls_key *from, bool wants_
                        : read_pem(from, wants_key, out, diag);
     if (err || !wants_key || X509_check_private_key(sk_X509_value(out->certificates, 0), out->key))
         return err;
-    return complain(from, diag, "the private key belongs to another certificate than the first");
+    return complain(from, diag, "the private key does not match the first certificate");
 }
 
 void security_tls_keys_free(struct tls_keys *keys)

@@ -1,4 +1,4 @@
-// Fuzz target of certificates and keys: PEM in any shape, PKCS#12, and what is neither.
+// Fuzzes the loading of certificates and keys from PEM, PKCS#12 and arbitrary bytes.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/pem.h"
 #include "security/tls_keys.h"

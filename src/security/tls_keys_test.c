@@ -24,20 +24,20 @@ static X509 *certificate_new(void)
 static void test_trust_stores(void **state)
 {
     static const struct {
-        const char *written; /* NULL: the store is not encrypted */
+        const char *written; /* NULL if the store is not encrypted */
         bool has_mac;
         const char *given;
-        const char *words; /* NULL: it is read */
+        const char *words; /* expected error; NULL for success */
     } cases[] = {
         {NULL, false, NULL, NULL},
         {NULL, false, "unused", NULL},
         {"secret", false, "secret", NULL},
         {"secret", false, NULL, "it needs a password"},
-        {"secret", false, "wrong", "the password does not open it"},
+        {"secret", false, "wrong", "wrong password"},
         {"", true, NULL, NULL},
         {"secret", true, "secret", NULL},
         {"secret", true, NULL, "it needs a password"},
-        {"secret", true, "wrong", "the password does not open it"},
+        {"secret", true, "wrong", "wrong password"},
     };
     X509 *certificate = certificate_new();
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

@@ -1,4 +1,4 @@
-// Finds the ACLs that decide: those that deny, else those that allow.
+// Finds the deciding ACLs: the matching DENY rules if any, otherwise the matching ALLOW rules.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/why.h"
 
@@ -16,7 +16,7 @@ void security_why(struct security_acl *acls, size_t count, const struct security
     out->count = denying ? denying : fitting;
     out->words = out->is_allowed  ? "an ACL allows it"
                  : out->count > 0 ? "an ACL denies it"
-                 : count > 0      ? "no ACL allows it: only super users may"
-                                  : "there is no ACL for it: only super users may, or "
-                                    "everybody with allow.everyone.if.no.acl.found";
+                 : count > 0      ? "no ACL allows it: only super users have access"
+                             : "there is no ACL for it: only super users have access, or all users "
+                               "with allow.everyone.if.no.acl.found";
 }

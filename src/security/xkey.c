@@ -1,8 +1,8 @@
-// Seals and opens texts through libsodium.
+// Encrypts and decrypts messages with libsodium.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A sealed text is "xkv1", the nonce, and what NaCl calls a box. sodium_init() is not called: it
-// only chooses faster code, and seeds a generator that is not used here.
+// An encrypted message is "xkv1", the nonce and a NaCl box. sodium_init() is not called: it only
+// selects faster code and seeds a generator that is not used here.
 #include "security/xkey.h"
 
 #include <sodium.h>
@@ -12,7 +12,7 @@
 
 _Static_assert(SECURITY_XKEY_NONCE_SIZE == crypto_box_NONCEBYTES, "the nonce of a box");
 _Static_assert(SECURITY_XKEY_MORE == VERSION_SIZE + crypto_box_NONCEBYTES + crypto_box_MACBYTES,
-               "what surrounds the text");
+               "the overhead of a box");
 
 void security_xkey_public(const uint8_t secret[SECURITY_NKEY_BYTES],
                           uint8_t out[SECURITY_NKEY_BYTES])

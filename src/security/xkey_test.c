@@ -1,4 +1,4 @@
-// A text sealed by NATS's own library is opened, and sealed ones that were changed are not.
+// Tests that a message encrypted by the NATS library decrypts, and that modified messages do not.
 // SPDX-License-Identifier: Apache-2.0
 #include "security/xkey.h"
 
@@ -12,7 +12,8 @@
 #define PUBLIC "XBQFU4S5FJFN73VRUKPBP3OWEHA3OWJ65DG3YRFMNRFLNYXYAXJDZ6RI"
 #define TEXT   SLICE_LITERAL("hello curve")
 
-/* TEXT, by the secret key a0 a1 a2 ... for PUBLIC, which is the public one of a1 a1 a2 ..., too. */
+/* TEXT, encrypted by the secret key a0 a1 a2 ... for PUBLIC, which is also the public key of a1 a1
+ * a2 ... */
 #define SEALED                                                                                     \
     SLICE_LITERAL("eGt2MW4fOLL69e1sEf8xCbmxCO4gRyXkUZRRyO43qiEtXKpgiGgOl4OkrEmymnSFHE8SZTN4bQ==")
 

@@ -1,21 +1,19 @@
-// permessage-deflate (RFC 7692) without context: each message is compressed by itself.
+// permessage-deflate (RFC 7692) without context takeover: each message is compressed separately.
 // SPDX-License-Identifier: Apache-2.0
 #include "websocket/packer.h"
 
 #include <stdlib.h>
 #include <zlib.h>
 
-#define LEVEL 1
-#define MEMORY_LEVEL                                                                               \
-    5               /* each message clears a table of 8 KiB, which grows twofold by the level      \
-                     */
-#define TAIL_SIZE 4 /* 00 00 ff ff, which receivers add */
-/* Room for what cannot be compressed, as deflateBound() has it. */
+#define LEVEL        1
+#define MEMORY_LEVEL 5 /* each message clears an 8 KiB table; a level more doubles it */
+#define TAIL_SIZE    4 /* 00 00 ff ff, which the receiver appends */
+/* Enough for incompressible input, following deflateBound(). */
 #define OUT_SIZE (WEBSOCKET_PACKER_PIECE_MAX + WEBSOCKET_PACKER_PIECE_MAX / 7 + 64)
 
 struct websocket_packer {
     z_stream stream;
-    size_t size; /* of what was added */
+    size_t size; /* input bytes of the current message */
     uint8_t out[WIRE_WEBSOCKET_SERVER_HEAD_MAX + OUT_SIZE];
 };
 

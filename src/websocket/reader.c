@@ -1,4 +1,4 @@
-// The state machine of incoming frames: any division into reads gives the same stream.
+// The state machine for incoming frames; the output does not depend on how reads are split.
 // SPDX-License-Identifier: Apache-2.0
 #include "websocket/reader.h"
 
@@ -8,12 +8,12 @@
 #include "base/endian.h"
 #include "base/text.h"
 
-#define INFLATER_SIZE  ((size_t)48 << 10) /* what zlib takes for a window of 32 KiB */
+#define INFLATER_SIZE  ((size_t)48 << 10) /* zlib's memory for a 32 KiB window */
 #define INFLATE_STEP   4096u              /* bytes unmasked at a time */
 #define STATUS_WRONG   1002
 #define STATUS_NO_UTF8 1007
 
-/* Senders leave it out: the end of a block that was flushed. */
+/* The end of a flushed deflate block, which senders omit. */
 static const uint8_t message_tail[4] = {0x00, 0x00, 0xff, 0xff};
 
 static enum websocket_event fail(struct websocket_reader *reader, const char *why)
@@ -50,7 +50,7 @@ static bool inflater_new(struct websocket_reader *reader)
     return false;
 }
 
-/* False: the bytes are no compressed data. */
+/* Returns false if the input is not valid deflate data. */
 static bool inflate_some(struct websocket_reader *reader, struct slice in, uint8_t *out,
                          size_t out_size, struct websocket_taken *taken)
 {
@@ -64,12 +64,12 @@ static bool inflate_some(struct websocket_reader *reader, struct slice in, uint8
     taken->consumed = in.size - stream->avail_in;
     taken->written = room - stream->avail_out;
     reader->has_more = stream->avail_out == 0;
-    if (result == Z_STREAM_END) /* a last block, after which another may begin */
+    if (result == Z_STREAM_END) /* a final block; another may follow */
         result = inflateReset(stream);
     return result == Z_OK || result == Z_BUF_ERROR;
 }
 
-/* Payload of a compressed message: unmasked in steps, of which the inflater may leave a part. */
+/* Unmasks and inflates a compressed payload in steps. The inflater may leave part of a step. */
 static bool take_deflated(struct websocket_reader *reader, struct slice in, uint8_t *out,
                           size_t out_size, struct websocket_taken *taken)
 {
@@ -123,7 +123,7 @@ static const char *check_head(const struct websocket_reader *reader)
                : NULL;
 }
 
-/* The next frame's head; false: a part of it is missing. */
+/* Parses the next frame header. Returns false if it is incomplete. */
 static bool read_head(struct websocket_reader *reader, struct slice in, size_t *out_consumed)
 {
     size_t consumed = 0;
@@ -198,8 +198,7 @@ static enum websocket_event take_control(struct websocket_reader *reader, struct
     return reader->frame_at == reader->frame.size ? end_control(reader) : WEBSOCKET_MORE;
 }
 
-/* After the last frame of a compressed message: what its sender left out, and what is still inside.
- */
+/* Ends a compressed message: feeds the omitted tail and drains the inflater. */
 static bool end_deflated(struct websocket_reader *reader, uint8_t *out, size_t out_size,
                          size_t *written)
 {

@@ -1,4 +1,4 @@
-// Frames of any bytes: in one piece or in many, into much room or little, they carry the same.
+// Fuzzes frames: the output must not depend on how the input is split or on the buffer size.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -8,7 +8,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* What a client's bytes lead to, as one text. */
+/* The transcript of everything that a client's bytes produce. */
 struct story {
     uint8_t *out;
     size_t size;

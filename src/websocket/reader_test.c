@@ -1,4 +1,4 @@
-// Compressed messages, which need an inflater: what it gives, what it costs, what is refused.
+// Tests compressed messages: the inflated output, its memory use and invalid data.
 // SPDX-License-Identifier: Apache-2.0
 #include "websocket/reader.h"
 
@@ -21,11 +21,11 @@ static uint8_t *plain_new(void)
     return plain;
 }
 
-/* Packs as the server does and reads it as from a client that does not mask. */
+/* Compresses as the server does, and decodes the result as if from a client that does not mask. */
 static void what_is_packed_comes_back(void **state)
 {
     uint8_t *plain = plain_new();
-    uint8_t *out = malloc(SIZE + 1); /* there is room when the message ends */
+    uint8_t *out = malloc(SIZE + 1); /* one spare byte for the end of the message */
     size_t size = 0;
     struct budget budget;
     budget_init(&budget, 1 << 20);
@@ -45,7 +45,7 @@ static void what_is_packed_comes_back(void **state)
             frame = slice_make(frame.data + taken.consumed, frame.size - taken.consumed);
             size += taken.written;
         }
-        assert_int_equal(budget_used(&budget), 0); /* the inflater went with the message */
+        assert_int_equal(budget_used(&budget), 0); /* the inflater was freed with the message */
     }
     assert_int_equal(size, SIZE);
     assert_memory_equal(out, plain, SIZE);

@@ -1,4 +1,4 @@
-// Reads and answers the request that opens a WebSocket (RFC 6455, section 4.2).
+// Parses the WebSocket opening handshake and writes the response (RFC 6455, section 4.2).
 // SPDX-License-Identifier: Apache-2.0
 #include "websocket/request.h"
 
@@ -15,7 +15,7 @@
 #define SHA1_TEXT   28
 #define COMPRESSION "permessage-deflate"
 
-/* What the judge looks at; null: not there. */
+/* The fields that validation examines; null if absent. */
 struct head {
     struct slice method;
     struct slice path;
@@ -44,7 +44,7 @@ static struct slice trim(struct slice text)
     return text;
 }
 
-/* The part before the next separator, which goes too. False: nothing is left. */
+/* Consumes the part before the next separator, and the separator. Returns false at the end. */
 static bool next_part(struct slice *rest, char separator, struct slice *out)
 {
     if (!rest->data)
@@ -65,7 +65,7 @@ static bool list_has(struct slice list, const char *word)
     return false;
 }
 
-/* A smaller window than the usual one is not for this server. */
+/* Offers that restrict the server's window size are not supported. */
 static bool offers_compression(struct slice list)
 {
     static const char window[] = "server_max_window_bits";
@@ -129,7 +129,7 @@ static bool read_line(struct slice line, struct head *head)
            (slice_equal_text(version, "HTTP/1.1") || slice_equal_text(version, "HTTP/1.0"));
 }
 
-/* False: it is not an HTTP/1 request. */
+/* Returns false if text is not an HTTP/1 request. */
 static bool read_head(struct slice text, const struct websocket_rules *rules, struct head *head,
                       struct websocket_request *out)
 {
@@ -162,7 +162,7 @@ static bool same_place(const struct http_url *a, const struct http_url *b)
            strncasecmp((const char *)a->host.data, (const char *)b->host.data, a->host.size) == 0;
 }
 
-/* Only pages in browsers say where they come from. */
+/* Only browsers send an Origin header. */
 static const char *judge_origin(const struct head *head, const struct websocket_rules *rules)
 {
     struct http_url from;
@@ -171,7 +171,7 @@ static const char *judge_origin(const struct head *head, const struct websocket_
     if (head->origin.size == 0 || (!rules->same_origin && rules->origin_count == 0))
         return NULL;
     if (!http_url_parse(head->origin, &from))
-        return "origin not allowed: it is no address";
+        return "origin not allowed: not a valid URL";
     if (rules->same_origin) {
         text_init(&address);
         text_add_text(&address, rules->is_secure ? "https://" : "http://");

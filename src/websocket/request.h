@@ -1,11 +1,11 @@
-// The HTTP request that opens a WebSocket, judged by the rules of the listener.
+// The WebSocket upgrade request, validated against the listener's rules.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/text.h"
 #include "http/url.h"
 
-#define WEBSOCKET_REQUEST_SIZE_MAX 65536u /* with all cookies of the site */
+#define WEBSOCKET_REQUEST_SIZE_MAX 65536u /* allows for all cookies of the site */
 
 enum websocket_cookie {
     WEBSOCKET_COOKIE_JWT,
@@ -15,32 +15,32 @@ enum websocket_cookie {
     WEBSOCKET_COOKIE_COUNT,
 };
 
-/* Lives at least as long as the listener and its connections. */
+/* Must outlive the listener and its connections. */
 struct websocket_rules {
-    bool same_origin; /* pages of this address alone may connect */
-    bool is_secure;   /* it is reached by https */
+    bool same_origin; /* allow only pages of the same origin */
+    bool is_secure;   /* the listener is reached by https */
     bool compresses;
-    const struct http_url *origins; /* whose pages may connect; none: any */
+    const struct http_url *origins; /* allowed origins; if empty, any */
     size_t origin_count;
-    struct slice cookies[WEBSOCKET_COOKIE_COUNT]; /* their names; null: not asked for */
-    struct slice headers;                         /* lines of the answer */
+    struct slice cookies[WEBSOCKET_COOKIE_COUNT]; /* cookie names; null if not configured */
+    struct slice headers;                         /* extra header lines for the response */
 };
 
-/* Slices lie in the request. */
+/* Slices point into the request. */
 struct websocket_request {
     size_t consumed;
-    int status;      /* 101, or of the refusal */
-    const char *why; /* it was refused; NULL: it was not */
+    int status;      /* 101, or an error status */
+    const char *why; /* why it was rejected; NULL if accepted */
     bool is_compressed;
     bool is_unmasked;
     struct slice key;
-    struct slice address;                         /* that a proxy gives for the client, or null */
-    struct slice cookies[WEBSOCKET_COOKIE_COUNT]; /* null: not there */
+    struct slice address;                         /* client address from X-Forwarded-For, or null */
+    struct slice cookies[WEBSOCKET_COOKIE_COUNT]; /* null if absent */
 };
 
-/* False: more is wanted. */
+/* Parses and validates a request. Returns false if more input is needed. */
 bool websocket_request_read(struct slice input, const struct websocket_rules *rules,
                             struct websocket_request *out);
-/* The answer: what agrees to a request, or refuses it. */
+/* Appends the response that accepts or rejects the request. */
 void websocket_request_answer(const struct websocket_request *request,
                               const struct websocket_rules *rules, struct text *out);

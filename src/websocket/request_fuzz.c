@@ -1,4 +1,4 @@
-// Requests of any bytes: they are judged, and the answer is whole.
+// Fuzzes the upgrade request: any input is validated and gets a complete response.
 // SPDX-License-Identifier: Apache-2.0
 #include "websocket/request.h"
 

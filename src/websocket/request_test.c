@@ -1,4 +1,4 @@
-// Requests that browsers and others send, and what is made of them.
+// Tests upgrade requests from browsers and other clients.
 // SPDX-License-Identifier: Apache-2.0
 #include "websocket/request.h"
 

@@ -1,4 +1,4 @@
-// Accepts WebSocket clients, and puts the layer of frames under the room that serves them.
+// Accepts WebSocket clients and inserts the framing layer below the room that serves them.
 // SPDX-License-Identifier: Apache-2.0
 #include "websocket/websocket.h"
 
@@ -9,27 +9,27 @@
 #include "websocket/packer.h"
 #include "websocket/reader.h"
 
-#define IN_SIZE 65536u /* compressed bytes that are received at once */
+#define IN_SIZE 65536u /* compressed bytes received at a time */
 
 struct websocket {
     struct websocket_options options;
     struct security_tls *tls;
-    struct list arrivals; /* core 0: struct guest that are not let in yet, oldest first */
+    struct list arrivals; /* core 0: clients still in the handshake, oldest first */
     unsigned arrival_count;
 };
 
-/* A client. */
+/* The state of one WebSocket connection. */
 struct guest {
     struct conn_layer layer;
     struct websocket *websocket;
     struct conn *conn;
-    struct list node;         /* of arrivals; alone: it was let in */
-    struct core_timer timer;  /* of the handshake */
-    struct security_tls *tls; /* during the handshake */
+    struct list node;         /* in the handshake list; unlinked once upgraded */
+    struct core_timer timer;  /* handshake timeout */
+    struct security_tls *tls; /* held during the handshake */
     struct websocket_reader reader;
     struct websocket_guest said;
-    char *text;     /* of said */
-    struct buf *in; /* compressed bytes that wait for room; NULL: none */
+    char *text;     /* memory for the address and cookies */
+    struct buf *in; /* compressed input not yet inflated, or NULL */
     uint32_t in_start;
     uint32_t in_end;
     bool packs;
@@ -48,7 +48,7 @@ static void write_control(struct guest *guest, enum wire_websocket_opcode opcode
     conn_layer_write(guest->conn, slice_make(frame, size + body.size));
 }
 
-/* status 0: the frame has none. */
+/* With status 0, the frame has no body. */
 static void write_close(struct guest *guest, unsigned status, struct slice words)
 {
     uint8_t body[WIRE_WEBSOCKET_CONTROL_MAX];
@@ -124,7 +124,7 @@ static void answer(struct guest *guest, enum websocket_event event)
         write_close(guest, reader->status, slice_text(reader->why));
 }
 
-/* Takes frames until the input or the room for what they carry ends. */
+/* Decodes frames until the input is consumed or the output is full. */
 static struct websocket_taken take(struct guest *guest, struct slice in, uint8_t *out,
                                    size_t out_size)
 {
@@ -154,7 +154,7 @@ static void in_free(struct guest *guest)
     guest->in_start = guest->in_end = 0;
 }
 
-/* Compressed bytes may become more: they are received apart. */
+/* Compressed input may expand, so it is received into a separate buffer. */
 static ssize_t receive_packed(struct guest *guest, struct conn *conn, uint8_t *data, size_t size,
                               bool *out_more)
 {
@@ -206,7 +206,7 @@ static bool layer_has_input(const struct conn_layer *layer)
     return guest->reader.is_over || guest->in || websocket_reader_has_output(&guest->reader);
 }
 
-/* --- coming and going ------------------------------------------------------------------------- */
+/* --- handshake and close ---------------------------------------------------------------------- */
 
 static void guest_free(struct guest *guest)
 {
@@ -252,7 +252,7 @@ static void arrival_late(struct core *core, struct core_timer *timer)
     conn_abort(CONTAINER_OF(timer, struct guest, timer)->conn, CONN_CLOSED_SLOW);
 }
 
-/* Keeps what the client said; the request's bytes go. */
+/* Copies the address and cookies, because the request's buffer is released. */
 static bool keep_texts(struct guest *guest, const struct websocket_request *request)
 {
     size_t size = request->address.size + 1;
@@ -319,7 +319,7 @@ static struct conn_taken guest_input(struct conn *conn, struct buf_range range)
     return all;
 }
 
-/* The time for the request; the handshake of TLS before it has as much. */
+/* Starts the timeout for the upgrade request. The preceding TLS handshake has the same timeout. */
 static void guest_begins(struct conn *conn)
 {
     struct guest *guest = conn_state(conn);

@@ -1,4 +1,4 @@
-// What all Kafka codecs share.
+// Decoding and size functions shared by all Kafka codecs.
 // SPDX-License-Identifier: Apache-2.0
 #include "wire/kafka_codec.h"
 

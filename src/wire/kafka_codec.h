@@ -1,4 +1,4 @@
-// The codec of a Kafka message as one type, for code common to all messages.
+// A generic codec interface for code that handles any Kafka message.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,19 +10,19 @@
  * its struct. */
 struct kafka_codec {
     const char *name; /* "kafka_produce_request" */
-    int16_t key;      /* of its API; -1: none */
+    int16_t key;      /* API key; -1 if there is none */
     bool is_response;
     int16_t version_min;
     int16_t version_max;
-    size_t size;             /* of the struct */
+    size_t size;             /* size of the struct */
     void (*init)(void *out); /* the schema's defaults; every other field is zero, null or empty */
     void (*read)(struct wire_reader *r, int16_t version, void *out);
     void (*encode)(const void *in, int16_t version, struct wire_writer *w);
-    /* Starts a response with an element for each topic, partition or name of the request; other
-     * fields get their defaults. out_count: the number of innermost elements. False: out of memory.
-     * NULL: the schema marks no field with `echo`. */
+    /* Initializes a response with one element for each topic, partition or name of the request;
+     * other fields get their defaults. out_count is the number of innermost elements. Returns false
+     * if out of memory. NULL if the schema marks no field with `echo`. */
     bool (*echo)(const void *request, void *response, struct arena *arena, size_t *out_count);
-    const struct kafka_names *names; /* what it names that belongs to an account; NULL: nothing */
+    const struct kafka_names *names; /* fields with account-scoped names, or NULL */
 };
 
 /* Slices in out point into body, arrays are in the arena. ERR_UNSUPPORTED (version), ERR_TRUNCATED,

@@ -1,4 +1,4 @@
-// Reads a version, topics, and the partitions of each; what follows them is the consumers' own.
+// Parses the version, the topics and their partitions, and ignores the data that follows them.
 // SPDX-License-Identifier: Apache-2.0
 #include "wire/kafka_consumer.h"
 

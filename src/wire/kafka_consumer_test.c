@@ -1,4 +1,4 @@
-// What is read of assignments and subscriptions, also of damaged ones.
+// Tests the parsing of assignments and subscriptions, including malformed input.
 // SPDX-License-Identifier: Apache-2.0
 #include "wire/kafka_consumer.h"
 
@@ -26,7 +26,7 @@ static void test_assignments(void **state)
     for (size_t size = 0; size < bytes.size - 4; size++)
         (void)wire_kafka_consumer_assignment(slice_make(bytes.data, size), take, &out);
     text_clear(&out);
-    /* A count that the bytes cannot hold. */
+    /* The count exceeds the remaining bytes. */
     (void)wire_kafka_consumer_assignment(SLICE_LITERAL("\0\1\x7f\xff\xff\xff\0\1a"), take, &out);
     (void)wire_kafka_consumer_subscription(SLICE_LITERAL("\0\1\x7f\xff\xff\xff\0\1a"), take, &out);
     text_clear(&out);

@@ -1,4 +1,4 @@
-// Walks a message by the tables of its names.
+// Walks a message using its tables of name fields.
 // SPDX-License-Identifier: Apache-2.0
 #include "wire/kafka_names.h"
 
@@ -11,7 +11,7 @@ static bool value_walk(const struct kafka_name *field, void *value, int8_t type,
     return !name->data || visit->fn(visit, field->kind, type, name);
 }
 
-/* What members point to has many types: their pointers are read and written as bytes. */
+/* The members have many pointer types, so they are read and written as bytes. */
 static void *pointer_get(const uint8_t *at)
 {
     void *pointer;
@@ -46,7 +46,7 @@ static void array_walk(const struct kafka_name *field, uint8_t *message,
     memcpy(message + field->count_offset, &kept, sizeof(kept));
 }
 
-/* A struct that is there or not. */
+/* Walks a nullable struct. */
 static void pointer_walk(const struct kafka_name *field, uint8_t *message,
                          struct wire_kafka_names_visit *visit)
 {

@@ -1,14 +1,14 @@
-// Writes the line before a message that a client gets: "MSG subject sid reply size".
+// Writes the protocol line of a message for a client: "MSG subject sid reply size".
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/digits.h"
 
-/* Limit on the bytes of a message beside subject, sid, reply subject, headers and payload: "HMSG ",
- * blanks, two numbers, line ends. */
+/* Maximum bytes of a message other than subject, sid, reply subject, headers and payload: "HMSG ",
+ * spaces, two numbers and line ends. */
 #define WIRE_NATS_LINE_SIZE ((size_t)5 + 4 + 2 * DIGITS_MAX + 2 + 2)
 
-/* "MSG subject", or HMSG for a message with headers. Returns the place behind it. */
+/* Writes "MSG subject", or HMSG for a message with headers. Returns the end of the output. */
 static INLINE uint8_t *wire_nats_line_subject(uint8_t *at, struct slice subject, bool has_headers)
 {
     if (has_headers)
@@ -17,7 +17,7 @@ static INLINE uint8_t *wire_nats_line_subject(uint8_t *at, struct slice subject,
     return slice_put(at + 4, subject);
 }
 
-/* The same with " sid " behind it. */
+/* The same, followed by " sid ". */
 static INLINE uint8_t *wire_nats_line_begin(uint8_t *at, struct slice subject, struct slice sid,
                                             bool has_headers)
 {
@@ -28,7 +28,7 @@ static INLINE uint8_t *wire_nats_line_begin(uint8_t *at, struct slice subject, s
     return at;
 }
 
-/* The sizes that end the line, then headers and payload. Returns the place behind the message. */
+/* Writes the sizes that end the line, then headers and payload. Returns the end of the output. */
 static INLINE uint8_t *wire_nats_line_end(uint8_t *at, struct slice header, struct slice payload)
 {
     if (header.size > 0) {

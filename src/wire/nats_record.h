@@ -5,9 +5,10 @@
 //   Leat-Offset: <offset>, Leat-Timestamp: <ms, -1: none>,
 //   Leat-Key: <text> or Leat-Key-Base64: <bytes>, neither for a null key,
 //   Leat-Value: null for a null value, Leat-Size: <bytes of the value> when the message would be
-//   too large: then the value is left out, and all that follows (key first) if it must be;
-// then one line for each header of the record, in order, under its own name; or, where clients
-// would choke on it or take it for one of ours, Leat-Header: <base64 name>:<base64 value, -: null>.
+//   too large: the value is then omitted and, if that is not enough, the key and the headers too.
+// One line follows for each record header, in order, under its own name. A header that clients
+// could not parse, or could mistake for a Leat- header, is written as
+//   Leat-Header: <base64 name>:<base64 value, or - for null>.
 //
 // On a subject bound to the topic, a key equal to the subject is omitted, and a message without
 // key but with a header Leat-Subject has a null key.
@@ -18,34 +19,32 @@
 #include "record/build.h"
 
 struct wire_nats_record {
-    struct slice
-        subject; /* bound to the topic, and the message's subject; null: the partition's subject */
-    int64_t offset; /* -1: the message has no lines with offset and time */
+    struct slice subject; /* the message's bound subject; null for the partition's subject */
+    int64_t offset;       /* -1 omits the offset and timestamp lines */
     int64_t timestamp_ms;
-    const struct record *record; /* of a batch checked by batch_check_records */
+    const struct record *record; /* from a batch that passed batch_check_records */
     size_t size_max;             /* limit on headers and payload together */
 };
 
 struct wire_nats_record_message {
     size_t header_size;
     size_t size;    /* headers and payload */
-    bool has_value; /* false: replaced by Leat-Size */
+    bool has_value; /* false if replaced by Leat-Size */
     bool has_all;   /* includes key and headers */
 };
 
 /* Computes the message's size and the parts to leave out. */
 void wire_nats_record_measure(const struct wire_nats_record *record,
                               struct wire_nats_record_message *out);
-/* Writes the message and "\r
- * " to out, which needs message->size + 2 bytes. */
+/* Writes the message and "\r\n" to out, which needs message->size + 2 bytes. */
 void wire_nats_record_write(const struct wire_nats_record *record,
                             const struct wire_nats_record_message *message, uint8_t *out);
 
 struct wire_nats_published {
-    struct slice block; /* empty: none */
+    struct slice block; /* header block; may be empty */
     struct slice payload;
-    struct slice subject; /* bound to the topic; null: published to the topic's own subject */
-    int64_t time_ms;      /* now */
+    struct slice subject; /* the bound subject; null for the topic's own subject */
+    int64_t time_ms;      /* current time */
 };
 
 /* Reads the header lines above; others become headers of the record, and Leat-Offset is ignored. A

@@ -56,7 +56,7 @@ static enum err read_header(struct reading *reading, const struct wire_nats_head
     const uint8_t *colon = memchr(line->value.data, ':', line->value.size);
     struct record_header *header = &reading->headers[reading->out->header_count];
     if (!colon)
-        return complain(reading, line->name, "is <base64 name>:<base64 value, or - for null>");
+        return complain(reading, line->name, "must be <base64 name>:<base64 value, or - for null>");
     size_t size = (size_t)(colon - line->value.data);
     struct slice value = slice_make(colon + 1, line->value.size - size - 1);
     enum err err = decode(reading, slice_make(line->value.data, size), &header->key);
@@ -72,7 +72,7 @@ static enum err read_timestamp(struct reading *reading, const struct wire_nats_h
 {
     int64_t time_ms;
     if (!text_parse_i64(line->value, &time_ms)) /* before 1970 it is negative */
-        return complain(reading, line->name, "is a time in milliseconds, or -1");
+        return complain(reading, line->name, "must be a time in milliseconds, or -1");
     reading->out->timestamp_ms = time_ms;
     return ERR_OK;
 }
@@ -218,7 +218,7 @@ enum err wire_nats_record_read(const struct wire_nats_published *published, stru
         err = read_subject(&reading, published->subject);
     out->headers = reading.headers;
     if (!err && reading.is_null && published->payload.size > 0)
-        err = complain(&reading, SLICE_LITERAL("Leat-Value"), "does not go with a payload");
+        err = complain(&reading, SLICE_LITERAL("Leat-Value"), "cannot be combined with a payload");
     if (reading.is_null)
         out->value = SLICE_NULL;
     return err;

@@ -1,9 +1,9 @@
-// Heads of WebSocket frames, byte by byte, and the mask, eight bytes at a time.
+// Encodes WebSocket frame headers, and applies the mask eight bytes at a time.
 // SPDX-License-Identifier: Apache-2.0
 //
 //  bit  7 6 5 4 3 2 1 0
-//       F R R R opcode    F: final; R: reserved, the first one says that the message is compressed
-//       M size            M: masked; size 126: the next 2 bytes have it, 127: the next 8 bytes
+//       F R R R opcode    F: final; R: reserved, the first bit marks a compressed message
+//       M size            M: masked; size 126: a 2-byte size follows, 127: an 8-byte size
 //       [size] [mask: 4]  payload
 #include "wire/websocket.h"
 
@@ -72,7 +72,7 @@ void wire_websocket_mask(const uint8_t mask[4], uint64_t at, const uint8_t *in, 
     for (unsigned j = 0; j < sizeof(turned); j++)
         turned[j] = mask[(at + j) & 3];
     memcpy(&key, turned, sizeof(key));
-    /* Blocks are read whole before they are written: out may lie less than a block before in. */
+    /* Read each block before writing it, because out may begin less than a block before in. */
     for (; i + 4 * sizeof(key) <= size; i += 4 * sizeof(key)) {
         uint64_t block[4];
         memcpy(block, in + i, sizeof(block));

@@ -1,4 +1,4 @@
-// Heads of WebSocket frames (RFC 6455), read and written; payloads masked and unmasked.
+// Reads and writes WebSocket frame headers (RFC 6455), and masks and unmasks payloads.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -14,7 +14,7 @@ enum wire_websocket_opcode {
 };
 
 enum wire_websocket_limit {
-    WIRE_WEBSOCKET_HEAD_MAX = 14,        /* with the longest size and a mask */
+    WIRE_WEBSOCKET_HEAD_MAX = 14,        /* with a 64-bit length and a mask */
     WIRE_WEBSOCKET_SERVER_HEAD_MAX = 10, /* without a mask */
     WIRE_WEBSOCKET_CONTROL_MAX = 125,    /* payload of a control frame */
 };
@@ -25,15 +25,15 @@ struct wire_websocket_head {
     bool is_compressed; /* RSV1 */
     bool has_reserved;  /* RSV2 or RSV3 */
     bool is_masked;
-    uint64_t size; /* of the payload */
+    uint64_t size; /* payload size */
     uint8_t mask[4];
 };
 
-/* The size of the head that begins with these two bytes. */
+/* Returns the size of the header that begins with these two bytes. */
 size_t wire_websocket_head_size(const uint8_t first[2]);
-/* bytes: a whole head. */
+/* bytes must hold a complete header. */
 void wire_websocket_head_read(const uint8_t *bytes, struct wire_websocket_head *out);
-/* An unmasked head, as servers send them. Returns its size. */
+/* Writes an unmasked header, as a server sends it. Returns its size. */
 size_t wire_websocket_head_write(const struct wire_websocket_head *head,
                                  uint8_t out[WIRE_WEBSOCKET_SERVER_HEAD_MAX]);
 static inline bool wire_websocket_is_control(enum wire_websocket_opcode opcode)
@@ -41,8 +41,8 @@ static inline bool wire_websocket_is_control(enum wire_websocket_opcode opcode)
     return (opcode & 8) != 0;
 }
 
-/* Masks or unmasks `size` bytes from in to out, which may be the same or lie before it. `at`: how
- * many bytes of the frame's payload came before. */
+/* Masks or unmasks `size` bytes from in to out, which may overlap in if it begins at or before it.
+ * `at` is the offset of these bytes in the frame's payload. */
 void wire_websocket_mask(const uint8_t mask[4], uint64_t at, const uint8_t *in, uint8_t *out,
                          size_t size);
 /* Whether a peer may send that status in a close frame. */

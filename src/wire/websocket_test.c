@@ -1,4 +1,4 @@
-// Heads of frames to bytes and back, masks at every alignment, the statuses that peers may send.
+// Tests frame header round trips, masking at every alignment, and valid close statuses.
 // SPDX-License-Identifier: Apache-2.0
 #include "wire/websocket.h"
 
@@ -46,7 +46,7 @@ static void a_masked_hello(void **state)
     assert_memory_equal(text, "Hello", 5);
 }
 
-/* Also when the result moves down a little, as frames lose their heads. */
+/* Includes output that begins slightly before the input, as when frame headers are stripped. */
 static void masks_at_every_place(void **state)
 {
     static const uint8_t mask[4] = {0x11, 0x22, 0x84, 0xff};
