@@ -1,4 +1,4 @@
-// Writes names of accounts, and the names in them, as they are stored.
+// Converts account names, and names within accounts, to and from their stored form.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/account.h"
 
@@ -103,7 +103,7 @@ struct slice broker_account_prefix_of(struct slice name,
                                       uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX])
 {
     if (name.size > BROKER_ACCOUNT_SIZE_MAX)
-        return SLICE_LITERAL("\1*."); /* no account's: it has no names */
+        return SLICE_LITERAL("\1*."); /* a prefix that matches no stored name */
     memory[0] = BROKER_ACCOUNT_MARK;
     size_t size = 1 + broker_account_escape(name, memory + 1);
     memory[size++] = '.';
@@ -121,7 +121,7 @@ struct slice broker_account_of(struct slice id, uint8_t *memory)
 
 /* --- names ------------------------------------------------------------------------------------ */
 
-/* Letters that no topic has stay as they are: then no topic has the stored name. */
+/* Illegal characters are not escaped, so that the stored name is invalid too. */
 struct slice broker_account_topic(const struct broker_account *account, struct slice name,
                                   struct arena *arena)
 {

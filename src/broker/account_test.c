@@ -1,4 +1,4 @@
-// Tests of stored names: each account's are its own, come back as they were, and never meet.
+// Tests that stored names are unique to each account and convert back to the original.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,7 +12,7 @@
 struct world {
     struct arena arena;
     struct broker_account shop;
-    struct broker_account other; /* whose name begins with the first one's */
+    struct broker_account other; /* its name starts with the name of shop */
 };
 
 static void open_world(struct world *w)

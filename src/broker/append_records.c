@@ -1,14 +1,14 @@
-// Holds the records of a batch against the rules of their topic, and the header against them.
+// Validates the records of a batch against their topic's rules and against the batch header.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
 #include "broker/state.h"
 
 #define FAULTS_MIN 8u
-#define FAULTS_MAX 65536u /* listed of one batch; all are counted */
+#define FAULTS_MAX 65536u /* errors listed per batch; the rest are only counted */
 
-/* No producer gathers a batch for longer, and no clock is further ahead: a header beyond that is
- * not believed. */
+/* Upper bounds on a producer's batching time and clock skew. A header that exceeds them is not
+ * trusted. */
 #define SPAN_MAX_MS  3600000
 #define AHEAD_MAX_MS 60000
 
@@ -25,7 +25,7 @@ void broker_append_rules(struct core *core, const struct broker_append *append,
     };
 }
 
-/* -1 stands for no timestamp. */
+/* -1 means no timestamp. */
 static bool is_timely(const struct broker_record_rules *rules, int64_t timestamp_ms)
 {
     int64_t age_ms;
@@ -46,7 +46,7 @@ bool broker_append_is_plausible(const struct broker_record_rules *rules,
     if (base_ms <= 0 || max_ms < base_ms || (header->record_count == 1 && max_ms != base_ms))
         return false;
     if (header->record_count > 1 && rules->before_max_ms < INT64_MAX)
-        return false; /* no header names the oldest record */
+        return false; /* the header does not give the oldest timestamp */
     return max_ms - base_ms <= SPAN_MAX_MS && max_ms - AHEAD_MAX_MS <= rules->now_ms &&
            is_timely(rules, base_ms) && is_timely(rules, max_ms);
 }
@@ -109,7 +109,7 @@ void broker_append_fault_text(const struct broker_record_fault *fault, struct di
                  (long long)fault->timestamp_ms);
 }
 
-/* What the partition is told, beside what each record is. */
+/* Builds the partition-level error message, which accompanies the per-record errors. */
 static void faults_diag(const struct broker_record_faults *faults, struct diag *out)
 {
     struct diag first;
@@ -117,7 +117,7 @@ static void faults_diag(const struct broker_record_faults *faults, struct diag *
     if (faults->total == 1)
         diag_set(out, "%s", first.text);
     else
-        diag_set(out, "%zu records are refused; the first: %s", faults->total, first.text);
+        diag_set(out, "%zu records were rejected; first error: %s", faults->total, first.text);
 }
 
 enum err broker_append_judge(const struct broker_record_rules *rules,

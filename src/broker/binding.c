@@ -96,9 +96,9 @@ static enum err check_filter(struct slice filter, struct diag *diag)
     if (filter.size > BROKER_BINDING_FILTER_SIZE_MAX)
         return complain(diag, filter, "is longer than 256 bytes");
     if (has_control(filter) || !subject_is_valid(filter))
-        return complain(diag, filter, "is no subject");
+        return complain(diag, filter, "is not a valid subject");
     if (broker_binding_is_reserved(filter))
-        return complain(diag, filter, "is reserved: $JS.>, $SYS.> and _INBOX.> are");
+        return complain(diag, filter, "is reserved ($JS.>, $SYS.> and _INBOX.> cannot be bound)");
     return ERR_OK;
 }
 
@@ -332,7 +332,7 @@ enum err broker_binding_check_among(const struct binding_claims *claims, struct 
     if (!binding || claims->filters.count + binding->count <= BROKER_BINDING_TOTAL_MAX ||
         count_of_others(claims, id) + binding->count <= BROKER_BINDING_TOTAL_MAX)
         return ERR_OK;
-    diag_set(diag, BROKER_BINDING_NAME ": more than %d subjects are bound in all",
+    diag_set(diag, BROKER_BINDING_NAME ": more than %d subjects are bound in total",
              BROKER_BINDING_TOTAL_MAX);
     return ERR_INVALID;
 }

@@ -215,7 +215,7 @@ static enum err open_facts(struct broker *broker, struct settings_version *setti
     struct diag misfit;
     if (broker_settings_check(&settings->values, &misfit) != ERR_OK)
         log_warn(broker->logger, "broker",
-                 "an invalid setting from an earlier change stays in force; correct it with "
+                 "an invalid setting from an earlier change stays in effect; correct it with "
                  "kafka-configs.sh or \"leat config\": %s",
                  misfit.text);
     for (unsigned i = 0; i < broker->core_count; i++) {
@@ -239,7 +239,7 @@ static void open_cluster_stored(void *arg, enum err err)
 {
     struct cluster_fact *fact = arg;
     if (err)
-        log_warn(fact->broker->logger, "broker", "the cluster id is not durable error=%s",
+        log_warn(fact->broker->logger, "broker", "cannot store the cluster id error=%s",
                  err_name(err));
     free(fact);
 }

@@ -10,10 +10,10 @@ struct broker_partition;
 
 /* The first member of every call. The caller owns the memory until done. */
 struct broker_call {
-    void (*done)(
-        struct broker_call *call); /* runs once, on the calling core, never inside the call */
-    enum err err;                  /* out */
-    struct diag diag;              /* out: a message for people if err is ERR_INVALID */
+    /* Called once on the calling core, never synchronously. */
+    void (*done)(struct broker_call *call);
+    enum err err;     /* out */
+    struct diag diag; /* out: an error message if err is ERR_INVALID */
     /* private to the broker */
     struct core_message message;
     struct core *origin;

@@ -1,4 +1,4 @@
-// The topics of a cluster, for all cores; core 0 makes those anew that the metadata has changed.
+// Each core's view of the cluster's topics; core 0 rebuilds a topic when its metadata changes.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster.h"
 
@@ -12,7 +12,7 @@
 
 const struct broker_replica broker_cluster_self = {.id = -1, .epoch = -1};
 
-/* --- what callers ask ------------------------------------------------------------------------- */
+/* --- lookups ---------------------------------------------------------------------------------- */
 
 void broker_cluster_join(struct broker *broker, struct cluster *cluster,
                          const struct cluster_work *work)
@@ -94,7 +94,7 @@ static uint32_t partitions_count(const struct cluster_image *image, const struct
     return count;
 }
 
-/* The partitions that this node leads; the others stay NULL. */
+/* Fills in the partitions that this node leads; the others stay NULL. */
 static void led_fill(struct broker *broker, const struct broker_topic *topic)
 {
     struct list *node = list_first(&broker->leads);
@@ -118,7 +118,8 @@ static bool has_replica(const struct cluster_image *image, const struct uuid *id
     return entry != NULL;
 }
 
-/* Warns once of the settings that a topic with a replica here has in vain. NULL: no memory. */
+/* Builds the topic's settings. Warns once about ignored settings if the topic has a replica here.
+ * Returns NULL if out of memory. */
 static struct topic_settings *settings_get(struct core *core, const struct cluster_image *image,
                                            const struct uuid *id, struct slice name)
 {
@@ -143,7 +144,7 @@ static struct topic_settings *settings_get(struct core *core, const struct clust
     return settings;
 }
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static const struct broker_topic *topic_make(struct core *core, const struct cluster_image *image,
                                              const struct uuid *id, struct slice name)
 {
@@ -165,13 +166,13 @@ static const struct broker_topic *topic_make(struct core *core, const struct clu
     return &version->topic;
 }
 
-/* --- telling all cores ------------------------------------------------------------------------ */
+/* --- broadcasting to all cores ---------------------------------------------------------------- */
 
 static void topic_spread(struct core *core, void *arg)
 {
 }
 
-/* take_topic: it comes, is another version, or, with remove, goes. False: no memory. */
+/* Adds or replaces take_topic on all cores, or removes it. Returns false if out of memory. */
 static bool topic_tell(struct core *core, const struct broker_topic *take_topic, bool remove,
                        bool is_new)
 {
@@ -189,7 +190,7 @@ static bool topic_tell(struct core *core, const struct broker_topic *take_topic,
     return true;
 }
 
-/* image NULL: this node has left the cluster. */
+/* image is NULL if this node has left the cluster. */
 static bool topic_look(struct core *core, const struct cluster_image *image, const struct uuid *id)
 {
     struct topic_view *view = &broker_core(core)->cluster;
@@ -203,9 +204,9 @@ static bool topic_look(struct core *core, const struct cluster_image *image, con
     return topic_tell(core, topic_make(core, image, id, name), false, !old);
 }
 
-/* --- which topics ----------------------------------------------------------------------------- */
+/* --- changed topics --------------------------------------------------------------------------- */
 
-/* A topic of which this node leads other partitions than before. */
+/* A topic in which this node has gained or lost leadership of a partition. */
 struct led_change {
     struct list node;
     struct uuid topic_id;
@@ -261,7 +262,8 @@ static bool all_look(struct core *core, const struct cluster_image *image)
     return is_fine;
 }
 
-/* The partitions of a new topic are changes in a row: the last one counts. */
+/* Whether the next change is to the same topic. A new topic has one change per partition, and only
+ * the last needs processing. */
 static bool is_followed(const struct cluster_image *image, uint64_t change, uint64_t last)
 {
     struct uuid id, next;
@@ -292,7 +294,7 @@ static bool changed_look(struct core *core, const struct cluster_image *image)
     return true;
 }
 
-/* Behind the topics themselves. */
+/* Runs on each core after the topics have been applied there. */
 static void known_apply(struct core *core, void *arg)
 {
     broker_core(core)->is_cluster_known = arg != NULL;

@@ -1,10 +1,10 @@
-// What this node publishes to the partitions of a cluster, whoever leads them.
+// Produces to partitions of a cluster on behalf of local publishers, whichever broker leads them.
 // SPDX-License-Identifier: Apache-2.0
 //
-// For each partition there is one producer on core 0, with an id and sequence numbers: a batch that
-// may have been written is sent again, to the next leader if need be, and is written once. One
-// batch is under way at a time; what comes meanwhile is the next one, so that many small messages
-// cost few round trips, and the order stays.
+// Each partition has one idempotent producer on core 0. A batch with an unknown outcome is resent,
+// to the next leader if necessary, and is written only once. One batch is in flight at a time.
+// Appends that arrive meanwhile form the next batch, which preserves their order and saves round
+// trips for small messages.
 #include <stdlib.h>
 
 #include "base/endian.h"
@@ -13,10 +13,10 @@
 #include "cluster/appends.h"
 #include "cluster/cluster.h"
 
-#define WAIT_NS         UINT64_C(30000000000) /* for a leader, and for all replicas in sync */
+#define WAIT_NS         UINT64_C(30000000000) /* timeout for finding a leader and replicating */
 #define RETRY_NS        UINT64_C(100000000)
 #define GATHER_SIZE_MAX ((size_t)512 << 10)
-#define GROWTH_SIZE_MAX 16 /* of a record's numbers, when it comes into a larger batch */
+#define GROWTH_SIZE_MAX 16 /* growth of a record's varints when it is rebatched */
 #define ARENA_SIZE_MAX  ((size_t)64 << 20)
 
 struct broker_sender {
@@ -24,20 +24,20 @@ struct broker_sender {
     uint8_t key[20]; /* topic id, partition */
     struct uuid topic_id;
     int32_t partition;
-    struct list waiting;   /* of broker_call.node */
-    struct list under_way; /* the same, in the order of their records */
-    int64_t producer_id;   /* -1: none yet */
+    struct list waiting;   /* queued appends, by broker_call.node */
+    struct list under_way; /* appends in the current batch, in record order */
+    int64_t producer_id;   /* -1 until allocated */
     int32_t sequence;
-    struct buf *batch; /* NULL: none is under way */
+    struct buf *batch; /* NULL if no batch is in flight */
     uint32_t size;
     uint32_t record_count;
-    uint32_t alone;   /* so many go by themselves, since one of them was refused */
-    bool is_asking;   /* for a producer id */
+    uint32_t alone;   /* number of appends to resend singly after their batch was rejected */
+    bool is_asking;   /* a producer id request is pending */
     bool is_doubtful; /* a leader may have written the batch */
     struct core_timer timer;
     struct broker_producer_id id_call;
-    struct broker_append append;  /* to this node */
-    struct cluster_append errand; /* to another one */
+    struct broker_append append;  /* used when this node is the leader */
+    struct cluster_append errand; /* used when another broker is the leader */
 };
 
 static void sender_go(struct broker_sender *sender);
@@ -52,9 +52,9 @@ static struct broker_append *append_of(struct list *node)
     return CONTAINER_OF(LIST_ENTRY(node, struct broker_call, node), struct broker_append, call);
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- completion ------------------------------------------------------------------------------- */
 
-/* Back on the caller's core, before done. */
+/* Runs on the caller's core, before done. */
 static void append_release(struct core *core, struct broker_call *call)
 {
     struct broker_append *append = CONTAINER_OF(call, struct broker_append, call);
@@ -82,7 +82,7 @@ static void batch_drop(struct broker_sender *sender)
     sender->is_doubtful = false;
 }
 
-/* base_offset has said so far where in the batch an append begins. */
+/* Completes the batch's appends. Until now, each base_offset was relative to the batch. */
 static void batch_end(struct broker_sender *sender, enum err err, int64_t base_offset,
                       const char *words)
 {
@@ -95,7 +95,7 @@ static void batch_end(struct broker_sender *sender, enum err err, int64_t base_o
     batch_drop(sender);
 }
 
-/* They wait again, in front of the others. */
+/* Puts the batch's appends back at the front of the queue. */
 static void batch_return(struct broker_sender *sender)
 {
     list_splice_back(&sender->under_way, &sender->waiting);
@@ -103,7 +103,7 @@ static void batch_return(struct broker_sender *sender)
     batch_drop(sender);
 }
 
-/* --- a batch ---------------------------------------------------------------------------------- */
+/* --- building a batch ------------------------------------------------------------------------- */
 
 static enum err records_add(struct build *build, struct slice batch, struct arena *arena)
 {
@@ -130,7 +130,7 @@ static enum err records_add(struct build *build, struct slice batch, struct aren
     return err;
 }
 
-/* Whether there is room for one more, whatever its numbers grow to. */
+/* Whether the append fits into the batch, allowing for the growth of its varints. */
 static bool fits(const struct broker_sender *sender, const struct build *build,
                  const struct broker_append *append)
 {
@@ -160,7 +160,7 @@ static enum err batch_write(struct broker_sender *sender, struct build *build)
     return ERR_OK;
 }
 
-/* Of those that wait, as many as fit. */
+/* Builds a batch from as many queued appends as fit. */
 static void batch_make(struct broker_sender *sender, size_t size_max)
 {
     struct build build;
@@ -185,7 +185,7 @@ static void batch_make(struct broker_sender *sender, size_t size_max)
     build_deinit(&build);
 }
 
-/* --- what has come of it ---------------------------------------------------------------------- */
+/* --- results ---------------------------------------------------------------------------------- */
 
 static bool is_for_ever(enum err err)
 {
@@ -193,7 +193,7 @@ static bool is_for_ever(enum err err)
            err == ERR_ACCESS || err == ERR_NOT_FOUND || err == ERR_CLOSED || err == ERR_UNSUPPORTED;
 }
 
-/* The first one has waited longest. */
+/* Checks the first append, which has the earliest deadline. */
 static bool is_overdue(const struct broker_sender *sender)
 {
     return core_now_ns(core_of(sender)) >= append_of(sender->under_way.next)->deadline_ns;
@@ -202,17 +202,18 @@ static bool is_overdue(const struct broker_sender *sender)
 static const char *words_of(enum err err, const char *words)
 {
     if (err == ERR_ACCESS)
-        return "the cluster does not let this node write to the topic";
+        return "this node is not authorized to write to the topic in the cluster";
     if (words[0])
         return words;
     if (err == ERR_OFFLINE)
-        return "no replica of the partition leads now; nothing is written";
+        return "the partition has no leader; nothing was written";
     if (err == ERR_LIMIT)
-        return "fewer replicas are in sync than min.insync.replicas; nothing is written";
+        return "fewer replicas are in sync than min.insync.replicas; nothing was written";
     return "";
 }
 
-/* Who may have been written goes on until a leader says so, or for too long. */
+/* A batch that may have been written is retried until a leader gives a definite result or the
+ * deadline passes. */
 static void batch_judge(struct broker_sender *sender, enum err err, int64_t base_offset,
                         const char *words)
 {
@@ -223,7 +224,7 @@ static void batch_judge(struct broker_sender *sender, enum err err, int64_t base
             (int32_t)(((uint32_t)sender->sequence + sender->record_count) & (uint32_t)INT32_MAX);
         batch_end(sender, ERR_OK, base_offset, "");
     } else if (err == ERR_SEQUENCE && !is_overdue(sender)) {
-        sender->producer_id = -1; /* the leader has forgotten this producer: it begins anew */
+        sender->producer_id = -1; /* the leader has lost this producer's state: get a new id */
         batch_return(sender);
     } else if (is_for_ever(err) && sender->under_way.next != sender->under_way.prev) {
         list_for_each (node, &sender->under_way)
@@ -233,8 +234,9 @@ static void batch_judge(struct broker_sender *sender, enum err err, int64_t base
         batch_end(sender, err, 0, words_of(err, words));
     } else if (is_overdue(sender)) {
         sender->producer_id = -1;
-        batch_end(sender, ERR_TIMEOUT, 0,
-                  "the partition's leader has not confirmed the message; it may be written");
+        batch_end(
+            sender, ERR_TIMEOUT, 0,
+            "the partition's leader did not acknowledge the message; it may have been written");
     } else {
         sender->is_doubtful |= !is_refused;
         core_timer_set(core_of(sender), &sender->timer, core_now_ns(core_of(sender)) + RETRY_NS);
@@ -251,7 +253,7 @@ static void local_done(struct broker_call *call)
     const char *words = call->diag.text;
     free(append->faults);
     if (err == ERR_LIMIT && append->base_offset >= 0)
-        err = ERR_TIMEOUT; /* it is written, and too few have it */
+        err = ERR_TIMEOUT; /* written, but to too few replicas */
     if (err == ERR_OFFLINE && !words[0])
         words = err_text(err);
     batch_judge(sender, err, append->base_offset, words);
@@ -296,7 +298,7 @@ static void id_done(struct broker_call *call)
     sender->sequence = 0;
     while (call->err && (node = list_pop_front(&sender->waiting)))
         append_finish(sender, append_of(node), ERR_TIMEOUT,
-                      "no controller of the cluster answers; nothing is written");
+                      "no controller of the cluster responds; nothing was written");
     sender_go(sender);
 }
 
@@ -312,7 +314,7 @@ static void gone(struct broker_sender *sender)
     free(sender);
 }
 
-/* Nothing is under way. */
+/* Sends or resends a batch. No request may be in flight. */
 static void sender_go(struct broker_sender *sender)
 {
     struct core *core = core_of(sender);
@@ -334,7 +336,7 @@ static void sender_go(struct broker_sender *sender)
     if (sender->batch)
         batch_send(sender, topic);
     else
-        core_timer_set(core, &sender->timer, core_now_ns(core)); /* it could not be made */
+        core_timer_set(core, &sender->timer, core_now_ns(core)); /* building the batch failed */
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)
@@ -342,9 +344,9 @@ static void timer_run(struct core *core, struct core_timer *timer)
     sender_go(CONTAINER_OF(timer, struct broker_sender, timer));
 }
 
-/* --- who appends ------------------------------------------------------------------------------ */
+/* --- entry points ----------------------------------------------------------------------------- */
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct broker_sender *sender_get(struct broker *broker, const struct uuid *topic_id,
                                         int32_t partition)
 {
@@ -393,7 +395,7 @@ void broker_cluster_append(struct core *core, const struct broker_topic *topic, 
         broker_append(core, topic, partition, append);
         return;
     }
-    append->base_offset = partition; /* until the records have places */
+    append->base_offset = partition; /* carries the partition until offsets are assigned */
     append->append_time_ms = -1;
     append->log_start = -1;
     append->lacks_replicas = false;

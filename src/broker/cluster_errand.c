@@ -1,4 +1,4 @@
-// What coordinators need from their cluster: ids of producers, other leaders, topics.
+// Cluster requests for the coordinators: producer ids, markers, groups and topic changes.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -14,7 +14,7 @@
 #define TOPIC_LOOK_NS UINT64_C(10000000)
 #define TOPIC_WAIT_NS UINT64_C(5000000000)
 
-/* --- ids of producers ------------------------------------------------------------------------- */
+/* --- producer ids ----------------------------------------------------------------------------- */
 
 struct id_errand {
     struct cluster_producer_id asked;
@@ -98,7 +98,7 @@ void broker_cluster_marker_write(struct core *core, struct slice name, int32_t p
     broker->cluster_work->write_marker(broker->cluster, &errand->asked);
 }
 
-/* --- the state of share groups ---------------------------------------------------------------- */
+/* --- share group state ------------------------------------------------------------------------ */
 
 void broker_cluster_share_ask(struct core *core, struct cluster_share *share)
 {
@@ -122,7 +122,7 @@ void broker_cluster_commit(struct core *core, struct cluster_commit *commit)
     broker->cluster_work->commit(broker->cluster, commit);
 }
 
-/* --- topics ----------------------------------------------------------------------------------- */
+/* --- creating topics -------------------------------------------------------------------------- */
 
 struct topic_errand {
     struct cluster_wanted wanted;
@@ -142,7 +142,7 @@ static void topic_setting(const struct cluster_wanted *wanted, size_t index, str
     *out_value = errand->create->settings[index].value;
 }
 
-/* The controller has made the topic before this node hears of it. */
+/* Polls until the topic that the controller created appears in this node's metadata. */
 static void topic_look(struct core *core, struct core_timer *timer)
 {
     struct topic_errand *errand = CONTAINER_OF(timer, struct topic_errand, timer);
@@ -213,7 +213,7 @@ void broker_cluster_topic_create(struct core *core, struct broker_topic_create *
     core_send(core, 0, &errand->message);
 }
 
-/* --- topics that go --------------------------------------------------------------------------- */
+/* --- deleting topics -------------------------------------------------------------------------- */
 
 struct removal_errand {
     struct cluster_removal removal;
@@ -225,7 +225,7 @@ struct removal_errand {
     uint8_t address[SECURITY_ACL_ADDRESS_SIZE];
 };
 
-/* Who has deleted a topic does not find it in the next list. */
+/* Polls until the topic has left this node's metadata, so the caller's next listing omits it. */
 static void removal_look(struct core *core, struct core_timer *timer)
 {
     struct removal_errand *errand = CONTAINER_OF(timer, struct removal_errand, timer);

@@ -10,7 +10,7 @@
 struct read_errand {
     struct cluster_read asked;
     struct core *core;
-    struct broker_read *read; /* one of these two */
+    struct broker_read *read; /* either read or state is set */
     struct broker_partition_state *state;
 };
 
@@ -39,7 +39,7 @@ static void read_done(struct cluster_read *asked)
     enum err err = asked->err;
     read->high_watermark = asked->high_watermark;
     read->log_start = asked->log_start;
-    /* An answer without records may have had no room for them: nothing is left out. */
+    /* An empty response may have hit the size limit, so the reader must not skip any offsets. */
     read->last_stable = read->limit = asked->records.buf ? asked->last_stable : read->offset;
     if (!err && asked->records.buf)
         err = broker_cluster_read_take(asked, read);
@@ -55,7 +55,7 @@ static void state_done(struct cluster_read *asked)
     free(errand);
 }
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct read_errand *errand_new(struct core *core, const struct broker_topic *topic,
                                       int32_t partition)
 {

@@ -1,8 +1,8 @@
-// Resolves the settings of a cluster's topics from their own, the cluster's and this node's.
+// Resolves a cluster topic's settings from its overrides and the cluster and node defaults.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The cluster's defaults are a layer for the cluster's topics alone. Topics that only this node
-// has, such as streams, keep the node's own defaults.
+// The cluster's defaults apply only to cluster topics. Local topics, such as streams, keep the
+// node's own defaults.
 #include <stdio.h>
 
 #include "broker/cluster.h"
@@ -40,7 +40,8 @@ static bool is_topic_default(const struct config_rule *rule)
     return rule->offset == offsetof(struct broker_settings, producer_id_expiration_ms);
 }
 
-/* Lays the settings of one broker resource over the cluster layer. False: no memory. */
+/* Applies the settings of one broker resource to the cluster layer. Returns false if out of
+ * memory. */
 static bool defaults_add(struct settings_version *version, const struct cluster_entry *each,
                          struct text *ignored)
 {
@@ -63,13 +64,13 @@ static bool defaults_add(struct settings_version *version, const struct cluster_
         if (!err)
             version->cluster_set |= (config_set)1 << (rule - rules.rules);
         else if (!slice_equal_text(record.config.name, "unclean.leader.election.enable"))
-            name_add(ignored, record.config.name); /* the controllers apply that one */
+            name_add(ignored, record.config.name); /* the controllers apply that setting */
     }
     arena_deinit(&arena);
     return err != ERR_NO_MEMORY;
 }
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct settings_version *defaults_make(struct broker *broker,
                                               const struct cluster_image *image, bool must_warn)
 {
@@ -147,7 +148,7 @@ struct topic_settings *broker_cluster_settings_of(struct broker *broker,
     const struct cluster_defaults *defaults = &broker->cluster_defaults;
     const struct cluster_entry *each =
         cluster_image_setting_first(image, CLUSTER_RESOURCE_TOPIC, name);
-    if (!each) /* as most topics */
+    if (!each) /* the common case */
         return broker_topic_config_ref(defaults->plain);
     struct topic_settings *settings = broker_topic_config_new(defaults->version);
     enum err err = settings ? ERR_OK : ERR_NO_MEMORY;

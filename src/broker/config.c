@@ -142,7 +142,7 @@ static enum err config_text(const struct config_rule *rule, struct slice text, v
 {
     const char *word = config_has_word(rule->words, text) ? broker_config_word(text) : NULL;
     if (!word) {
-        diag_set(diag, "%s: '%.*s' is none of %s", rule->name, (int)MIN(text.size, 64),
+        diag_set(diag, "%s: '%.*s' is not one of %s", rule->name, (int)MIN(text.size, 64),
                  (const char *)text.data, rule->words);
         return ERR_INVALID;
     }
@@ -185,7 +185,7 @@ static enum err config_list_add(const struct config_rule *rule, struct slice par
         if (part.size > 0)
             err = config_text(rule, part, &word, diag);
         else
-            diag_set(diag, "%s: empty entry beside a comma", rule->name);
+            diag_set(diag, "%s: the list has an empty entry", rule->name);
         if (err)
             return err;
         if (config_list_has(text_slice(made), part) || config_list_has(less, part))
@@ -201,7 +201,7 @@ static enum err config_reset(const struct config_rule *rule, struct slice text, 
 {
     if (broker_config_reset_parse(text, field))
         return ERR_OK;
-    diag_set(diag, "%s: '%.*s' is none of earliest, latest and by_duration:PnDTnHnMn.nS",
+    diag_set(diag, "%s: '%.*s' is not one of earliest, latest or by_duration:PnDTnHnMn.nS",
              rule->name, (int)MIN(text.size, 64), (const char *)text.data);
     return ERR_INVALID;
 }

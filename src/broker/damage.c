@@ -1,9 +1,11 @@
-// Records that the disk has lost: whose they are, for the log and for everybody who asks.
+// Tracks which partitions have damaged or missing records, for the server log and for callers.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A fact for each partition with damage lets the next start know of it before anybody reads there:
+// Each damaged partition has a catalogue entry, so the damage is known after a restart before any
+// read reaches it:
 //   key "damage/" topic id (16) partition u32    value 1 (u8), first i64, next i64, big-endian
-// Then the first place of each is read once: a file that was brought back is no damage any more.
+// At startup the first damaged offset of each is read once; if the file has been restored, the
+// entry is removed.
 #include <stdlib.h>
 
 #include "base/endian.h"
@@ -13,16 +15,16 @@
 #define PREFIX_SIZE        (sizeof(FACT_DAMAGE_PREFIX) - 1)
 #define KEY_SIZE           (PREFIX_SIZE + 16 + 4)
 #define VALUE_SIZE         (1 + 8 + 8)
-#define LINES_MAX          20 /* of the log, in such a span */
+#define LINES_MAX          20 /* log lines per LINES_SPAN_NS */
 #define LINES_SPAN_NS      UINT64_C(60000000000)
 
-/* Core 0. */
+/* Used on core 0 only. */
 struct broker_damage {
     struct broker *broker;
-    struct store_log_key *keys; /* what the facts told */
+    struct store_log_key *keys; /* partitions listed in the catalogue */
     size_t count;
-    size_t next;       /* to be read */
-    uint64_t lines_ns; /* when the span began */
+    size_t next;       /* index of the next key to recheck */
+    uint64_t lines_ns; /* start of the current rate limit window */
     unsigned line_count;
     struct broker_read read;
 };
@@ -58,7 +60,7 @@ static struct broker_partition *partition_find(const struct broker *broker,
     return topic ? broker_partition_at(topic, (int32_t)key->partition) : NULL;
 }
 
-/* --- facts --- */
+/* --- catalogue entries --- */
 
 static struct slice fact_key(const struct store_log_key *key, uint8_t out[KEY_SIZE])
 {
@@ -68,7 +70,7 @@ static struct slice fact_key(const struct store_log_key *key, uint8_t out[KEY_SI
     return slice_make(out, KEY_SIZE);
 }
 
-/* Without it the next start knows nothing until somebody reads there: no reason to fail. */
+/* Errors are ignored: without the entry, the damage is found again by the first read. */
 static void fact_keep(const struct broker *broker, const struct store_log_key *key,
                       struct broker_span span)
 {
@@ -85,9 +87,9 @@ static void fact_forget(const struct broker *broker, const struct store_log_key 
     store_fact_put(broker->store, fact_key(key, name), SLICE_NULL, NULL, NULL);
 }
 
-/* --- what the store finds --- */
+/* --- damage reported by the store --- */
 
-/* A lost disk has thousands: some are named, and who names the others. */
+/* Rate limited, since a failed disk can affect thousands of partitions; metrics list them all. */
 static void damage_log(struct broker *broker, const struct broker_topic *topic, uint32_t partition,
                        struct broker_span span)
 {
@@ -111,7 +113,8 @@ static void damage_log(struct broker *broker, const struct broker_topic *topic, 
                   (long long)span.first, (long long)span.next - 1);
 }
 
-/* On core 0. What of a partition is damaged is known from its first to its last place. */
+/* Runs on core 0. A partition's damage is kept as one range from the first to the last damaged
+ * offset. */
 static void damage_found(void *arg, struct store_log_key key, int64_t first, int64_t next)
 {
     struct broker *broker = arg;
@@ -130,7 +133,7 @@ static void damage_found(void *arg, struct store_log_key key, int64_t first, int
     damage_log(broker, topic, key.partition, (struct broker_span){first, next});
 }
 
-/* --- what the last run knew --- */
+/* --- damage recorded before the restart --- */
 
 static void fact_found(void *arg, struct slice key, struct slice value)
 {
@@ -141,7 +144,7 @@ static void fact_found(void *arg, struct slice key, struct slice value)
     struct store_log_key *grown =
         realloc(damage->keys, (damage->count + 1) * sizeof(*damage->keys));
     if (!grown)
-        return; /* readers find it again */
+        return; /* a later read finds the damage again */
     struct store_log_key *log = &grown[damage->count++];
     damage->keys = grown;
     *log = (struct store_log_key){.partition = be32_get(key.data + PREFIX_SIZE + 16)};
@@ -175,7 +178,7 @@ static void check_done(struct broker_call *call)
     check_next(reactor_core(broker->reactor, 0), damage);
 }
 
-/* One after the other; what the store has found by itself needs no look. */
+/* Rechecks the partitions one at a time, skipping any that the store has already reported. */
 static void check_next(struct core *core, struct broker_damage *damage)
 {
     for (; damage->next < damage->count && !broker_core(core)->draining; damage->next++) {
@@ -183,7 +186,7 @@ static void check_next(struct core *core, struct broker_damage *damage)
         const struct broker_topic *topic;
         struct broker_partition *partition = partition_find(damage->broker, key, &topic);
         struct broker_span span = partition ? broker_damage_of(partition) : (struct broker_span){0};
-        if (!is_damaged(span)) { /* deleted, or before the log's start */
+        if (!is_damaged(span)) { /* deleted, or below the log start offset */
             fact_forget(damage->broker, key);
             continue;
         }

@@ -1,4 +1,4 @@
-// Keeps ACLs in a table of the broker, and decides by them.
+// Stores ACLs in a broker table and evaluates them.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/guard.h"
 
@@ -11,13 +11,13 @@
 #include "broker/tenant.h"
 #include "cluster/image.h"
 
-/* Stored with its account in front of the principal: a version that knows no accounts finds nobody
- * to whom it applies. */
+/* The stored principal is prefixed with the account, so that a Leat version without accounts
+ * matches the ACL to no user. */
 struct guard_entry {
     struct table_entry entry;
     struct uuid id;
-    struct slice account;    /* null: $G */
-    struct security_acl acl; /* its texts lie in the entry's key, the account's before principal */
+    struct slice account;    /* null for $G */
+    struct security_acl acl; /* its strings point into the key, where account precedes principal */
 };
 
 /* --- the table -------------------------------------------------------------------------------- */
@@ -31,8 +31,8 @@ static void key_add(struct text *key, struct slice start, struct slice bytes)
     text_add(key, bytes);
 }
 
-/* Everything that the ACL says, so that none is there twice: resource u8, pattern u8, operation u8,
- * permission u8, then name, principal and host, each with its size u16 big-endian. */
+/* The key contains the whole ACL, which prevents duplicates: resource u8, pattern u8, operation u8,
+ * permission u8, then name, principal and host, each preceded by its size as big-endian u16. */
 static void key_of(struct slice account, const struct security_acl *acl, struct text *out)
 {
     const uint8_t kinds[] = {(uint8_t)acl->resource, (uint8_t)acl->pattern, (uint8_t)acl->operation,
@@ -97,17 +97,17 @@ static void entry_encode(const struct table_entry *entry, struct text *out)
     broker_guard_record_encode(&one->id, &acl, out);
 }
 
-/* --- compiled --------------------------------------------------------------------------------- */
+/* --- compiled ACLs ---------------------------------------------------------------------------- */
 
 struct guard_set {
     struct security_acl_set *acls;
-    struct slice account; /* its bytes follow */
+    struct slice account; /* the bytes follow this struct */
 };
 
 struct guard_sets {
     struct security_acl_set *global;
-    struct security_acl_set *none; /* of an account without ACLs; NULL: no account has any */
-    struct map accounts;           /* struct guard_set */
+    struct security_acl_set *none; /* the empty set, for accounts without ACLs */
+    struct map accounts;           /* account -> struct guard_set */
 };
 
 static void compiled_release(void *compiled)
@@ -146,7 +146,7 @@ static int account_compare(const void *a, const void *b)
     return slice_compare((*one)->account, (*other)->account);
 }
 
-/* entries: of one account. */
+/* All entries must belong to one account. */
 static bool account_add(struct core *core, struct guard_sets *sets,
                         const struct guard_entry *const *entries, size_t count,
                         struct security_acl *acls)
@@ -167,7 +167,7 @@ static bool account_add(struct core *core, struct guard_sets *sets,
     return false;
 }
 
-/* $G's entries lead, those of an account lie together. */
+/* Sorts the entries, $G first and then by account, and builds one set per account. */
 static bool sets_fill(struct core *core, struct guard_sets *sets,
                       const struct guard_entry **entries, size_t count, struct security_acl *acls)
 {
@@ -232,7 +232,7 @@ const struct broker_table_kind broker_guard_table = {
     .release = compiled_release,
 };
 
-/* --- deciding --------------------------------------------------------------------------------- */
+/* --- authorization ---------------------------------------------------------------------------- */
 
 void broker_guard_caller(const struct security_principal *principal,
                          const struct sockaddr_storage *peer, struct broker_caller *out)
@@ -254,7 +254,7 @@ static const struct guard_sets *sets_of(const struct core *core)
     return table ? table->compiled : NULL;
 }
 
-/* account null: $G. NULL: there is no authorizer. */
+/* A null account means $G. Returns NULL if no authorizer is configured. */
 static const struct security_acl_set *set_of(const struct core *core, struct slice account)
 {
     const struct guard_sets *sets = sets_of(core);
@@ -282,8 +282,8 @@ uint64_t broker_guard_generation(const struct core *core)
     return broker_guard_is_on(core) ? broker_table_now(core, BROKER_TABLE_ACL)->generation : 0;
 }
 
-/* Whether the resource is of the account, in whose words its name is then. memory:
- * BROKER_TOPIC_NAME_SIZE_MAX bytes. */
+/* Whether the resource belongs to the account. If so, *name becomes the name used within the
+ * account. memory must hold BROKER_TOPIC_NAME_SIZE_MAX bytes. */
 static bool is_of(struct slice account, enum security_acl_resource resource, struct slice *name,
                   uint8_t *memory)
 {
@@ -299,13 +299,14 @@ static bool is_of(struct slice account, enum security_acl_resource resource, str
     if (!account.data && !broker_topic_name_is_hidden(stored))
         return true;
     if (!account.data)
-        account = SLICE_LITERAL("\1_24G."); /* streams of $G that no topic is called like */
+        /* streams of $G whose names are not valid topic names */
+        account = SLICE_LITERAL("\1_24G.");
     size_t start = sizeof(BROKER_TOPIC_NAME_HIDDEN) - 1;
-    size_t size = start + account.size - 1; /* without the mark */
+    size_t size = start + account.size - 1; /* without BROKER_ACCOUNT_MARK */
     if (!broker_topic_name_is_hidden(stored) || stored.size < size ||
         memcmp(stored.data + start, account.data + 1, account.size - 1) != 0)
         return false;
-    if (stored.size <= BROKER_TOPIC_NAME_SIZE_MAX) /* there is no longer one to protect */
+    if (stored.size <= BROKER_TOPIC_NAME_SIZE_MAX) /* no topic has a longer name */
         *name = broker_account_topic_plain(stored, memory);
     return true;
 }
@@ -352,7 +353,7 @@ bool broker_guard_allows_any(const struct core *core, const struct broker_caller
            security_acl_allows_any(set, &query);
 }
 
-/* --- of an import ----------------------------------------------------------------------------- */
+/* --- import ----------------------------------------------------------------------------------- */
 
 enum err broker_guard_import(struct slice record, struct text *out_key, struct diag *diag)
 {
@@ -362,7 +363,7 @@ enum err broker_guard_import(struct slice record, struct text *out_key, struct d
     if (broker_guard_record_decode(record, &id, &acl) != ERR_OK ||
         acl.principal.size > UINT16_MAX || !broker_account_has_id(NULL, acl.principal)) {
         if (security_acl_check(&acl, diag) == ERR_OK)
-            diag_set(diag, "Its record or its principal has a form that Leat does not know");
+            diag_set(diag, "Its record or its principal has an unsupported format");
         return ERR_INVALID;
     }
     key_of(SLICE_NULL, &acl, &key);
@@ -373,7 +374,7 @@ enum err broker_guard_import(struct slice record, struct text *out_key, struct d
     return ERR_OK;
 }
 
-/* --- of a cluster ----------------------------------------------------------------------------- */
+/* --- ACLs of a cluster ------------------------------------------------------------------------ */
 
 bool broker_guard_is_adopted(const struct core *core)
 {
@@ -388,7 +389,7 @@ static enum err record_adopt(struct core *core, struct slice value, struct table
     return err ? err : entry_new(core, &id, SLICE_NULL, &acl, out);
 }
 
-/* An ACL that cannot be read might forbid something: then nothing is adopted. */
+/* An unreadable ACL could be a deny rule, so in that case no ACL is applied. */
 bool broker_guard_adopt(void *arg, const struct cluster_image *image)
 {
     struct broker *broker = arg;
@@ -413,12 +414,11 @@ bool broker_guard_adopt(void *arg, const struct cluster_image *image)
         err = broker_table_adopt(core, &broker_guard_table, entries, count);
     free(entries);
     if (err)
-        log_error(broker->logger, "broker", "the cluster's ACLs cannot be taken over: %s",
-                  err_text(err));
+        log_error(broker->logger, "broker", "cannot apply the cluster's ACLs: %s", err_text(err));
     return !err;
 }
 
-/* --- changing --------------------------------------------------------------------------------- */
+/* --- listing and changing ACLs ---------------------------------------------------------------- */
 
 const struct security_acl *broker_guard_next_of(const struct core *core, struct slice account,
                                                 size_t *position)

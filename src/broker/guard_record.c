@@ -1,4 +1,4 @@
-// ACLs as records of Kafka's metadata log, byte by byte.
+// Encodes and decodes ACLs as records of Kafka's metadata log.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Fields as in metadata.h:
@@ -59,7 +59,8 @@ enum err broker_guard_record_adopt(struct slice value, struct uuid *out_id,
     if (fields_read(value, out_id, out) || security_acl_check_kinds(out, NULL) ||
         MAX(out->name.size, MAX(out->principal.size, out->host.size)) > UINT16_MAX)
         return ERR_CORRUPT;
-    if (out->pattern == SECURITY_ACL_PREFIXED && out->name.size == 0) { /* every name has it */
+    if (out->pattern == SECURITY_ACL_PREFIXED && out->name.size == 0) {
+        /* an empty prefix matches every name */
         out->pattern = SECURITY_ACL_LITERAL;
         out->name = SLICE_LITERAL("*");
     }

@@ -1,4 +1,4 @@
-// Fuzzes records of ACLs: what is read is written back as the same bytes.
+// Fuzzes ACL records: a decoded record encodes again without growing.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/guard_state.h"
 
@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     text_init(&again);
     broker_guard_record_encode(&id, &acl, &again);
-    CHECK(again.failed || again.size <= size); /* numbers may be written longer than need be */
+    CHECK(again.failed || again.size <= size); /* the input may have overlong varints */
     text_deinit(&again);
     return 0;
 }

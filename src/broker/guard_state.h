@@ -1,4 +1,4 @@
-// The table of ACLs and its records; for the files about them.
+// The ACL table and its record codec; private to the authorizer's files.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,17 +7,17 @@
 
 extern const struct broker_table_kind broker_guard_table;
 
-/* What the caller's permissions on subjects say, where they are the guard's to ask. */
+/* Whether the caller's subject permissions allow the operation; true unless by_subjects is set. */
 bool broker_guard_subject_allows(const struct core *core, const struct broker_caller *caller,
                                  enum security_acl_resource resource,
                                  enum security_acl_operation operation, struct slice name);
 
-/* An ACL as Kafka's metadata log has one: AccessControlEntryRecord. */
+/* Encodes an ACL as an AccessControlEntryRecord of Kafka's metadata log. */
 void broker_guard_record_encode(const struct uuid *id, const struct security_acl *acl,
                                 struct text *out);
-/* Texts point into value. ERR_CORRUPT. */
+/* The strings in out point into value. Returns ERR_CORRUPT if the record is invalid. */
 NODISCARD enum err broker_guard_record_decode(struct slice value, struct uuid *out_id,
                                               struct security_acl *out);
-/* The same for an ACL of a cluster: it need not pass Leat's rules for new ACLs. */
+/* Decodes an ACL from a cluster, which need not satisfy Leat's rules for new ACLs. */
 NODISCARD enum err broker_guard_record_adopt(struct slice value, struct uuid *out_id,
                                              struct security_acl *out);

@@ -1,4 +1,4 @@
-// Judges topics as a whole by permissions on subjects, for who reads them without subscribing.
+// Authorizes reads of whole topics by subject permissions, for callers that do not subscribe.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/subject.h"
 #include "base/text.h"
@@ -11,7 +11,7 @@
 
 _Static_assert(BROKER_GUARD_SUBJECT_SIZE > BROKER_SUBJECT_VIEW_SIZE_MAX + 2, "room for .*");
 
-/* All of it: nothing can be left out of a topic. */
+/* The whole filter must be allowed, since a topic's records cannot be filtered. */
 static bool may_subscribe(const struct security_permissions *permissions, struct slice filter)
 {
     return security_permissions_subscribe(permissions, filter, SLICE_NULL) &&
@@ -26,7 +26,8 @@ struct slice broker_guard_subject_missing(const struct core *core,
     struct slice prefix = broker_core(core)->broker->view_prefix;
     if (!caller->by_subjects || !permissions || topic.size > BROKER_TOPIC_NAME_SIZE_MAX)
         return SLICE_NULL;
-    if (broker_tenant_is(caller->principal)) /* which subjects its streams have is not known here */
+    /* the subjects of an account's streams are unknown here */
+    if (broker_tenant_is(caller->principal))
         return may_subscribe(permissions, SLICE_LITERAL(">")) ? SLICE_NULL : SLICE_LITERAL(">");
     struct slice view =
         broker_subject_view(prefix.data ? prefix : SLICE_LITERAL("kafka"), topic, -1, memory);
@@ -42,8 +43,8 @@ struct slice broker_guard_subject_missing(const struct core *core,
     return SLICE_NULL;
 }
 
-/* Subscribing gives only new messages. The stored messages of a stream need the permission for a
- * request that returns them, and no subject gives the records of an internal topic. */
+/* A subscription delivers only new messages. Reading a stream's stored messages requires permission
+ * for an API request that returns them. No subject grants access to an internal topic. */
 static bool may_read_history(const struct core *core, const struct security_principal *principal,
                              struct slice name)
 {

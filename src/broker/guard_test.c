@@ -1,4 +1,4 @@
-// Tests of the guard: ACLs are kept, known on every core, and decide for those whom they concern.
+// Tests the authorizer: ACLs are durable, reach every core and apply to the right principals.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/broker_fixture.h"
 #include "broker/guard_state.h"
@@ -54,7 +54,7 @@ static enum err change(struct fixture *f, unsigned core, struct broker_guard_alt
 
 struct question {
     const char *user;
-    const char *account; /* NULL: $G */
+    const char *account; /* NULL for $G */
     enum security_acl_operation operation;
     const char *topic;
     bool is_allowed;

@@ -1,4 +1,4 @@
-// Keeps settings without effect as texts, one allocation for all of them.
+// Stores the ignored settings as strings in a single allocation.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/idle.h"
 
@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 
-/* texts: each name and its value behind it, both with their NUL. */
+/* strings holds name and value pairs, each string NUL-terminated. */
 struct broker_idle {
     _Atomic uint32_t refs;
     unsigned count;
@@ -15,7 +15,7 @@ struct broker_idle {
     char texts[];
 };
 
-/* words holds the default, since no list of words is needed. */
+/* These rules have no enumerated values, so config_rule.words holds the default. */
 #define ROW(kind, text, value, low, high, why)                                                     \
     {.name = text,                                                                                 \
      .type = CONFIG_TYPE_##kind,                                                                   \
@@ -122,7 +122,7 @@ static bool has_part(struct slice list, struct slice part)
     return false;
 }
 
-/* Adds the parts of list, each once, but for those of less. */
+/* Appends the items of list to out, omitting duplicates and the items of less. */
 static void add_parts(struct slice list, struct slice less, struct text *out)
 {
     while (list.size > 0) {
@@ -157,7 +157,7 @@ static enum err change_list(const struct config_rule *rule, const char *now,
     return ERR_INVALID;
 }
 
-/* The value as it is shown. */
+/* Validates the change and formats the new value for display. */
 static enum err change_value(const struct config_rule *rule, const char *now,
                              const struct broker_setting_change *change, struct text *out,
                              struct diag *diag)
@@ -189,7 +189,7 @@ static void add_pair(struct text *texts, struct slice name, struct slice value)
     text_add(texts, slice_make("", 1));
 }
 
-/* value is null: the setting goes. */
+/* A null value removes the setting. */
 static enum err replace(struct broker_idle **idle, const char *changed, struct slice value)
 {
     struct text texts;

@@ -1,19 +1,19 @@
-// Settings without effect: checked, stored and displayed, because scripts set them.
+// Ignored settings: validated, stored and displayed because scripts set them, but without effect.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "broker/config.h"
 
-/* Text values by name; shared, immutable. NULL: no values. */
+/* An immutable, reference-counted map from names to string values. NULL is the empty map. */
 struct broker_idle;
 
 struct broker_idle *broker_idle_ref(struct broker_idle *idle);
 void broker_idle_unref(struct broker_idle *idle);
 unsigned broker_idle_count(const struct broker_idle *idle);
-/* NULL: not set. */
+/* Returns NULL if the setting is not set. */
 const char *broker_idle_value(const struct broker_idle *idle, const char *name);
 bool broker_idle_equal(const struct broker_idle *a, const struct broker_idle *b);
-/* The pair at index, below broker_idle_count(). */
+/* Returns the pair at index, which must be below broker_idle_count(). */
 void broker_idle_at(const struct broker_idle *idle, unsigned index, struct slice *name,
                     struct slice *value);
 

@@ -1,4 +1,4 @@
-// Tests of the settings that are kept and shown although they have no effect.
+// Tests the settings that are stored and displayed but have no effect.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/idle.h"
 
@@ -39,7 +39,7 @@ static void test_values_are_kept_as_they_were_set(void **state)
     assert_int_equal(change(&idle, "preallocate", NULL, BROKER_SETTING_DELETE, NULL), ERR_OK);
     assert_null(broker_idle_value(idle, "preallocate"));
     assert_string_equal(broker_idle_value(before, "preallocate"),
-                        "true"); /* others see no change */
+                        "true"); /* the earlier version is unchanged */
     assert_false(broker_idle_equal(before, idle));
     assert_set(&idle, "preallocate", "true", "true");
     assert_true(broker_idle_equal(before, idle));
@@ -88,7 +88,7 @@ static void test_what_is_no_value(void **state)
     assert_null(idle);
 }
 
-/* DescribeConfigs shows them: they must be values. */
+/* DescribeConfigs shows the defaults, so they must be valid values. */
 static void test_defaults_are_values(void **state)
 {
     (void)state;

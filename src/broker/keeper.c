@@ -1,4 +1,4 @@
-// Gives a partition a keeper, and brings it to the keeper's core.
+// Attaches a keeper to a partition and moves the partition to core 0.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/keeper.h"
 
@@ -6,7 +6,7 @@
 
 static void keeper_serve(struct core *core, struct broker_call *call);
 
-/* Comes behind the marks of the move, and is parked with all other calls until it is over. */
+/* Arrives after the marks of the move, so the call is parked like any other until the move ends. */
 static void keeper_follow(struct core *core, struct core_message *message)
 {
     broker_call_route(core, CONTAINER_OF(message, struct broker_call, message));

@@ -1,55 +1,59 @@
-// A keeper: who above the broker follows every batch of a partition in the order of the log.
+// The keeper, which sees a partition's batches in log order: replication or the stream hook.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "broker/broker.h"
 
-/* A partition with a keeper lives on core 0 and stays there; all functions run there. They must not
- * call the broker for this partition, except to append. */
+/* A partition with a keeper is pinned to core 0, where all callbacks run. They must not call the
+ * broker for this partition, except to append. */
 struct broker_keeper {
     const struct broker_keeper_ops *ops;
-    uint64_t version; /* grows with each change, other than an append, that replicas must see */
+    /* incremented by each change, other than an append, that followers must see */
+    uint64_t version;
 };
 
 struct broker_keeper_ops {
-    /* May the batch be appended? Not asked about batches with is_kept. ERR_BUSY: not now, the batch
-     * waits (and those behind it); another error refuses it, with words in append->call.diag. */
+    /* Decides whether the batch may be appended; not called for batches with is_kept. ERR_BUSY
+     * queues this batch and all later ones. Any other error rejects it, with a message in
+     * append->call.diag. */
     enum err (*admit)(struct broker_keeper *keeper, struct broker_append *append);
-    /* The batch has its offsets (append->store.header) and is not durable yet. */
+    /* The batch has been assigned offsets (append->store.header) but is not yet durable. */
     void (*appended)(struct broker_keeper *keeper, const struct broker_append *append);
-    /* All below next is durable now. Also when the partition went offline, and when a write has
-     * failed: then the log has lost the batches from broker_keeper_end() on. */
+    /* All records below next are durable. Also called when the partition goes offline, and after a
+     * failed write, when the log has lost the batches from broker_keeper_end() on. */
     void (*visible)(struct broker_keeper *keeper, int64_t next);
-    /* All below start is gone. */
+    /* All records below start have been deleted. */
     void (*trimmed)(struct broker_keeper *keeper, int64_t start);
-    /* The topic is being deleted: nothing more is called. */
+    /* The topic is being deleted; this is the last callback. */
     void (*closed)(struct broker_keeper *keeper);
-    /* The append is durable. True: the keeper ends the call later. NULL: it never does. */
+    /* The append is durable. Returns true if the keeper will complete the call later. May be
+     * NULL. */
     bool (*hold)(struct broker_keeper *keeper, struct broker_append *append);
-    /* A replica has all before read->offset. Sets read->version. NULL: there are no replicas. */
+    /* A follower has all records below read->offset. Sets read->version. NULL without
+     * replication. */
     enum err (*fetched)(struct broker_keeper *keeper, struct broker_read *read);
-    /* The read has met damage. ERR_CORRUPT: the reader may skip it. Another error: a replica may
-     * still have the records. NULL: damage is always skipped. */
+    /* The read has reached damaged records. Returns ERR_CORRUPT if the reader may skip them, or
+     * another error if a replica may still have them. If NULL, damage is always skipped. */
     enum err (*damaged)(struct broker_keeper *keeper, const struct broker_read *read);
-    /* The log's start has reached trim->offset; the keeper ends the call when that of the replicas
-     * has. NULL: there are no replicas. */
+    /* The log start offset has reached trim->offset; the keeper completes the call when the
+     * followers have reached it too. NULL without replication. */
     void (*hold_trim)(struct broker_keeper *keeper, struct broker_trim *trim);
 };
 
-/* Gives the partition a keeper, after moving it to core 0 if necessary. done: on core 0.
- * ERR_EXISTS: it has one. ERR_BUSY: it cannot move now; try again. */
+/* Attaches a keeper to the partition, after moving it to core 0 if necessary. done runs on core 0.
+ * Errors: ERR_EXISTS (it already has one), ERR_BUSY (it cannot move now; retry). */
 struct broker_keeper_set {
     struct broker_call call;
     struct broker_keeper *keeper;
-    int64_t begin; /* a log that has never had a record begins here; 0: no matter */
-    int64_t start; /* out: the log's first offset */
+    int64_t begin; /* start offset for a log that has never had a record; 0 for the default */
+    int64_t start; /* out: the log start offset */
     int64_t next;  /* out: the offset of the next batch */
 };
 void broker_keeper_set(struct core *core, struct broker_partition *partition,
                        struct broker_keeper_set *call);
-/* Core 0. The keeper hears no more; the partition may move again. */
+/* Detaches the keeper; the partition may move between cores again. Core 0 only. */
 void broker_keeper_unset(struct core *core, struct broker_partition *partition);
-/* Core 0. Whether a batch would be appended at once: nothing waits before it. */
+/* Whether a batch would be appended immediately because none is queued. Core 0 only. */
 bool broker_keeper_is_ready(const struct broker_partition *partition);
-/* Core 0. The offset of the next batch. */
+/* Returns the offset of the next batch. Core 0 only. */
 int64_t broker_keeper_end(const struct broker_partition *partition);

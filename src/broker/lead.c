@@ -1,4 +1,4 @@
-// Makes partitions of replicas that this node leads, and holds back what others do not have yet.
+// Serves the replicas that this node leads as partitions; delays appends until they replicate.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/lead.h"
 
@@ -8,7 +8,7 @@
 #include "broker/keeper.h"
 #include "broker/lead_state.h"
 
-#define TRIM_LOOK_NS UINT64_C(250000000) /* a broker that is waited for may have been fenced */
+#define TRIM_LOOK_NS UINT64_C(250000000) /* polls, since a lagging follower may get fenced */
 
 static struct broker_lead *of(struct broker_keeper *keeper)
 {
@@ -20,7 +20,7 @@ static struct core *core_of(const struct broker_lead *lead)
     return reactor_core(lead->broker->reactor, 0);
 }
 
-/* --- appends that wait for the others --------------------------------------------------------- */
+/* --- appends waiting for replication ---------------------------------------------------------- */
 
 static struct broker_append *append_of(struct list *node)
 {
@@ -32,7 +32,7 @@ static int64_t append_end(const struct broker_append *append)
     return append->base_offset + append->store.header.last_offset_delta + 1;
 }
 
-/* The timer runs for the one that has waited longest, whatever its place. */
+/* The timer is set to the earliest deadline of any waiting append. */
 static void timer_set(struct broker_lead *lead, uint64_t deadline_ns)
 {
     if (core_timer_is_set(&lead->timer) && lead->deadline_ns <= deadline_ns)
@@ -41,8 +41,8 @@ static void timer_set(struct broker_lead *lead, uint64_t deadline_ns)
     core_timer_set(core_of(lead), &lead->timer, deadline_ns);
 }
 
-/* Too few are in sync now: it is written, and may be lost all the same. This node's own records
- * hold as soon as all in sync have them. */
+/* If too few replicas are in sync now, the append fails: it is written but may still be lost. An
+ * internal append succeeds as soon as all in-sync replicas have it. */
 static enum err append_verdict(const struct broker_lead *lead, struct broker_append *append,
                                enum err err)
 {
@@ -52,7 +52,7 @@ static enum err append_verdict(const struct broker_lead *lead, struct broker_app
     return ERR_LIMIT;
 }
 
-/* Ends those that all in sync have: they wait in the order of the log. */
+/* Completes the appends below the high watermark. The list is in log order. */
 static void waiting_look(struct broker_lead *lead)
 {
     struct list *node;
@@ -65,7 +65,7 @@ static void waiting_look(struct broker_lead *lead)
     }
 }
 
-/* Ends those that have waited long enough. */
+/* Fails the appends that have timed out. */
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct broker_lead *lead = CONTAINER_OF(timer, struct broker_lead, timer);
@@ -83,14 +83,14 @@ static void timer_run(struct core *core, struct core_timer *timer)
         timer_set(lead, next_ns);
 }
 
-/* --- trims that wait for the others ----------------------------------------------------------- */
+/* --- trims waiting for replication ------------------------------------------------------------ */
 
 static struct broker_trim *trim_of(struct list *node)
 {
     return CONTAINER_OF(LIST_ENTRY(node, struct broker_call, node), struct broker_trim, call);
 }
 
-/* Completes the trims that all live replicas have applied, and those that have timed out. */
+/* Completes the trims that all live replicas have applied, and fails any that have timed out. */
 static void trims_look(struct broker_lead *lead)
 {
     if (list_empty(&lead->trims))
@@ -117,9 +117,9 @@ static void trim_timer_run(struct core *core, struct core_timer *timer)
     trims_look(CONTAINER_OF(timer, struct broker_lead, trim_timer));
 }
 
-/* --- the partition's keeper ------------------------------------------------------------------- */
+/* --- the replication interface ---------------------------------------------------------------- */
 
-/* Who waits for the others cannot lose anything to another leader. */
+/* acks=all needs no lease: a deposed leader cannot complete such an append. */
 static enum err keeper_admit(struct broker_keeper *keeper, struct broker_append *append)
 {
     const struct cluster_replica *replica = of(keeper)->replica;
@@ -178,7 +178,7 @@ static void keeper_hold_trim(struct broker_keeper *keeper, struct broker_trim *t
     trims_look(lead);
 }
 
-/* Only a replica in sync may rest: the Fetches of any other one are what brings it back. */
+/* Only an in-sync follower may be marked idle: any other needs its fetches to rejoin the ISR. */
 static enum err keeper_fetched(struct broker_keeper *keeper, struct broker_read *read)
 {
     struct broker_lead *lead = of(keeper);
@@ -197,7 +197,7 @@ static enum err keeper_fetched(struct broker_keeper *keeper, struct broker_read 
     return ERR_OK;
 }
 
-/* A client is sent to look for the leader, which is about to be another node. */
+/* ERR_MOVED makes a client look up the leader again, which is about to change. */
 static enum err keeper_damaged(struct broker_keeper *keeper, const struct broker_read *read)
 {
     struct cluster_span damage = {read->offset, read->store.offset_next};
@@ -219,7 +219,7 @@ static const struct broker_keeper_ops keeper_ops = {
     .hold_trim = keeper_hold_trim,
 };
 
-/* --- begins and ends -------------------------------------------------------------------------- */
+/* --- gaining and losing leadership ------------------------------------------------------------ */
 
 static void *lead_begin(void *arg, struct cluster_replica *replica)
 {
@@ -227,7 +227,7 @@ static void *lead_begin(void *arg, struct cluster_replica *replica)
     struct core *core = reactor_core(broker->reactor, 0);
     struct broker_lead *lead = calloc(1, sizeof(*lead));
     struct topic_settings *settings = broker_topic_config_new(broker_core(core)->settings);
-    if (settings) /* nothing is deleted before broker_cluster_told() brings the topic's settings */
+    if (settings) /* delete nothing until broker_cluster_told() applies the topic's settings */
         settings->log.retain = settings->log.compact = settings->log.async = false;
     if (lead && settings)
         lead->partition = broker_partition_lend(broker, &replica->key, settings, replica->log);
@@ -292,7 +292,7 @@ void broker_lead_return(struct broker_partition *partition, bool is_stopped)
     else
         cluster_replicas_return(lead->replica);
     partition->lead = NULL;
-    core_timer_cancel(core_of(lead), &lead->timer); /* a stop may leave appends that wait */
+    core_timer_cancel(core_of(lead), &lead->timer); /* appends may still be waiting at shutdown */
     core_timer_cancel(core_of(lead), &lead->trim_timer);
     list_remove(&lead->node);
     free(lead);

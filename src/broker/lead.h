@@ -1,9 +1,9 @@
-// Partitions of a cluster that this node leads: their logs are replicas of the cluster.
+// Cluster partitions that this node leads; their logs belong to the cluster's replicas.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Such a partition is like any other to those who append and read, but readers see no more than
-// all replicas in sync have, and who appends can wait for them. Its topic is no topic of this node:
-// broker/cluster.h finds it.
+// Appends and reads work as on a local partition, except that readers stop at the high watermark
+// and an append can wait for the in-sync replicas. The topic is not a local topic: look it up
+// through broker/cluster.h.
 #pragma once
 
 #include "broker/broker.h"

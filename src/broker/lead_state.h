@@ -1,4 +1,4 @@
-// A partition that this node leads for a cluster; private to this room.
+// State of a cluster partition that this node leads; private to this room.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -14,39 +14,43 @@ struct broker_lead {
     struct broker *broker;
     struct cluster_replica *replica;
     struct broker_partition *partition;
-    struct list waiting;     /* appends that not all in sync have yet, of broker_call.node */
-    struct core_timer timer; /* one of them has waited long enough */
-    uint64_t deadline_ns;    /* of the timer */
-    struct list trims;       /* that not all live replicas have followed yet, of broker_call.node */
+    struct list waiting;     /* appends above the high watermark, by broker_call.node */
+    struct core_timer timer; /* fires when a waiting append times out */
+    uint64_t deadline_ns;    /* expiry of timer */
+    struct list trims;       /* trims that a live follower has yet to apply, by broker_call.node */
     struct core_timer trim_timer;
-    int32_t partition_epoch; /* that keeper.version was last raised for */
+    int32_t partition_epoch; /* epoch at which keeper.version was last incremented */
 };
 
-/* False: the controllers may have given the partition to another node. */
+/* Whether the lease is valid. If not, the controllers may have elected another leader. */
 bool broker_lead_is_sure(const struct broker_lead *lead);
-/* What all in sync have may end below what readers had of the leader before. */
+/* True until the high watermark reaches the start of this leader epoch. Until then it may be below
+ * offsets that the previous leader has served. */
 bool broker_lead_is_behind(const struct broker_lead *lead);
-/* The partition is quiet and ends: the cluster has its log back. is_stopped: the reactor is. */
+/* Returns the log of a closed, idle partition to the cluster. is_stopped: the reactor has
+ * stopped. */
 void broker_lead_return(struct broker_partition *partition, bool is_stopped);
-/* After the reactor has stopped. */
+/* Call after the reactor has stopped. */
 void broker_lead_close(struct broker *broker);
 
 /* --- cluster.c --- */
-/* This node leads a partition of the topic, or not any more; told follows. */
+/* Records that this node has gained or lost leadership of a partition of the topic.
+ * broker_cluster_told() applies the change later. */
 void broker_cluster_led(struct broker *broker, const struct uuid *topic_id);
-/* cluster_leads_ops.told */
+/* Implements the metadata callback of struct cluster_leads_ops. */
 bool broker_cluster_told(void *arg, const struct cluster_image *image);
-/* This node's own settings have changed: the cluster's topics follow soon. */
+/* Schedules an update of the cluster's topics after this node's own settings have changed. */
 void broker_cluster_settings_changed(struct broker *broker);
-/* After the reactor has stopped. */
+/* Call after the reactor has stopped. */
 void broker_cluster_close(struct broker *broker);
 
 /* --- cluster_settings.c, on core 0 --- */
-/* Brings broker.cluster_defaults up to date. False: no memory. */
+/* Updates broker.cluster_defaults. Returns false if out of memory. */
 NODISCARD bool broker_cluster_settings_update(struct broker *broker,
                                               const struct cluster_image *image);
-/* The effective settings of a topic, after broker_cluster_settings_update(); one reference. Appends
- * the names of settings without effect to ignored, which may be NULL. NULL: no memory. */
+/* Returns a reference to a topic's effective settings, or NULL if out of memory. Call
+ * broker_cluster_settings_update() first. Appends the names of ignored settings to ignored, which
+ * may be NULL. */
 struct topic_settings *broker_cluster_settings_of(struct broker *broker,
                                                   const struct cluster_image *image,
                                                   struct slice name, struct text *ignored);
@@ -54,9 +58,9 @@ void broker_cluster_settings_close(struct broker *broker);
 
 /* --- cluster_read.c --- */
 struct cluster_read;
-/* Hands over the records that another node has answered with. ERR_NO_MEMORY: they are dropped. */
+/* Moves the records of another broker's response into read. On ERR_NO_MEMORY they are dropped. */
 NODISCARD enum err broker_cluster_read_take(struct cluster_read *asked, struct broker_read *read);
 
 /* --- cluster_append.c --- */
-/* After the reactor has stopped. */
+/* Call after the reactor has stopped. */
 void broker_cluster_append_close(struct broker *broker);

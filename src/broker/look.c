@@ -1,4 +1,4 @@
-// Asks the node that leads a partition: this one, or another of its cluster as a consumer does.
+// Serves a read locally if this node leads the partition, else sends it to the leader.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/look.h"
 
@@ -12,8 +12,8 @@
 #include "cluster/sizes.h"
 
 #define PATIENCE_NS UINT64_C(3000000000)
-#define AGAIN_NS    UINT64_C(50000000)  /* until another leader may be known */
-#define CANCEL_NS   UINT64_C(100000000) /* between two questions whether a look was cancelled */
+#define AGAIN_NS    UINT64_C(50000000)  /* retry delay, while waiting for a new leader */
+#define CANCEL_NS   UINT64_C(100000000) /* interval for polling is_cancelled */
 
 /* --- topics ----------------------------------------------------------------------------------- */
 
@@ -45,7 +45,7 @@ bool broker_look_is_of_cluster(struct core *core, const struct broker_topic *top
     return broker_cluster_is_on(core) && broker_cluster_topic_with_id(core, &topic->id);
 }
 
-/* --- who has a partition ---------------------------------------------------------------------- */
+/* --- leader and replicas ---------------------------------------------------------------------- */
 
 static bool own_nodes(struct core *core, const struct broker_partition *partition,
                       struct arena *arena, struct broker_look_nodes *out)
@@ -95,11 +95,11 @@ size_t broker_look_partition_count(struct core *core)
     return broker_partition_count_total(core) + broker_core(core)->cluster.partition_count;
 }
 
-/* --- the end of a look ------------------------------------------------------------------------ */
+/* --- completion ------------------------------------------------------------------------------- */
 
 struct broker_look_asked {
     struct cluster_read read;
-    struct broker_look *look; /* NULL: it has been cancelled */
+    struct broker_look *look; /* NULL if the call was cancelled */
 };
 
 static int32_t leader_of(const struct broker_look *look)
@@ -123,7 +123,8 @@ static void look_end(struct broker_look *look, enum err err)
     look->done(look);
 }
 
-/* Another leader may answer soon. A partition without one waits for a replica that is away. */
+/* Retries if the partition has a leader. Without one it waits for an offline replica, so a retry is
+ * unlikely to help. */
 static void look_answered(struct broker_look *look, enum err err)
 {
     uint64_t now_ns = core_now_ns(look->core);
@@ -137,18 +138,18 @@ static void look_answered(struct broker_look *look, enum err err)
 void broker_look_explain(const struct broker_look *look, struct diag *diag)
 {
     if (look->err == ERR_MOVED && look->leader < 0)
-        diag_set(diag, "no broker leads it now");
+        diag_set(diag, "it has no leader");
     else if (look->err == ERR_MOVED && look->is_here)
-        diag_set(diag, "this node leads it and does not know yet which records are committed");
+        diag_set(diag, "this node is its leader but does not yet know which records are committed");
     else if (look->err == ERR_MOVED)
-        diag_set(diag, "broker %d leads it and does not answer", look->leader);
+        diag_set(diag, "its leader, broker %d, does not respond", look->leader);
     else if (look->err == ERR_ACCESS && look->leader >= 0)
-        diag_set(diag, "the cluster does not let this node read the topic");
+        diag_set(diag, "this node is not authorized to read the topic in the cluster");
     else
         diag_set(diag, "%s", err_text(look->err));
 }
 
-/* --- another node's --------------------------------------------------------------------------- */
+/* --- remote partitions ------------------------------------------------------------------------ */
 
 static void look_ask(struct broker_look *look, enum cluster_read_place place);
 
@@ -159,12 +160,12 @@ static enum err records_take(struct broker_look *look, struct cluster_read *answ
     read->high_watermark = answer->high_watermark;
     read->last_stable = read->limit = answer->last_stable;
     if (answer->err == ERR_OUT_OF_RANGE && answer->log_start < 0)
-        return ERR_AGAIN; /* where does the log begin? */
+        return ERR_AGAIN; /* request the log start offset next */
     if (answer->err)
         return answer->err;
     if (answer->records.buf)
         return broker_cluster_read_take(answer, read);
-    /* a new leader may not know yet that the records are committed */
+    /* A new leader may not yet know that the records are committed. */
     return answer->last_stable <= read->offset && read->offset < look->end ? ERR_MOVED : ERR_OK;
 }
 
@@ -176,7 +177,7 @@ static enum err place_take(struct broker_look *look, const struct cluster_read *
     if (look->verb == BROKER_LOOK_TIME) {
         look->offset = place < 0 ? -1 : MAX(place, look->from);
     } else if (look->verb == BROKER_LOOK_READ) {
-        look->read.log_start = place; /* a leader without the records may be about to get them */
+        look->read.log_start = place; /* a leader that lacks the records may get them soon */
         return place > look->read.offset ? ERR_OUT_OF_RANGE : ERR_MOVED;
     } else if (answer->place == CLUSTER_READ_START) {
         look->log_start = place;
@@ -257,7 +258,7 @@ static void look_fetch(struct broker_look *look)
     asked_send(look, asked);
 }
 
-/* --- this node's ------------------------------------------------------------------------------ */
+/* --- local partitions ------------------------------------------------------------------------- */
 
 static void here_end(struct broker_look *look, enum err err)
 {
@@ -266,7 +267,7 @@ static void here_end(struct broker_look *look, enum err err)
     look_answered(look, err);
 }
 
-/* A new leader may not know yet that the records are committed. */
+/* A new leader may not yet know that the records are committed. */
 static void records_are_read(struct broker_call *call)
 {
     struct broker_look *look = CONTAINER_OF(call, struct broker_look, read.call);
@@ -293,7 +294,7 @@ static void state_is_known(struct broker_call *call)
     here_end(look, call->err);
 }
 
-/* No record is there, but the answer has the ends. */
+/* The read returns no records, only the start and end offsets. */
 static void ends_are_read(struct broker_call *call)
 {
     struct broker_look *look = CONTAINER_OF(call, struct broker_look, read.call);
@@ -310,7 +311,7 @@ static void state_ask(struct broker_look *look, struct broker_partition *partiti
     broker_partition_state(look->core, partition, &look->state);
 }
 
-/* Of a partition that has other replicas: its new leader says where it ends when it knows. */
+/* For a replicated partition: a new leader reports the end offset only once it is certain. */
 static void end_is_found(struct broker_call *call)
 {
     struct broker_look *look = CONTAINER_OF(call, struct broker_look, find.call);
@@ -357,7 +358,7 @@ static void look_here(struct broker_look *look, struct broker_partition *partiti
     }
 }
 
-/* --- the course of a look --------------------------------------------------------------------- */
+/* --- starting and retrying -------------------------------------------------------------------- */
 
 static void look_try(struct broker_look *look)
 {
@@ -430,7 +431,7 @@ void broker_look_ends(struct core *core, struct broker_look *look)
     look_start(core, look, BROKER_LOOK_ENDS);
 }
 
-/* --- many ------------------------------------------------------------------------------------- */
+/* --- batches of calls ------------------------------------------------------------------------- */
 
 struct broker_looks_size {
     struct cluster_size asked;
@@ -459,7 +460,7 @@ static void size_is_known(struct cluster_size *asked)
     looks_drop(CONTAINER_OF(asked, struct broker_looks_size, asked)->look->looks);
 }
 
-/* At the same time as the ends. Without memory sizes are not known. */
+/* Runs concurrently with the offset requests. If memory runs out, the sizes stay unknown. */
 static void sizes_ask(struct core *core, struct broker_looks *looks)
 {
     const struct broker *broker = broker_core(core)->broker;

@@ -1,8 +1,8 @@
-// What queries and pages ask about topics and partitions, whichever node leads them.
+// Topic lookups and partition reads that are routed to the leader, whichever node that is.
 // SPDX-License-Identifier: Apache-2.0
 //
-// At a member of a cluster they see the cluster's topics and those that this node alone has;
-// everywhere else, the node's own.
+// On a cluster member these functions cover both the cluster's topics and the local ones. On a
+// standalone node they cover the local topics.
 #pragma once
 
 #include <stdatomic.h>
@@ -10,88 +10,90 @@
 #include "base/arena.h"
 #include "broker/cluster.h"
 
-/* As broker_topic_find() and its like, on any core; all others run on core 0. Of two topics of one
- * name the cluster's is meant. Of its topics a partition is NULL where another node leads. */
+/* Like broker_topic_find() and its variants, on any core; all other functions here run on core 0. A
+ * cluster topic hides a local topic of the same name. In a cluster topic, a partition is NULL if
+ * another node leads it. */
 const struct broker_topic *broker_look_topic(struct core *core, struct slice name);
 const struct broker_topic *broker_look_topic_with_id(struct core *core, const struct uuid *id);
 const struct broker_topic *broker_look_topic_after(struct core *core, struct slice name);
 
-/* --- Who has a partition --- */
+/* --- Leader and replicas of a partition --- */
 struct broker_look_nodes {
-    int32_t leader; /* -1: none */
+    int32_t leader; /* -1 if there is no leader */
     const int32_t *replicas;
     size_t replica_count;
     const int32_t *in_sync;
     size_t in_sync_count;
 };
-/* False: it is gone, or there is no memory. Arrays are in the arena. */
+/* Allocates the arrays in the arena. Returns false if the partition is gone or out of memory. */
 NODISCARD bool broker_look_nodes(struct core *core, const struct broker_topic *topic,
                                  int32_t partition, struct arena *arena,
                                  struct broker_look_nodes *out);
 /* Whether this node's replica of a cluster's partition has damaged records. */
 bool broker_look_is_replica_damaged(struct core *core, const struct broker_topic *topic,
                                     int32_t partition);
-/* Partitions of the topics that broker_look_topic_after() lists, or a few more. */
+/* An upper bound on the partitions of the topics that broker_look_topic_after() lists. */
 size_t broker_look_partition_count(struct core *core);
 bool broker_look_is_of_cluster(struct core *core, const struct broker_topic *topic);
 
-/* --- What a partition has --- */
+/* --- Records and offsets of a partition --- */
 enum broker_look_verb { BROKER_LOOK_READ, BROKER_LOOK_TIME, BROKER_LOOK_ENDS };
 
 struct broker_look {
-    void (*done)(struct broker_look *look); /* once, perhaps inside the call */
-    const struct broker_topic *topic;       /* any version; the caller's until done */
+    void (*done)(struct broker_look *look); /* called once, possibly synchronously */
+    const struct broker_topic *topic;       /* any version; must stay valid until done */
     int32_t partition;
-    bool is_committed; /* open transactions are beyond the end; records are always committed */
-    bool is_patient;   /* asks again for 3 seconds while the leader does not answer */
-    const _Atomic bool *is_cancelled; /* ends it early, with CANCELLED; NULL: nobody does */
-    /* out; err: MOVED, no leader answers; ACCESS, this node may not read the topic; NOT_FOUND; and
-     * those of the node's own partitions */
+    bool is_committed; /* the end is the last stable offset; reads always use read_committed */
+    bool is_patient;   /* retry for 3 seconds if the leader does not respond */
+    const _Atomic bool *is_cancelled; /* aborts the call with CANCELLED; may be NULL */
+    /* Results. err is MOVED (no leader responds), ACCESS (this node may not read the topic),
+     * NOT_FOUND, or any error of a local partition. */
     enum err err;
-    int32_t leader;    /* that was asked, with an error of another node; -1: nobody leads */
-    bool is_here;      /* it is this node */
-    int64_t offset;    /* of broker_look_time(); -1: no such record */
-    int64_t log_start; /* these four: of broker_look_ends() */
+    int32_t leader;    /* the broker that returned the error; -1 if there is no leader */
+    bool is_here;      /* this node is the leader */
+    int64_t offset;    /* result of broker_look_time(); -1 if no record matches */
+    int64_t log_start; /* this and the next three: results of broker_look_ends() */
     int64_t end;
-    int64_t size_bytes; /* -1: another node has it, and was not asked or does not say */
+    int64_t size_bytes; /* -1 if the leader is remote and its size was not requested or reported */
     bool is_offline;
     union {
-        struct broker_read read; /* of broker_look_read() */
+        struct broker_read read; /* for broker_look_read() */
         struct broker_offset_find find;
         struct broker_partition_state state;
     };
     /* private */
     enum broker_look_verb verb;
     struct core *core;
-    struct broker_looks *looks; /* that it is one of */
+    struct broker_looks *looks; /* the batch that this call belongs to */
     int64_t time_ms;
     int64_t from;
-    const struct broker_topic *now;  /* a reference while this node answers */
-    struct broker_look_asked *asked; /* NULL: no other node is being asked */
+    const struct broker_topic *now;  /* referenced while the call is served locally */
+    struct broker_look_asked *asked; /* the pending remote request, or NULL */
     struct core_timer timer;
     uint64_t begun_ns;
 };
 
-/* As broker_read() of committed records: the caller fills read.offset, size_max and want_one, and
- * releases what was read. end: so far records are known to be committed. */
+/* Like broker_read() with read_committed. The caller sets read.offset, size_max and want_one, and
+ * releases the result. Records below end are known to be committed. */
 void broker_look_read(struct core *core, struct broker_look *look, int64_t end);
-/* Finds where from the offset on the first record lies that is not older than the time, or at a
- * record before it in the same batch; with BROKER_LOOK_NEWEST, the first with the greatest time. */
+/* Finds the first record at or after from whose timestamp is at least timestamp_ms; the result may
+ * be an earlier record of the same batch. BROKER_LOOK_NEWEST finds the first record with the
+ * greatest timestamp. */
 #define BROKER_LOOK_NEWEST INT64_MAX
 void broker_look_time(struct core *core, struct broker_look *look, int64_t timestamp_ms,
                       int64_t from);
 void broker_look_ends(struct core *core, struct broker_look *look);
 
-/* Why a look has failed, for a person: "broker 3 leads it and does not answer". Any thread. */
+/* Formats the error of a failed call for the user, naming the leader. Any thread. */
 void broker_look_explain(const struct broker_look *look, struct diag *diag);
 
-/* Many of them at once. */
+/* A batch of concurrent calls. */
 struct broker_looks {
-    void (*done)(struct broker_looks *looks); /* once, perhaps inside the call */
+    void (*done)(struct broker_looks *looks); /* called once, possibly synchronously */
     struct broker_look *list;                 /* the caller fills topic, partition and flags */
     size_t count;
-    bool has_sizes; /* other nodes are asked for them, too */
-    size_t left;    /* private, as all that follows */
+    bool has_sizes; /* also request sizes from other brokers */
+    size_t left;    /* private from here on */
     struct broker_looks_size *sizes;
 };
 void broker_look_all_ends(struct core *core, struct broker_looks *looks);

@@ -1,4 +1,4 @@
-// Asks the guard about users for whom the server works on its own.
+// Authorizes background work as the user who created it.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/mandate.h"
 
@@ -57,7 +57,7 @@ bool broker_mandate_allows(const struct core *core, struct slice mandate, struct
     const struct security_principal user = {.login = SECURITY_LOGIN_PASSWORD, .account = account};
     if (!mandate.data || !broker_guard_is_on(core))
         return true;
-    /* other accounts than $G have rules once they have made some */
+    /* An account other than $G is restricted only once it has ACLs. */
     if (!slice_equal_text(account, SECURITY_ACCOUNT_GLOBAL) && !broker_guard_has_acls(core, &user))
         return true;
     return broker_mandate_authorize(core, mandate, account, operation, topic);

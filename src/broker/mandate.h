@@ -1,34 +1,36 @@
-// In whose name lasting work is done: of a user who asked for it and need not be connected.
+// The user on whose behalf background work runs; that user need not be connected.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/text.h"
 #include "broker/guard.h"
 
-/* A mandate is text that is kept with the work: "192.0.2.7|subject alice", where the subject is
- * that of the request for the work. Versions before wrote "192.0.2.7 alice". */
+/* A run-as identity is a string stored with the work: "192.0.2.7|subject alice", where subject is
+ * the subject of the request that created the work. Older versions wrote "192.0.2.7 alice". */
 struct broker_mandate {
     struct slice address;
-    struct slice subject; /* null: not known */
+    struct slice subject; /* null if unknown */
     struct slice name;
 };
 
-/* Adds the caller. ACLs that are for an address go on to mean the one that the caller has now.
- * subject: null: nobody will ask for it. */
+/* Appends the caller's run-as string to out. Host ACLs will be evaluated against the caller's
+ * current address. subject may be null if it will not be needed. */
 void broker_mandate_write(const struct broker_caller *caller, struct slice subject,
                           struct text *out);
-/* False: it is none. */
+/* Parses a run-as string. Returns false if it is malformed. */
 NODISCARD bool broker_mandate_read(struct slice text, struct broker_mandate *out);
-/* Whether the user of the account may still read the topic of this stored name. A null mandate is
- * the server's own. */
+/* Whether the account's user may still read the topic with this stored name. A null run-as string
+ * means the server itself. */
 bool broker_mandate_reads(const struct core *core, struct slice mandate, struct slice account,
                           struct slice topic);
-/* The same of writing to it. */
+/* Like broker_mandate_reads(), for writing. */
 bool broker_mandate_writes(const struct core *core, struct slice mandate, struct slice account,
                            struct slice topic);
-/* The same of any operation. With a null topic, the operation is on the cluster. */
+/* Like broker_mandate_reads(), for any operation. A null topic means an operation on the
+ * cluster. */
 bool broker_mandate_allows(const struct core *core, struct slice mandate, struct slice account,
                            enum security_acl_operation operation, struct slice topic);
-/* The same, but the authorizer also decides in an account without ACLs, as for Kafka clients. */
+/* Like broker_mandate_allows(), but also consults the authorizer in an account that has no ACLs, as
+ * it does for Kafka clients. */
 bool broker_mandate_authorize(const struct core *core, struct slice mandate, struct slice account,
                               enum security_acl_operation operation, struct slice topic);

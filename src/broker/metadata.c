@@ -1,4 +1,4 @@
-// How records of Kafka's metadata log are written and read.
+// Encodes and decodes the fields of records in Kafka's metadata log.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata.h"
 

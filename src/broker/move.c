@@ -214,8 +214,8 @@ static void move_detached(void *arg, enum err err)
     struct broker_partition *partition = move->partition;
     struct core *core = move_core(move, move->from);
     if (err) {
-        log_warn(partition->broker->logger, "broker", "partition stays on its core error=%s",
-                 err_name(err));
+        log_warn(partition->broker->logger, "broker",
+                 "cannot move a partition to another core error=%s", err_name(err));
         if (store_log_state(partition->log) != ERR_OK)
             atomic_store_explicit(&partition->offline, true, memory_order_relaxed);
         move_continue(core, move);

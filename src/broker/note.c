@@ -1,4 +1,4 @@
-// Texts that keepers keep with topics.
+// Allocates and reference-counts stream configuration strings.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/note.h"
 

@@ -1,24 +1,25 @@
-// What the keeper of a topic's partition keeps with the topic: a text of its own.
+// A stream's configuration, which the stream hook stores with the topic as an opaque string.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/err.h"
 #include "base/slice.h"
 
-/* The setting that holds the text: shown to clients, changed by the keeper alone (is_kept). A topic
- * that has it is a stream: it has one partition, and its keeper decides which records go. */
+/* The topic setting that holds the string. Clients can read it; only the stream hook can change it
+ * (is_kept). A topic with this setting is a stream: it has one partition, and the hook decides
+ * which records are deleted. */
 #define BROKER_NOTE_NAME     "nats.stream"
 #define BROKER_NOTE_SIZE_MAX 65535
 
-/* Shared, immutable. */
+/* Immutable and reference counted. */
 struct broker_note {
     _Atomic uint32_t refs;
     size_t size;
-    char text[]; /* and a NUL byte */
+    char text[]; /* NUL-terminated */
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct broker_note *broker_note_new(struct slice text);
-/* NULL is allowed. */
+/* Both accept NULL. */
 struct broker_note *broker_note_ref(struct broker_note *note);
 void broker_note_unref(struct broker_note *note);

@@ -182,8 +182,9 @@ static void partition_deleted(void *arg, enum err err)
     char id[UUID_TEXT_SIZE + 1];
     if (err) {
         uuid_to_text(&end->topic_id, id);
-        log_warn(end->broker->logger, "broker", "log not deleted topic=%s partition=%u error=%s",
-                 id, end->index, err_name(err));
+        log_warn(end->broker->logger, "broker",
+                 "cannot delete a log topic=%s partition=%u error=%s", id, end->index,
+                 err_name(err));
     }
     broker_topic_config_unref(end->settings);
     free(end);

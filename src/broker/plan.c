@@ -96,8 +96,7 @@ static enum err check_count(struct check *check, const struct broker_plan_topic 
         return fault_at(check, BROKER_PLAN_PARTITIONS, 0, ERR_INVALID);
     }
     if (count < before) {
-        diag_set(check->diag,
-                 "the topic has %d partitions; %d are fewer, and none can be taken away", before,
+        diag_set(check->diag, "the topic has %d partitions and cannot be reduced to %d", before,
                  count);
         return fault_at(check, BROKER_PLAN_PARTITIONS, 0, ERR_INVALID);
     }
@@ -108,7 +107,7 @@ static enum err check_count(struct check *check, const struct broker_plan_topic 
         return fault_at(check, BROKER_PLAN_PARTITIONS, 0, ERR_LIMIT);
     }
     if (check->partition_count > (size_t)settings->partitions_max && count > before) {
-        diag_set(check->diag, "%zu partitions in all: leat.partitions.max is %d",
+        diag_set(check->diag, "%zu partitions in total: leat.partitions.max is %d",
                  check->partition_count, settings->partitions_max);
         return fault_at(check, BROKER_PLAN_PARTITIONS, 0, ERR_LIMIT);
     }

@@ -1,11 +1,11 @@
-// A topic of this node whose records have gone into a cluster.
+// Seals and deletes a local topic whose records have moved into a cluster.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "broker/broker.h"
 
-/* Appends get ERR_MOVED, or are taken again. Those that a partition's core has taken before are in
- * its log: a broker_partition_state() that begins later counts them. */
+/* While a topic is sealed, appends fail with ERR_MOVED. Appends that the partition's core accepted
+ * earlier are in its log, so a later broker_partition_state() includes them. */
 void broker_topic_seal(const struct broker_topic *topic, bool is_sealed);
-/* As broker_topic_delete(), whatever delete.topic.enable says: nothing is lost. */
+/* Like broker_topic_delete(), but ignores delete.topic.enable, since no records are lost. */
 void broker_topic_retire(struct core *core, struct broker_topic_delete *call);

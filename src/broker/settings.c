@@ -27,7 +27,7 @@ static const struct config_rule settings_rules[] = {
 #include "broker/settings.def"
 #undef SETTING
 };
-_Static_assert(COUNT_OF(settings_rules) <= CONFIG_RULES_MAX, "config_set has no room for all");
+_Static_assert(COUNT_OF(settings_rules) <= CONFIG_RULES_MAX, "too many rules for config_set");
 
 void broker_settings_init(struct broker_settings *settings)
 {
@@ -90,12 +90,11 @@ enum err broker_settings_check(const struct broker_settings *settings, struct di
     const struct misfit misfits[] = {
         {settings->log_retention_ms == 0,
          "log.retention.ms must be unlimited (-1) or, greater than or equal to 1"},
-        {settings->max_connections == 0,
-         "max.connections must be greater than or equal to 1: 0 would let no client in; without "
-         "the setting there is no limit"},
+        {settings->max_connections == 0, "max.connections must be greater than or equal to 1: 0 "
+                                         "would reject all clients; omit the setting for no limit"},
         {settings->max_connections_per_ip == 0,
-         "max.connections.per.ip must be greater than or equal to 1: 0 would let no client in; "
-         "without the setting there is no limit"},
+         "max.connections.per.ip must be greater than or equal to 1: 0 would reject all clients; "
+         "omit the setting for no limit"},
         {settings->connections_max_idle_ms == 0,
          "connections.max.idle.ms must be unlimited (-1) or greater than or equal to 1"},
         {settings->log_cleaner_min_compaction_lag_ms > settings->log_cleaner_max_compaction_lag_ms,

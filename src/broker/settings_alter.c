@@ -32,7 +32,7 @@ static enum err alter_note(const struct topic_settings *now,
     const char *text = now->note ? now->note->text : "";
     if (change->op == BROKER_SETTING_SET && slice_equal_text(change->value, text))
         return ERR_OK;
-    diag_set(diag, BROKER_NOTE_NAME " is changed by NATS clients: nats stream edit");
+    diag_set(diag, BROKER_NOTE_NAME " can be changed only by NATS clients: nats stream edit");
     return ERR_INVALID;
 }
 

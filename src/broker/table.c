@@ -1,4 +1,4 @@
-// Tables of small durable entries: a change makes a new table, stores its facts, gives it to all.
+// Copy-on-write tables: a change builds a new table, stores it and publishes it to all cores.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/table.h"
 
@@ -7,7 +7,7 @@
 #include "broker/guard_state.h"
 #include "broker/owner.h"
 
-/* Facts of one change that are under way together: other calls of core 0 want their turn, too. */
+/* Limit on one change's catalogue writes in flight, so that other calls on core 0 can run. */
 #define TABLE_FACTS_AT_ONCE 128
 
 /* --- entries ---------------------------------------------------------------------------------- */
@@ -64,7 +64,7 @@ static void table_unref(struct broker_table *table)
 
 static enum err table_put(struct broker_table *table, struct table_entry *take_entry)
 {
-    /* The old entry goes first: its key is the map's. */
+    /* Remove the old entry first, since the map's key points into it. */
     broker_table_entry_unref(map_remove(&table->entries, take_entry->key));
     if (map_put(&table->entries, take_entry->key, take_entry, NULL))
         return ERR_OK;
@@ -92,7 +92,7 @@ static struct broker_table *table_copy(struct core *core, const struct broker_ta
     return table;
 }
 
-/* The last step before the table is given to others. */
+/* Finalizes a table before it is published. */
 static enum err table_complete(struct core *core, const struct broker_table_kind *kind,
                                struct broker_table *table)
 {
@@ -130,12 +130,12 @@ size_t broker_table_count(const struct core *core, enum broker_table_id id)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
-/* One entry on its way to the disk. */
+/* A pending catalogue write for one entry. */
 struct table_fact {
-    struct list node; /* in broker_table_change.facts */
+    struct list node; /* in a list of broker_table_change */
     struct broker_table_change *change;
     struct text key;
-    struct text value; /* empty: the fact is deleted */
+    struct text value; /* empty to delete the entry */
 };
 
 struct broker_table_change {
@@ -143,11 +143,11 @@ struct broker_table_change {
     bool validate_only;
     struct core *core;
     struct broker_call *call;
-    struct broker_table *table; /* the new one; NULL: nothing changes so far */
+    struct broker_table *table; /* the new table; NULL until something changes */
     struct spread *spread;
-    struct list facts; /* not under way yet */
+    struct list facts; /* writes not yet submitted */
     struct list sent;
-    size_t left; /* facts under way that are not durable */
+    size_t left; /* writes in flight */
     enum err err;
 };
 
@@ -195,7 +195,7 @@ static void change_is_spread(struct core *core, void *arg)
 
 static void facts_send(struct broker_table_change *change);
 
-/* One of the facts under way is durable, or facts_send has sent all it may. */
+/* Called when a catalogue write completes, and when facts_send() has submitted its writes. */
 static void change_proceed(struct broker_table_change *change)
 {
     if (--change->left > 0)
@@ -227,7 +227,7 @@ static void facts_send(struct broker_table_change *change)
 {
     struct store *store = broker_core(change->core)->broker->store;
     struct list *node;
-    change->left = 1; /* this function: a fact may fail before store_fact_put returns */
+    change->left = 1; /* held by this function, since a write may fail synchronously */
     while (change->left <= TABLE_FACTS_AT_ONCE && (node = list_pop_front(&change->facts))) {
         struct table_fact *fact = LIST_ENTRY(node, struct table_fact, node);
         list_push_back(&change->sent, node);
@@ -255,7 +255,7 @@ const void *broker_table_change_find(const struct broker_table_change *change, s
     return table ? map_get(&table->entries, key) : NULL;
 }
 
-/* entry NULL: the fact of the key is deleted. */
+/* Queues the catalogue write for key; a NULL entry deletes it. */
 static enum err change_note(struct broker_table_change *change, struct slice key,
                             const struct table_entry *entry)
 {
@@ -282,7 +282,7 @@ enum err broker_table_change_put(struct broker_table_change *change, struct tabl
     if (table && table->entries.count >= change->kind->count_max &&
         !map_get(&table->entries, take_entry->key))
         err = ERR_LIMIT;
-    /* A request may name a great many entries: one that only validates copies no table. */
+    /* A request may have very many entries, so validation alone does not copy the table. */
     if (!err && !change->validate_only)
         err = change_note(change, take_entry->key, take_entry);
     if (!err && !change->validate_only)
@@ -335,7 +335,7 @@ void broker_table_serve(struct core *core, struct broker_call *call,
         facts_send(change);
 }
 
-/* --- entries of a cluster --------------------------------------------------------------------- */
+/* --- entries from a cluster's metadata -------------------------------------------------------- */
 
 struct adoption {
     enum broker_table_id id;
@@ -406,7 +406,7 @@ bool broker_table_owns(const struct broker_table_kind *kind, struct slice fact_k
     return broker_facts_has_prefix(fact_key, kind->prefix);
 }
 
-/* Facts come one by one: core 0's table grows in place. */
+/* Entries are loaded one at a time, so core 0's table grows in place. */
 enum err broker_table_load(struct broker *broker, const struct broker_table_kind *kind,
                            struct slice fact_key, struct slice value, struct diag *diag)
 {

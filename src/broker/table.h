@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Quotas, client metrics subscriptions and group settings are few, rarely change, and are read by
-// every request. Tables are immutable: a change builds a new table, stores its facts in the
-// catalogue and sends it to every core. Entries are immutable, too, and shared by the tables that
-// contain them.
+// every request. Tables are immutable: a change builds a new table, stores the changed entries in
+// the catalogue and sends the table to every core. Entries are immutable, too, and shared by the
+// tables that contain them.
 #pragma once
 
 #include "base/budget.h"
@@ -26,7 +26,7 @@ enum broker_table_id {
 /* The first member of every entry. */
 struct table_entry {
     _Atomic uint32_t refs;
-    uint32_t flags; /* the module's; a table has the union of its entries' flags */
+    uint32_t flags; /* defined by the module; a table has the union of its entries' flags */
     struct budget *budget;
     size_t size_bytes; /* charged to budget */
     struct slice key;  /* its bytes follow the entry */
@@ -44,33 +44,34 @@ struct broker_table {
 /* A module's description of its table. */
 struct broker_table_kind {
     enum broker_table_id id;
-    const char *prefix; /* of each fact's key, before the entry's key; never a valid topic name */
-    const char *what;   /* "a quota": for the error about an unreadable fact */
+    const char *prefix; /* precedes the entry's key in the catalogue; never a valid topic name */
+    const char *what;   /* such as "a quota"; names an unreadable entry in the error message */
     size_t count_max;
     /* ERR_CORRUPT (diag may have a message), ERR_NO_MEMORY. */
     enum err (*decode)(struct core *core, struct slice key, struct slice value,
                        struct table_entry **out, struct diag *diag);
     void (*encode)(const struct table_entry *entry, struct text *out);
-    /* What readers need beside the entries: made on core 0 of each new table, an empty one too, and
-     * kept in broker_table.compiled. ERR_NO_MEMORY. Both may be NULL. */
+    /* Builds derived data for readers, which is stored in broker_table.compiled. Runs on core 0 for
+     * each new table, even an empty one. May return ERR_NO_MEMORY. compile and release may be
+     * NULL. */
     enum err (*compile)(struct core *core, const struct map *entries, void **out);
     void (*release)(void *compiled); /* on any core */
 };
 
 /* --- reading: any core; pointers valid for this turn --- */
 
-/* NULL: no entries. */
+/* Returns NULL if the table is empty. */
 const struct broker_table *broker_table_now(const struct core *core, enum broker_table_id id);
-/* NULL: no entry has the key. */
+/* Returns NULL if no entry has the key. */
 const void *broker_table_find(const struct core *core, enum broker_table_id id, struct slice key);
-/* Entries in no particular order; start with 0; NULL: end. */
+/* Iterates in no particular order. Start with *position 0; returns NULL at the end. */
 const void *broker_table_next(const struct core *core, enum broker_table_id id, size_t *position);
 size_t broker_table_count(const struct core *core, enum broker_table_id id);
 
 /* --- changing: on core 0 --- */
 
-/* Returns one reference, zeroed after the first member; size includes that member. NULL: out of
- * memory. */
+/* Allocates an entry with one reference, zeroed after its first member; size includes that member.
+ * Returns NULL if out of memory. */
 void *broker_table_entry_new(struct core *core, size_t size, struct slice key);
 void broker_table_entry_unref(struct table_entry *entry);
 
@@ -88,28 +89,28 @@ struct broker_table_request {
 void broker_table_serve(struct core *core, struct broker_call *call,
                         const struct broker_table_request *request);
 struct core *broker_table_change_core(const struct broker_table_change *change);
-/* The entry with the change applied so far; NULL: none. */
+/* Finds an entry as modified by the change so far. Returns NULL if there is none. */
 const void *broker_table_change_find(const struct broker_table_change *change, struct slice key);
-/* Adds or replaces an entry. ERR_LIMIT: count_max entries, ERR_NO_MEMORY. */
+/* Adds or replaces an entry. Errors: ERR_LIMIT (count_max reached), ERR_NO_MEMORY. */
 NODISCARD enum err broker_table_change_put(struct broker_table_change *change,
                                            struct table_entry *take_entry);
 /* Removes an entry; a missing one is not an error. */
 NODISCARD enum err broker_table_change_remove(struct broker_table_change *change, struct slice key);
 
-/* At a member of a cluster, whose metadata has the entries: all cores get a table of these alone,
- * and no fact changes. An error frees the entries, too, and the table stays as it was. */
+/* Replaces the table on all cores with entries from a cluster's metadata, without changing the
+ * catalogue. On error the entries are freed and the table is unchanged. */
 NODISCARD enum err broker_table_adopt(struct core *core, const struct broker_table_kind *kind,
                                       struct table_entry **take_entries, size_t count);
 
-/* --- opening and closing: the reactor does not run --- */
+/* --- opening and closing, while the reactor is not running --- */
 
-/* The kinds of tables of the broker and its modules, by index; NULL: no more. */
+/* Returns the table kinds of the broker and its modules by index, or NULL past the last one. */
 const struct broker_table_kind *broker_table_kind_at(const struct broker *broker, size_t index);
-/* Whether a catalogue fact belongs to this table. */
+/* Whether a catalogue entry belongs to this table. */
 bool broker_table_owns(const struct broker_table_kind *kind, struct slice fact_key);
-/* Adds the entry of a fact. */
+/* Decodes a catalogue entry and adds it to the table. */
 NODISCARD enum err broker_table_load(struct broker *broker, const struct broker_table_kind *kind,
                                      struct slice fact_key, struct slice value, struct diag *diag);
-/* All facts are loaded: gives every core the tables. */
+/* Publishes the tables to every core, once all catalogue entries are loaded. */
 NODISCARD enum err broker_table_loaded(struct broker *broker);
 void broker_table_close(struct broker *broker);

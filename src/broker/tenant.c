@@ -1,4 +1,4 @@
-// Translates names for users of accounts, and keeps them from what is the server's.
+// Translates names for tenants, and denies them access to server-wide resources.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/tenant.h"
 
@@ -10,7 +10,7 @@ bool broker_tenant_is(const struct security_principal *principal)
     return broker_account_prefix(principal, memory).data != NULL;
 }
 
-/* Without them nothing is the user's: the guard refuses names as they are given. */
+/* Whether the account has a namespace. If not, the authorizer denies the untranslated names. */
 static bool has_names(const struct security_principal *principal)
 {
     return broker_tenant_is(principal) && principal->account.size <= BROKER_ACCOUNT_SIZE_MAX;

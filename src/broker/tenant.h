@@ -1,34 +1,34 @@
-// What a user sees of the server: everything of the own account, under the names that it has there.
+// A user's view of the server: the resources of the user's account, under their local names.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "broker/account.h"
 #include "broker/guard.h"
 
-/* For conversations that do not translate names as Kafka's does (kafka/account.h). Tenants are the
- * users of accounts other than $G and the system account. */
+/* A tenant is a user of an account other than $G and the system account. These functions serve
+ * front ends that do not translate names as the Kafka front end does (kafka/account.h). */
 bool broker_tenant_is(const struct security_principal *principal);
 
-/* The stored name of what the user calls so, in the arena; of others than tenants the name itself.
- * Null: out of memory. */
+/* Return the stored form of a tenant's name, allocated in the arena, or null if out of memory. For
+ * other users the name is returned unchanged. */
 struct slice broker_tenant_topic(const struct security_principal *principal, struct slice name,
                                  struct arena *arena);
 struct slice broker_tenant_id(const struct security_principal *principal, struct slice name,
                               struct arena *arena);
-/* What a tenant calls a topic, a group or the like of this stored name; for others the name itself.
- * memory: BROKER_TOPIC_NAME_SIZE_MAX bytes. */
+/* Returns the name by which a tenant knows a stored topic, group or other resource. For other users
+ * the name is unchanged. memory must hold BROKER_TOPIC_NAME_SIZE_MAX bytes. */
 struct slice broker_tenant_plain(const struct security_principal *principal, struct slice stored,
                                  uint8_t *memory);
 
-/* Whether the topic is of the user's account, and none that only JetStream knows. The server itself
- * has all. */
+/* Whether the topic belongs to the user's account and is not private to JetStream. The server's
+ * internal principal has all topics. */
 bool broker_tenant_has_topic(const struct security_principal *principal, struct slice stored);
 /* Records on the core whether the server has accounts other than $G and the system account. */
 void broker_tenant_announce(struct core *core, bool has_tenants);
-/* Whether the topic is an internal one with records about tenants, and the user is not of the
- * system account. Only an authorizer can let such a user read it. */
+/* Whether the topic is internal and holds records about tenants, and the user is outside the system
+ * account. Only an authorizer can let such a user read it. */
 bool broker_tenant_is_exposed_by(const struct core *core,
                                  const struct security_principal *principal, struct slice topic);
-/* Whether the caller may do this with the server itself, which is no tenant's. */
+/* Whether the caller may perform the operation on the server as a whole. Tenants never may. */
 bool broker_tenant_allows_server(const struct core *core, const struct broker_caller *caller,
                                  enum security_acl_operation operation);

@@ -28,7 +28,7 @@ static const struct config_rule topic_rules[] = {
 #include "broker/topic_config.def"
 #undef TOPIC_CONFIG
 };
-_Static_assert(COUNT_OF(topic_rules) <= CONFIG_RULES_MAX, "config_set has no room for all");
+_Static_assert(COUNT_OF(topic_rules) <= CONFIG_RULES_MAX, "too many rules for config_set");
 
 struct topic_fixed {
     const char *name;
@@ -189,8 +189,8 @@ enum err broker_topic_config_check(const struct topic_settings *settings, struct
 {
     const struct broker_topic_config *config = &settings->config;
     if (settings->note && settings->log.compact) {
-        diag_set(diag, "cleanup.policy of a stream is delete; it keeps the newest messages of each "
-                       "subject by max_msgs_per_subject");
+        diag_set(diag, "cleanup.policy of a stream must be delete; use max_msgs_per_subject to "
+                       "keep the newest messages of each subject");
         return ERR_INVALID;
     }
     if (config->min_compaction_lag_ms <= config->max_compaction_lag_ms)
@@ -249,7 +249,7 @@ static void topic_config_note_entry(const struct topic_settings *settings, confi
         .source = settings->note ? CONFIG_SOURCE_TOPIC : CONFIG_SOURCE_DEFAULT,
         .type = CONFIG_TYPE_TEXT,
         .read_only = true,
-        .doc = "Configuration of the JetStream stream that the topic is; NATS clients change it.",
+        .doc = "Configuration of this topic's JetStream stream; only NATS clients can change it.",
         .synonyms = {{BROKER_NOTE_NAME, text, CONFIG_SOURCE_TOPIC}},
         .synonym_count = 1,
     };

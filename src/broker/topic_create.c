@@ -68,7 +68,7 @@ enum err broker_topic_count_check(struct core *core, int32_t count, int32_t befo
         return ERR_LIMIT;
     }
     if (total > (size_t)settings->partitions_max) {
-        diag_set(diag, "%zu partitions in all: leat.partitions.max is %d", total,
+        diag_set(diag, "%zu partitions in total: leat.partitions.max is %d", total,
                  settings->partitions_max);
         return ERR_LIMIT;
     }
@@ -244,7 +244,8 @@ static enum err create_settings(struct core *core, struct broker_topic_create *c
     enum err err = broker_settings_pairs_apply(*out, create->settings, create->setting_count,
                                                &create->call.diag);
     if (!err && (*out)->note && !create->is_kept) {
-        diag_set(&create->call.diag, BROKER_NOTE_NAME " is set by NATS clients: nats stream add");
+        diag_set(&create->call.diag,
+                 BROKER_NOTE_NAME " can be set only by NATS clients: nats stream add");
         err = ERR_INVALID;
     }
     if (!err) {

@@ -7,18 +7,18 @@
 
 #define BROKER_TOPIC_NAME_SIZE_MAX 249
 
-/* What is wrong with a topic name. */
+/* The result of validating a topic name. */
 enum broker_topic_name_fault {
     BROKER_TOPIC_NAME_OK,
     BROKER_TOPIC_NAME_EMPTY,
     BROKER_TOPIC_NAME_DOTS, /* "." and ".." */
     BROKER_TOPIC_NAME_TOO_LONG,
     BROKER_TOPIC_NAME_CHARACTER, /* only ASCII letters, digits, '.', '_' and '-' are legal */
-    BROKER_TOPIC_NAME_INTERNAL,  /* legal, but only the server makes such a topic */
+    BROKER_TOPIC_NAME_INTERNAL,  /* legal, but reserved for the server */
 };
 
-/* Topics whose names begin so belong to streams that only NATS clients see: Kafka clients are told
- * that there is no such topic, and make none. */
+/* Name prefix for the topics of streams that only NATS clients see. Kafka clients can neither find
+ * nor create these topics. */
 #define BROKER_TOPIC_NAME_HIDDEN "__stream."
 bool broker_topic_name_is_hidden(struct slice name);
 

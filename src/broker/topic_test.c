@@ -196,7 +196,7 @@ static void faults_say_which_part_is_wrong(void **state)
     c.setting_count = 1;
     assert_int_equal(fixture_call(f, 0, &c.call, fixture_create_fn, &c), ERR_INVALID);
     assert_int_equal(c.out_fault, BROKER_TOPIC_FAULT_SETTINGS);
-    assert_non_null(strstr(c.call.diag.text, "'shred' is none of"));
+    assert_non_null(strstr(c.call.diag.text, "'shred' is not one of"));
     c.setting_count = 0;
     c.validate_only = true;
     assert_int_equal(fixture_call(f, 0, &c.call, fixture_create_fn, &c), ERR_OK);

@@ -1,4 +1,4 @@
-// Asks a partition's home core what it has counted.
+// Reads a partition's usage counters on its home core.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/usage.h"
 

@@ -1,14 +1,14 @@
-// What a partition was used for since this start, for those who monitor topics.
+// Usage counters of a partition since startup, for topic metrics.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "broker/broker.h"
 
 struct broker_usage {
-    uint64_t appends; /* also those that failed */
+    uint64_t appends; /* including failed ones */
     uint64_t appends_failed;
     uint64_t bytes_in;
-    uint64_t reads; /* the same */
+    uint64_t reads; /* including failed ones */
     uint64_t reads_failed;
     uint64_t bytes_out;
     uint64_t offsets_out;

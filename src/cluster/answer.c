@@ -1,4 +1,4 @@
-// Answers clients from the metadata: brokers, coordinators, features, the names of resources.
+// Serves requests for brokers, coordinators, features and config resources from the metadata.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/answer.h"
 
@@ -133,7 +133,7 @@ static void describe_cluster(struct cluster_answer *answer)
 
 enum coordinator_type { COORDINATOR_GROUP, COORDINATOR_TRANSACTION, COORDINATOR_SHARE };
 
-/* The leader of the partition of an internal topic to which the key belongs. */
+/* Finds the leader of the internal topic's partition that the key hashes to. */
 static int16_t coordinator_find(struct cluster_answer *answer, int8_t type, struct slice key,
                                 const struct cluster_node **out)
 {
@@ -195,7 +195,7 @@ static void find_coordinator(struct cluster_answer *answer)
 
 /* --- features --------------------------------------------------------------------------------- */
 
-/* Level 0 is a level only since version 4: before, a feature begins with 1. */
+/* Feature level 0 can be reported only from version 4 on; older versions start at 1. */
 static void api_versions(struct cluster_answer *answer)
 {
     static const struct kafka_api_versions_response_supported_feature features[] = {
@@ -225,7 +225,7 @@ static void api_versions(struct cluster_answer *answer)
     out->finalized_features_epoch = cluster_observer_offset(answer->call->cluster->observer) - 1;
 }
 
-/* --- names of resources that have settings ---------------------------------------------------- */
+/* --- ListConfigResources ---------------------------------------------------------------------- */
 
 struct resources {
     struct cluster_answer *answer;
@@ -239,7 +239,7 @@ static void resource_add(struct resources *resources, enum cluster_resource type
     size_t count = out->config_resources_count;
     if (count > 0 && out->config_resources[count - 1].resource_type == (int8_t)type &&
         slice_equal(out->config_resources[count - 1].resource_name, name))
-        return; /* the next setting of the same one */
+        return; /* another setting of the same resource */
     if (count < resources->capacity)
         out->config_resources[out->config_resources_count++] =
             (struct kafka_list_config_resources_response_resource){
@@ -314,7 +314,7 @@ static void list_config_resources(struct cluster_answer *answer)
         resources_add(&resources, (enum cluster_resource)types[i]);
 }
 
-/* --- all of them ------------------------------------------------------------------------------ */
+/* --- dispatch --------------------------------------------------------------------------------- */
 
 void cluster_answer_fill(struct cluster_call *call, const struct cluster_image *image)
 {

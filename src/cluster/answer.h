@@ -1,4 +1,4 @@
-// What the files share that answer clients from the metadata.
+// Shared state of the handlers that serve client requests from the metadata image.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,7 +8,7 @@
 /* A broker as the client sees it. */
 struct cluster_node {
     int32_t id;
-    struct slice host; /* of the listener that the client came through; null: it has none */
+    struct slice host; /* on the client's listener; null if the broker lacks that listener */
     int32_t port;
     struct slice rack;
     bool is_fenced;
@@ -17,22 +17,23 @@ struct cluster_node {
 struct cluster_answer {
     struct cluster_call *call;
     const struct cluster_image *image;
-    struct cluster_node *nodes; /* all that are registered, in the order of their ids */
+    struct cluster_node *nodes; /* all registered brokers, sorted by id */
     size_t node_count;
     bool has_failed; /* out of memory */
 };
 
-/* A text that outlives the image. */
+/* Copies a string into the call's arena, so that it outlives the image. */
 struct slice cluster_answer_text(struct cluster_answer *answer, struct slice text);
-/* Zeroed; NULL also makes the answer fail. */
+/* Allocates a zeroed array. On failure it returns NULL and sets has_failed. */
 void *cluster_answer_alloc(struct cluster_answer *answer, size_t count, size_t size);
-/* NULL: not registered. */
+/* Returns NULL if the broker is not registered. */
 const struct cluster_node *cluster_answer_node(const struct cluster_answer *answer, int32_t id);
-/* Clients can go there. */
+/* Whether the broker is unfenced and has the client's listener. */
 bool cluster_answer_is_alive(const struct cluster_node *node);
-/* Where clients send changes: to this node, where they are, if it is alive. NULL: nobody is. */
+/* The broker reported as controller: this node if it is alive, else a random live one, else
+ * NULL. */
 const struct cluster_node *cluster_answer_first(const struct cluster_answer *answer);
-/* From who asks for all topics. */
+/* Whether the topic must be omitted from this client's list of all topics. */
 bool cluster_answer_hides(const struct cluster_answer *answer, struct slice topic);
 
 /* --- cluster/answer_topics.c --- */

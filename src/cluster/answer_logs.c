@@ -1,16 +1,16 @@
-// Answers DescribeLogDirs: the cluster's partitions that this node has on disk, and how far.
+// Serves DescribeLogDirs: the size and lag of the cluster replicas on this node.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/answer.h"
 #include "cluster/state.h"
 #include "wire/kafka_describe_log_dirs.h"
 
-/* How much another replica has that this one lacks. */
+/* Returns the number of offsets by which this replica trails the leader. */
 static int64_t lag_of(const struct cluster_replica *replica)
 {
     return replica->lead ? 0 : MAX(replica->leader_end - store_log_durable(replica->log), 0);
 }
 
-/* How long ago it lacked nothing; -1: not in this process. */
+/* Returns the time since the replica was last caught up, or -1 if it has not been since startup. */
 static int64_t behind_ms(const struct cluster_replica *replica, const struct core *core)
 {
     if (lag_of(replica) == 0)
@@ -59,7 +59,7 @@ static void all_tell(struct cluster_answer *answer,
         replica_tell(answer, replica, folder);
 }
 
-/* Other nodes ask for some of many, again and again. */
+/* Looks up only the requested partitions, since other nodes poll for a few out of many. */
 static void asked_tell(struct cluster_answer *answer,
                        struct kafka_describe_log_dirs_response_result *folder)
 {

@@ -1,4 +1,4 @@
-// Answers Metadata and DescribeTopicPartitions from the image.
+// Serves Metadata and DescribeTopicPartitions from the metadata image.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -7,11 +7,11 @@
 #include "wire/kafka_describe_topic_partitions.h"
 #include "wire/kafka_metadata.h"
 
-#define PARTITIONS_MAX 2000 /* of a page: max.request.partition.size.limit */
+#define PARTITIONS_MAX 2000 /* per page: max.request.partition.size.limit */
 
 /* --- partitions ------------------------------------------------------------------------------- */
 
-/* What both answers say of a partition. */
+/* The partition state that both responses report. */
 struct partition_state {
     struct kafka_partition_record record;
     int16_t error;
@@ -97,7 +97,7 @@ static void all_fill(struct cluster_answer *answer, struct kafka_metadata_respon
     }
 }
 
-/* False: there is no such topic. */
+/* Returns false if the topic does not exist. */
 static bool find(const struct cluster_answer *answer,
                  const struct kafka_metadata_request_topic *asked, struct slice *out_name,
                  struct uuid *out_id)
@@ -162,11 +162,11 @@ struct page {
     struct cluster_answer *answer;
     const struct kafka_describe_topic_partitions_request *asked;
     struct kafka_describe_topic_partitions_response *out;
-    size_t capacity; /* of out->topics */
-    size_t left;     /* partitions that may still be told */
+    size_t capacity; /* size of out->topics */
+    size_t left;     /* partitions that still fit on the page */
 };
 
-/* The page is full: the next one begins here. */
+/* Ends a full page by setting the cursor for the next one. */
 static bool page_end(struct page *page, struct slice name, int32_t partition)
 {
     struct kafka_describe_topic_partitions_response_cursor *next =
@@ -207,7 +207,7 @@ static void partition_tell(struct partition_state *state,
     }
 }
 
-/* False: the page is full. */
+/* Returns false if the page is full. */
 static bool topic_tell(struct page *page, struct slice name)
 {
     struct cluster_answer *answer = page->answer;
@@ -249,7 +249,7 @@ static int compare_names(const void *a, const void *b)
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-/* Those asked for, in the order of their names, once each, from the cursor on. */
+/* Adds the requested topics from the cursor on, sorted by name and without duplicates. */
 static void requested_tell(struct page *page)
 {
     size_t count = page->asked->topics_count;

@@ -1,4 +1,4 @@
-// Answers from the image what users and clients may use, and which users log in by SCRAM.
+// Serves DescribeClientQuotas and DescribeUserScramCredentials from the metadata image.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/answer.h"
 #include "wire/kafka_describe_client_quotas.h"
@@ -39,7 +39,7 @@ static const char *filter_fault(const struct kafka_describe_client_quotas_reques
             return "Invalid empty entity type.";
         if (each->match_type < MATCH_EXACT || each->match_type > MATCH_ANY ||
             (each->match_type == MATCH_EXACT) != (each->match.data != NULL))
-            return "The match type and the name of an entity do not fit.";
+            return "The match type is invalid or inconsistent with the entity name.";
         for (size_t j = 0; j < i; j++)
             if (slice_equal(each->entity_type, asked->components[j].entity_type))
                 return "An entity type cannot appear more than once in the filter.";
@@ -58,7 +58,7 @@ static bool is_same_entity(const struct kafka_describe_client_quotas_response_en
     return is_same;
 }
 
-#define QUOTAS_MAX 8 /* kinds of quota that one entity can have; Kafka knows 5 */
+#define QUOTAS_MAX 8 /* quota types per entity; Kafka has 5 */
 
 static void quota_add(struct cluster_answer *answer, const struct kafka_client_quota_record *quota,
                       struct kafka_describe_client_quotas_response *out)
@@ -137,7 +137,7 @@ static void credential_add(struct cluster_answer *answer,
             .mechanism = credential->mechanism, .iterations = credential->iterations};
 }
 
-/* The users asked for; each has one answer. */
+/* Adds one result for each distinct requested user. */
 static void users_begin(const struct kafka_describe_user_scram_credentials_request *asked,
                         struct kafka_describe_user_scram_credentials_response *out)
 {

@@ -1,17 +1,17 @@
-// Produce to the leaders of partitions.
+// Sends Produce requests to partition leaders.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/appends.h"
 
 #include "cluster/state.h"
 #include "wire/kafka_produce.h"
 
-#define PRODUCE_MIN  13 /* topics by their ids */
+#define PRODUCE_MIN  13 /* the first version with topic ids */
 #define ALL_IN_SYNC  (-1)
-#define IN_SYNC_MS   10000 /* the leader waits so long for them */
+#define IN_SYNC_MS   10000 /* timeout for in-sync replicas */
 #define ASK_MS       15000
-#define REQUEST_SIZE ((size_t)16 << 20) /* of the batches in one; at least one goes */
+#define REQUEST_SIZE ((size_t)16 << 20) /* batch bytes per request; a soft limit */
 
-/* What Produce alone is answered with. */
+/* Error codes that only Produce responses use. */
 enum produce_code {
     CORRUPT_MESSAGE = 2,
     REQUEST_TIMED_OUT = 7,
@@ -146,7 +146,7 @@ void cluster_appends_send(struct cluster *cluster, struct cluster_append *append
     if (!cluster->appends || leader < 0)
         append_finish(append, ERR_OFFLINE);
     else if (leader == cluster->options.node_id)
-        append_finish(append, ERR_MOVED); /* it is about to begin here */
+        append_finish(append, ERR_MOVED); /* this node is about to take over as leader */
     else
         cluster_mails_add(cluster->appends, leader, &append->node);
 }

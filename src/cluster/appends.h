@@ -1,4 +1,4 @@
-// Batches for partitions that other brokers lead, sent to them as producers do.
+// Sends batches to partitions that other brokers lead, using Produce requests.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,25 +6,26 @@
 
 struct cluster;
 
-/* Asks for all replicas in sync. Its memory is the caller's until done. No other batch for the
- * partition is under way: what can be tried again is safe to send again if it has a producer id. */
+/* An append with acks=all. The caller owns the memory until done, and must have no other batch in
+ * flight for the partition. After a retriable error, a batch with a producer id is safe to
+ * resend. */
 struct cluster_append {
-    void (*done)(struct cluster_append *append); /* once, never inside the call */
+    void (*done)(struct cluster_append *append); /* called once, never synchronously */
     struct uuid topic;
     int32_t partition;
-    struct slice batch; /* one, with its checksum; unchanged until done */
-    /* out: TOO_LARGE, TIMESTAMP, RECORD_INVALID, ACCESS (this node may not write there), SEQUENCE,
-     * LIMIT (fewer in sync than min.insync.replicas), OFFLINE (no replica leads): it is not
-     * written. MOVED, TIMEOUT: it may be, and can be tried again. */
+    struct slice batch; /* one batch with a valid checksum; unchanged until done */
+    /* Result. The batch was not written after TOO_LARGE, TIMESTAMP, RECORD_INVALID, ACCESS (this
+     * node may not write to the topic), SEQUENCE, LIMIT (below min.insync.replicas) or OFFLINE (no
+     * leader). After MOVED or TIMEOUT it may have been written, and can be retried. */
     enum err err;
-    struct diag words;   /* out: what the leader says; may be empty */
+    struct diag words;   /* out: the leader's error message; may be empty */
     int64_t base_offset; /* out */
     /* private */
     struct cluster *cluster;
     struct core_message message;
     struct list node;
 };
-/* On core 0. */
+/* Core 0 only. */
 void cluster_appends_send(struct cluster *cluster, struct cluster_append *append);
 
 extern const struct cluster_mail_ops cluster_appends_ops;

@@ -1,8 +1,8 @@
-// Remembers in the catalogue which topics of this node are on their way into the cluster.
+// Records in the catalogue which local topics are joining the cluster.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A fact: key "replica/join/", id of the node's own topic (16 bytes); value: a version byte, 1,
-// flags u8 (1: it has moved), id of the cluster's topic (16 bytes), its name.
+// Key: "replica/join/", id of the local topic (16 bytes). Value: version u8 (1), flags u8 (1: it
+// has moved), id of the cluster topic (16 bytes), topic name.
 #include "cluster/arrivals.h"
 
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 #define VERSION     1
 #define HAS_MOVED   1
 #define HEAD_SIZE   (2 + ID_SIZE)
-#define WAIT_NS     UINT64_C(60000000000) /* for the cluster's topic */
+#define WAIT_NS     UINT64_C(60000000000) /* timeout for the cluster topic to appear */
 
 static const struct uuid nowhere = {{0}};
 
@@ -72,7 +72,7 @@ static void kept(void *arg, enum err err)
     struct cluster_arrivals *arrivals = arg;
     if (err)
         log_warn(core_logger(arrivals->core), "cluster",
-                 "a topic's way into the cluster is not remembered: %s", err_text(err));
+                 "cannot record that a topic is joining the cluster: %s", err_text(err));
 }
 
 bool cluster_arrivals_hold(struct cluster_arrivals *arrivals, const struct uuid *topic,
@@ -117,7 +117,7 @@ struct cluster_arrival *cluster_arrivals_expect(struct cluster_arrivals *arrival
     if (!arrival)
         return NULL;
     if (!is_there || !uuid_equal(&arrival->topic, &topic))
-        arrival->is_empty = false; /* the one that was there is gone */
+        arrival->is_empty = false; /* the earlier cluster topic was deleted */
     arrival->topic = is_there ? topic : nowhere;
     arrival->until_ns = core_now_ns(arrivals->core) + WAIT_NS;
     return arrival;

@@ -1,9 +1,9 @@
-// Looks for the address of a broker in the metadata.
+// Looks up broker addresses, leaders and coordinators in the metadata image.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/hash.h"
 #include "cluster/state.h"
 
-/* In metadata: 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL. */
+/* Metadata encoding: 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL. */
 static int16_t protocol_of(const struct cluster_secure *secure)
 {
     return (int16_t)((secure->tls ? 1 : 0) + (secure->login ? 2 : 0));
@@ -48,7 +48,7 @@ bool cluster_brokers_renew(const struct cluster_between *between, int32_t id,
     bool is_new = cluster_channel_is_busy(channel) && cluster_brokers_find(between, id, &address) &&
                   address.epoch != cluster_channel_epoch(channel);
     if (is_new)
-        cluster_channel_break(channel, "it has started anew");
+        cluster_channel_break(channel, "it has restarted");
     return is_new;
 }
 

@@ -1,4 +1,4 @@
-// Other brokers of the cluster: where they listen for brokers.
+// Looks up other brokers: their inter-broker addresses, partition leaders and coordinators.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,20 +8,21 @@ struct cluster;
 
 struct cluster_between {
     const struct cluster_observer *observer;
-    const char *listener; /* by which brokers reach each other */
+    const char *listener; /* name of the inter-broker listener */
     struct cluster_secure secure;
 };
 
-/* False: the metadata does not say where the broker is, or it wants another kind of connection. */
+/* Returns false if the metadata has no address for the broker with a matching security protocol. */
 NODISCARD bool cluster_brokers_find(const struct cluster_between *between, int32_t id,
                                     struct cluster_address *out);
-/* Breaks the channel when it waits for a broker that has started anew since: one that lost its
- * power never answers, and nobody says that the connection is over. False: it does not. */
+/* Aborts the channel's pending request if the broker has restarted since it was sent. A broker that
+ * lost power neither responds nor closes the connection. Returns true if it aborted. */
 bool cluster_brokers_renew(const struct cluster_between *between, int32_t id,
                            struct cluster_channel *channel);
-/* Who leads the partition, as far as this node knows; -1: nobody. */
+/* Returns the partition's leader according to this node's metadata, or -1 if there is none. */
 int32_t cluster_brokers_leader(const struct cluster *cluster, const struct uuid *topic,
                                int32_t partition);
-/* Who leads the partition of Kafka's topic that has the group or the transaction; -1: nobody. */
+/* Returns the coordinator of a group or transactional id, which is the leader of its partition of
+ * the given internal topic, or -1 if there is none. */
 int32_t cluster_brokers_coordinator(const struct cluster *cluster, struct slice topic,
                                     struct slice id);

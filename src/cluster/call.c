@@ -1,4 +1,4 @@
-// The way of a client's request to core 0, there to a controller, and back.
+// Carries a client's request to core 0, on to a controller if necessary, and back.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/call.h"
 
@@ -19,7 +19,7 @@ void cluster_call_finish(struct cluster_call *call, enum err err)
     core_send(call->cluster->core, core_id(call->origin), &call->message);
 }
 
-/* Its parts are gone when the node has left. */
+/* Once the node has left the cluster, its components are freed and calls are cancelled. */
 static void call_arrive(struct core *core, struct core_message *message)
 {
     struct cluster_call *call = CONTAINER_OF(message, struct cluster_call, message);
@@ -44,7 +44,7 @@ static void call_fail(struct cluster_call *call)
     cluster_call_finish(call, call->cluster->is_leaving ? ERR_CANCELLED : ERR_TIMEOUT);
 }
 
-/* --- from the metadata ------------------------------------------------------------------------ */
+/* --- served from the metadata ----------------------------------------------------------------- */
 
 static void answer_serve(struct cluster_call *call)
 {
@@ -65,9 +65,9 @@ void cluster_call_answer(struct cluster *cluster, struct core *core, struct clus
     call_send(cluster, core, call, answer_serve);
 }
 
-/* --- in the client's name --------------------------------------------------------------------- */
+/* --- forwarded on behalf of the client -------------------------------------------------------- */
 
-/* Kafka's DefaultKafkaPrincipalBuilder reads this: a version, then a message of its own. */
+/* The format that Kafka's DefaultKafkaPrincipalBuilder reads: a version, then the principal. */
 static bool principal_write(struct cluster_call *call, struct slice *out)
 {
     struct wire_writer w;
@@ -148,7 +148,7 @@ static void forwarded(struct cluster_errand *errand, const void *message, const 
         err = call->output.data ? ERR_OK : ERR_NO_MEMORY;
     } else if (response->error_code != CLUSTER_CODE_UNSUPPORTED_VERSION) {
         log_warn(core_logger(call->cluster->core), "cluster",
-                 "the controller refuses a forwarded %s: error %d", call->request->name,
+                 "the controller rejected a forwarded %s: error %d", call->request->name,
                  response->error_code);
         err = ERR_ACCESS;
     }
@@ -176,15 +176,16 @@ void cluster_call_forward(struct cluster *cluster, struct core *core, struct clu
     call_send(cluster, core, call, forward_serve);
 }
 
-/* --- in this node's name ---------------------------------------------------------------------- */
+/* --- sent as this node ------------------------------------------------------------------------ */
 
-/* What a controller does not answer it refuses by its versions. */
+/* No error code to check: a controller rejects unsupported requests through ApiVersions. */
 static int16_t no_code(const void *response)
 {
     return CLUSTER_CODE_NONE;
 }
 
-/* Its bytes go when this returns: written down and read again they are the caller's. */
+/* The response is freed on return, so it is deep-copied into the caller's arena by encoding and
+ * decoding it. */
 static void relayed(struct cluster_errand *errand, const void *response, const char *why)
 {
     struct cluster_call *call = CONTAINER_OF(errand, struct cluster_call, errand);

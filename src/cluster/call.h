@@ -1,8 +1,8 @@
-// Requests of Kafka clients that came to this node: answered from the metadata, or by a controller.
+// Kafka client requests that are served from the metadata or forwarded to a controller.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A call goes from the core of its connection to core 0 and comes back; its memory is the caller's
-// until then, and what the answer needs lies in the caller's arena.
+// A call travels from its connection's core to core 0 and back. The caller owns its memory until
+// done; the response is allocated in the caller's arena.
 #pragma once
 
 #include "cluster/errands.h"
@@ -12,26 +12,29 @@ struct cluster;
 struct cluster_image;
 
 struct cluster_call {
-    void (*done)(struct cluster_call *call); /* once, on the calling core, never inside the call */
+    /* called once on the calling core, never synchronously */
+    void (*done)(struct cluster_call *call);
     const struct kafka_codec *request;
     const struct kafka_codec *response;
     int16_t version;
     struct arena *arena;
-    const char *listener; /* that the client came through: others have it by the same name */
+    const char *listener; /* the client's listener; it has the same name on all brokers */
     const void *asked;    /* the decoded request */
-    /* On core 0: whether the client may not know of the topic. NULL: it may know all. */
+    /* Whether the topic is hidden from the client. Runs on core 0. If NULL, no topic is hidden. */
     bool (*hides)(const struct cluster_call *call, const struct core *core, struct slice topic);
-    struct slice bytes; /* the request from its header on */
+    struct slice bytes; /* the encoded request, including its header */
     struct slice client_id;
-    struct slice user; /* who asks, and whether by a delegation token */
+    struct slice user; /* the principal; has_token means it used a delegation token */
     bool has_token;
     struct slice address; /* 4 or 16 bytes */
     /* out */
-    enum err err;        /* ERR_LOADING: the metadata is not known yet; ERR_TIMEOUT: no controller
-                            has answered; ERR_CANCELLED: the node leaves */
-    void *answer;        /* of cluster_call_answer(), cluster_call_relay(): the response's struct */
-    struct slice output; /* of cluster_call_forward(): the response from its header on; null: the
-                            controller does not know the request's version */
+    /* ERR_LOADING: the metadata is not loaded yet. ERR_TIMEOUT: no controller responded.
+     * ERR_CANCELLED: the node is leaving the cluster. */
+    enum err err;
+    void *answer; /* response struct, from cluster_call_answer() or cluster_call_relay() */
+    /* From cluster_call_forward(): the encoded response, including its header. Null if the
+     * controller does not support the request's version. */
+    struct slice output;
     /* private */
     struct cluster *cluster;
     struct core *origin;
@@ -41,29 +44,30 @@ struct cluster_call {
     struct kafka_envelope_request envelope;
 };
 
-/* From the metadata: Metadata, DescribeCluster, DescribeTopicPartitions, DescribeLogDirs,
- * FindCoordinator, ListConfigResources, DescribeClientQuotas, DescribeUserScramCredentials, the
- * features of ApiVersions; InitProducerId with ids of the controllers. Unknown topics are made when
- * the request allows it and is_maker. */
+/* Serves Metadata, DescribeCluster, DescribeTopicPartitions, DescribeLogDirs, FindCoordinator,
+ * ListConfigResources, DescribeClientQuotas, DescribeUserScramCredentials and the features of
+ * ApiVersions from the metadata, and InitProducerId with ids from the controllers. Unknown topics
+ * are created if the request allows it. */
 void cluster_call_answer(struct cluster *cluster, struct core *core, struct cluster_call *call);
-/* By the active controller, in the client's name. */
+/* Forwards the request to the active controller on behalf of the client. */
 void cluster_call_forward(struct cluster *cluster, struct core *core, struct cluster_call *call);
-/* By the active controller, in this node's name: the caller has checked the client's rights. */
+/* Sends the request to the active controller as this node. The caller has authorized the client. */
 void cluster_call_relay(struct cluster *cluster, struct core *core, struct cluster_call *call);
 
-/* --- For the files of the room, on core 0 --- */
+/* --- Private to this room, on core 0 --- */
 
 void cluster_call_finish(struct cluster_call *call, enum err err);
-/* Puts a request (from its header on) into an envelope in the client's name. False: no memory. */
+/* Wraps an encoded request, including its header, in an Envelope with the client's principal.
+ * Returns false if out of memory. */
 NODISCARD bool cluster_call_envelope(struct cluster_call *call, struct slice bytes,
                                      struct kafka_envelope_request *out);
-/* A request from its header on, as the client would have sent it; the API has a flexible version.
- * Null: no memory. */
+/* Encodes a request and its header as the client would; the version must be a flexible one. Returns
+ * null if out of memory. */
 struct slice cluster_call_write(const struct kafka_codec *codec, const void *message,
                                 int16_t version, struct slice client_id, struct arena *arena);
-/* The response in an envelope, which may be NULL. NULL: there is none. */
+/* Decodes the response inside an Envelope, which may be NULL. Returns NULL if there is none. */
 void *cluster_call_unwrap(const struct kafka_envelope_response *envelope,
                           const struct kafka_codec *codec, int16_t version, struct arena *arena);
 int16_t cluster_call_envelope_code(const void *response);
-/* cluster/answer.c: call->answer is there, at its defaults. */
+/* In cluster/answer.c. Fills the call's response, which has been initialized to its defaults. */
 void cluster_answer_fill(struct cluster_call *call, const struct cluster_image *image);

@@ -1,4 +1,4 @@
-// Connects, learns which versions the node speaks, sends a request and decodes its answer.
+// Connects to a node, negotiates API versions, sends a request and decodes the response.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/channel.h"
 
@@ -13,29 +13,29 @@
 #include "wire/kafka_sasl_handshake.h"
 
 #define NS_PER_MS        UINT64_C(1000000)
-#define DIAL_MS          5000 /* a node that comes back is reached soon */
+#define DIAL_MS          5000 /* short, so that a restarted node is reached soon */
 #define LENGTH_SIZE      4
 #define ANSWER_SIZE_MAX  ((size_t)128 << 20) /* Kafka sends 1 MiB, or one larger batch */
 #define HANDSHAKE_API    1
 #define AUTHENTICATE_API 2
-#define VERSIONS_API     3 /* of ApiVersions: every controller since 2.4 has it */
+#define VERSIONS_API     3 /* ApiVersions version; supported since Kafka 2.4 */
 
 struct cluster_channel {
     struct core *core;
     const char *client_id;
     struct cluster_secure secure;
-    struct cluster_talk *talk;      /* the login under way; NULL: none is */
-    bool is_chosen;                 /* the other knows its mechanism */
-    struct cluster_address address; /* of dial or conn */
-    struct dial *dial;              /* one of the two at most */
+    struct cluster_talk *talk;      /* the SASL exchange in progress, or NULL */
+    bool is_chosen;                 /* the SASL handshake has completed */
+    struct cluster_address address; /* address of dial or conn */
+    struct dial *dial;              /* dial and conn are never both set */
     struct conn *conn;
-    struct kafka_api_versions_response versions; /* api_keys NULL: not known yet */
+    struct kafka_api_versions_response versions; /* api_keys is NULL until received */
     struct arena versions_arena;
-    struct cluster_ask ask; /* done NULL: nothing is under way */
+    struct cluster_ask ask; /* the pending request; done is NULL if idle */
     int32_t correlation_id;
-    int16_t version; /* of the request under way */
+    int16_t version; /* version of the request in flight */
     struct core_timer timer;
-    struct core_task task; /* fails the request */
+    struct core_task task; /* starts the request */
     struct cluster_traffic traffic;
     struct diag why;
 };
@@ -104,7 +104,7 @@ static bool message_write(struct cluster_channel *channel, const struct kafka_co
     return is_fine;
 }
 
-/* The newest version that both sides know; -1 and words: none that will do. */
+/* Returns the newest version that both sides support, or -1 with a message in channel->why. */
 static int16_t version_common(struct cluster_channel *channel)
 {
     const struct kafka_codec *codec = channel->ask.request;
@@ -116,7 +116,7 @@ static int16_t version_common(struct cluster_channel *channel)
     }
     if (high >= low)
         return high;
-    diag_set(&channel->why, "it does not speak %s version %d, which Kafka 4.3 does",
+    diag_set(&channel->why, "it does not support %s version %d, which Kafka 4.3 does",
              kafka_api_find(codec->key)->name, low);
     return -1;
 }
@@ -140,7 +140,7 @@ static void versions_ask(struct cluster_channel *channel)
         fail(channel, err_text(ERR_NO_MEMORY));
 }
 
-/* --- logins ----------------------------------------------------------------------------------- */
+/* --- SASL authentication ---------------------------------------------------------------------- */
 
 static void login_begin(struct cluster_channel *channel)
 {
@@ -168,7 +168,7 @@ static void login_go_on(struct cluster_channel *channel, struct slice answer)
     }
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 static enum err message_read(struct cluster_channel *channel, const struct kafka_codec *codec,
                              struct slice frame, struct arena *arena, void *out)
@@ -191,7 +191,7 @@ static void versions_take(struct cluster_channel *channel, struct slice frame)
     enum err err = message_read(channel, &kafka_api_versions_response_codec, frame,
                                 &channel->versions_arena, &channel->versions);
     if (err || channel->versions.error_code != CLUSTER_CODE_NONE)
-        fail(channel, "it does not say what it speaks as a Kafka node does");
+        fail(channel, "its ApiVersions response is invalid or reports an error");
     else if (channel->secure.login)
         login_begin(channel);
     else
@@ -211,7 +211,7 @@ static void login_take(struct cluster_channel *channel, struct slice frame)
     int16_t code = channel->is_chosen || err ? said.error_code : chosen.error_code;
     channel->is_chosen = true;
     if (err || code != CLUSTER_CODE_NONE) {
-        diag_set(&channel->why, "the login of %.*s by %s fails: error %d %.*s",
+        diag_set(&channel->why, "authentication of %.*s with %s failed: error %d %.*s",
                  (int)channel->secure.login->name.size,
                  (const char *)channel->secure.login->name.data, channel->secure.login->mechanism,
                  code, (int)MIN(said.error_message.size, (size_t)200),
@@ -231,7 +231,7 @@ static void answer_take(struct cluster_channel *channel, struct slice frame)
     void *response = arena_alloc(&arena, codec->size);
     enum err err = response ? message_read(channel, codec, frame, &arena, response) : ERR_NO_MEMORY;
     if (err) {
-        diag_set(&channel->why, "its answer cannot be read: %s", err_text(err));
+        diag_set(&channel->why, "cannot decode its response: %s", err_text(err));
         finish(channel, NULL);
     } else {
         finish(channel, response);
@@ -249,7 +249,7 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
         return (struct conn_taken){0, LENGTH_SIZE};
     size_t size = be32_get(input.data);
     if (size > ANSWER_SIZE_MAX || !channel->ask.done) {
-        fail(channel, "it sends what is no answer of a Kafka node");
+        fail(channel, "it sent data that is not a Kafka response");
         return (struct conn_taken){range.size, 0};
     }
     if (input.size < LENGTH_SIZE + size)
@@ -273,11 +273,12 @@ static void on_close(struct conn *conn, enum conn_close_reason reason)
         return;
     channel->conn = NULL;
     fail(channel,
-         reason == CONN_CLOSED_SHUTDOWN ? "this server is stopping" : "the connection ended");
+         reason == CONN_CLOSED_SHUTDOWN ? "this server is stopping" : "the connection was closed");
 }
 
 static const struct conn_ops ops = {.on_input = on_input, .on_close = on_close};
-static const struct conn_limits limits = {0}; /* each request has its own time */
+/* no connection limits: each request has its own timeout */
+static const struct conn_limits limits = {0};
 
 /* --- connecting ------------------------------------------------------------------------------- */
 
@@ -294,7 +295,7 @@ static void on_connection(void *arg, struct conn *conn, const char *why)
     versions_ask(channel);
 }
 
-/* Connects, or sends at once; failures come later than the call, so this is a task. */
+/* Connects, or sends on the open connection. A task, so that failures are never synchronous. */
 static void task_run(struct core *core, struct core_task *task)
 {
     struct cluster_channel *channel = CONTAINER_OF(task, struct cluster_channel, task);
@@ -320,7 +321,7 @@ static void task_run(struct core *core, struct core_task *task)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct cluster_channel *channel = CONTAINER_OF(timer, struct cluster_channel, timer);
-    diag_set(&channel->why, "no answer within %u ms", channel->ask.timeout_ms);
+    diag_set(&channel->why, "no response within %u ms", channel->ask.timeout_ms);
     finish(channel, NULL);
 }
 

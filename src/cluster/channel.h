@@ -1,4 +1,4 @@
-// A connection to one Kafka node, on which one request at a time is asked and answered.
+// A connection to one Kafka node, with one request in flight at a time.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,7 +7,7 @@
 
 struct cluster_channel; /* belongs to one core */
 
-/* Error codes of Kafka that nodes answer each other with. */
+/* Kafka error codes used between nodes. */
 enum cluster_code {
     CLUSTER_CODE_NONE = 0,
     CLUSTER_CODE_OFFSET_OUT_OF_RANGE = 1,
@@ -57,15 +57,15 @@ struct cluster_ask {
     const struct kafka_codec *request;
     const void *message; /* unchanged until done is called */
     const struct kafka_codec *response;
-    int16_t version_min; /* the oldest that says what is meant */
-    unsigned timeout_ms; /* with connecting */
-    /* Called once, never inside cluster_channel_ask(). response: valid during the call; NULL: why
-     * says what failed. The channel may be asked again, or freed. */
+    int16_t version_min; /* the oldest version that can express the request */
+    unsigned timeout_ms; /* includes the time to connect */
+    /* Called once, never inside cluster_channel_ask(). response is valid during the call; if it is
+     * NULL, why is the error message. The callback may send another request or free the channel. */
     void (*done)(void *arg, const void *response, const char *why);
     void *arg;
 };
 
-/* Since the channel was made, logins and questions for versions included. */
+/* Counters since the channel was created, including SASL and ApiVersions requests. */
 struct cluster_traffic {
     uint64_t requests;
     uint64_t responses;
@@ -73,17 +73,17 @@ struct cluster_traffic {
     uint64_t bytes_in;
 };
 
-/* client_id and what secure names live as long as the channel. NULL: out of memory. */
+/* client_id and the objects in secure must outlive the channel. Returns NULL if out of memory. */
 struct cluster_channel *cluster_channel_new(struct core *core, const char *client_id,
                                             struct cluster_secure secure);
-/* done of what was asked is not called any more. NULL is allowed. */
+/* A pending request's done callback is not called. Accepts NULL. */
 void cluster_channel_free(struct cluster_channel *channel);
-/* Asks the node at this address; a connection to another one is closed. Nothing may be under way.
- */
+/* Sends a request to address, closing any connection to another node. The channel must be idle. */
 void cluster_channel_ask(struct cluster_channel *channel, const struct cluster_address *address,
                          const struct cluster_ask *ask);
-/* Something is under way, and fails at once. */
+/* Fails the pending request immediately. */
 void cluster_channel_break(struct cluster_channel *channel, const char *why);
-int64_t cluster_channel_epoch(const struct cluster_channel *channel); /* of the node asked last */
+/* Returns the broker epoch of the node that was last contacted. */
+int64_t cluster_channel_epoch(const struct cluster_channel *channel);
 bool cluster_channel_is_busy(const struct cluster_channel *channel);
 struct cluster_traffic cluster_channel_traffic(const struct cluster_channel *channel);

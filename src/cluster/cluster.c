@@ -1,4 +1,4 @@
-// Learns which cluster it is, keeps that in the data folder, then observes and registers.
+// Discovers and stores the cluster id, then starts the metadata observer and registers the broker.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/cluster.h"
 
@@ -12,7 +12,7 @@
 #define NS_PER_MS      UINT64_C(1000000)
 #define ASK_TIMEOUT_MS 2000
 #define RETRY_MS       500
-#define CORDON_LEVEL   30 /* metadata.version 4.3, the first with cordoned folders (KIP-1066) */
+#define CORDON_LEVEL   30 /* metadata.version 4.3 adds cordoning (KIP-1066) */
 #define CONTROLLERS    2  /* endpoint_type of DescribeCluster (KIP-919) */
 
 static struct logger *logger_of(const struct cluster *cluster)
@@ -26,7 +26,7 @@ static void retry(struct cluster *cluster)
                    core_now_ns(cluster->core) + RETRY_MS * NS_PER_MS);
 }
 
-/* --- which cluster ---------------------------------------------------------------------------- */
+/* --- cluster identity ------------------------------------------------------------------------- */
 
 static void begin(struct cluster *cluster)
 {
@@ -39,10 +39,10 @@ static void begin(struct cluster *cluster)
     cluster_membership_start(cluster->membership, id);
 }
 
-/* It may end after the cluster. */
+/* A write of cluster.properties on a worker thread; it may outlive the cluster. */
 struct writing {
     struct core_work work;
-    struct cluster *cluster; /* NULL: gone */
+    struct cluster *cluster; /* NULL once the cluster is closed */
     struct cluster_identity identity;
     const char *data_dir;
     enum err err;
@@ -89,7 +89,7 @@ static void identity_keep(struct cluster *cluster)
     core_work_submit(cluster->core, CORE_LANE_BULK, &writing->work);
 }
 
-/* Controllers are asked in turn, and each may have a reason of its own: told once each. */
+/* Controllers are tried in turn and may fail in different ways; each kind is logged once. */
 enum refusal { REFUSAL_SILENT = 1, REFUSAL_ERROR = 2, REFUSAL_OTHER = 4 };
 
 static const char *describe_need(int16_t code)
@@ -105,17 +105,17 @@ static void identity_take(struct cluster *cluster, struct slice id)
     cluster->why.text[0] = 0;
     memcpy(cluster->identity.cluster_id, id.data, id.size);
     cluster->identity.cluster_id[id.size] = 0;
-    log_info(logger_of(cluster), "cluster", "joins the cluster %s as broker %d",
+    log_info(logger_of(cluster), "cluster", "joining the cluster %s as broker %d",
              cluster->identity.cluster_id, cluster->options.node_id);
     identity_keep(cluster);
 }
 
-/* Controllers send their metadata only to a node that names their cluster. The data folder gets the
- * id after that, so that a mistyped one does not stay. */
+/* Controllers send metadata only to a node that gives the right cluster id. The id is stored only
+ * after that, so a mistyped id does not persist. */
 static void identity_try(struct cluster *cluster)
 {
     struct slice id = slice_text(cluster->options.cluster_id);
-    if (cluster->is_observing) { /* it could not be written */
+    if (cluster->is_observing) { /* retry after a failed write */
         identity_take(cluster, id);
         return;
     }
@@ -132,8 +132,8 @@ static void described(void *arg, const void *message, const char *why)
     struct diag refusal = {""};
     if (!response)
         diag_set(&refusal,
-                 "waiting for a controller, since no controller answers: %s "
-                 "(leat.cluster.member=no gives a standalone server)",
+                 "waiting for a controller, since no controller responds: %s (set "
+                 "leat.cluster.member=no for a standalone server)",
                  why);
     else if (response->error_code != CLUSTER_CODE_NONE)
         diag_set(&refusal,
@@ -141,7 +141,7 @@ static void described(void *arg, const void *message, const char *why)
                  "to the cluster's id",
                  response->error_code, describe_need(response->error_code));
     else if (response->cluster_id.size == 0 || response->cluster_id.size > CLUSTER_ID_SIZE_MAX)
-        diag_set(&refusal, "the controller names no valid id of its cluster");
+        diag_set(&refusal, "the controller reported an invalid cluster id");
     if (refusal.text[0]) {
         enum refusal kind = !response              ? REFUSAL_SILENT
                             : response->error_code ? REFUSAL_ERROR
@@ -182,7 +182,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     cluster_channel_ask(cluster->channel, cluster_quorum_target(&cluster->quorum), &ask);
 }
 
-/* --- the room --------------------------------------------------------------------------------- */
+/* --- components ------------------------------------------------------------------------------- */
 
 static void fence(struct cluster *cluster)
 {
@@ -191,22 +191,22 @@ static void fence(struct cluster *cluster)
                                                       cluster->lacks_acls || is_idle);
 }
 
-/* Others lead from now on, and nobody waits for this node: it can be looked at in peace. */
+/* Fences this node, so that other brokers take over and the operator can investigate. */
 static void on_offline(void *arg)
 {
     struct cluster *cluster = arg;
     if (cluster->has_failed)
         return;
     cluster->has_failed = true;
-    diag_set(&cluster->why, "a log cannot be written any more");
+    diag_set(&cluster->why, "a log is no longer writable");
     log_error(logger_of(cluster), "cluster",
-              "a log of a partition that broker %d leads cannot be written any more: the broker "
-              "fences itself until it starts again",
+              "the log of a partition that broker %d leads is no longer writable: the broker "
+              "fences itself until it is restarted",
               cluster->options.node_id);
     fence(cluster);
 }
 
-/* Copies begin, change their leader or end. */
+/* Applies metadata changes to the replicas: additions, leader changes and removals. */
 static void replicas_follow(struct cluster *cluster, const struct cluster_image *image)
 {
     struct cluster_dirty dirty = {0};
@@ -233,7 +233,7 @@ static void acls_follow(struct cluster *cluster, const struct cluster_image *ima
         cluster->options.adopt_acls(cluster->options.adopt_arg, image) ? image : NULL;
     if (!cluster->image_adopted)
         cluster_replicas_again(cluster->options.replicas);
-    /* A node without the current ACLs must not lead: it refuses clients or applies old rights. */
+    /* A node without the current ACLs must not lead: it would deny clients or apply stale ACLs. */
     cluster->lacks_acls = !cluster->image_adopted;
     fence(cluster);
 }
@@ -260,7 +260,7 @@ static void on_copies(void *arg)
     replicas_follow(cluster, image);
 }
 
-/* Each of them has its own connections: none waits for another. */
+/* Each batcher has its own connections, so that one request type cannot block another. */
 static struct cluster_mails **mails_at(struct cluster *cluster, size_t index,
                                        const struct cluster_mail_ops **out_ops)
 {
@@ -303,14 +303,13 @@ static void cordon_check(struct cluster *cluster, const struct cluster_image *im
     cluster->is_cordon_told = true;
     log_warn(
         logger_of(cluster), "cluster",
-        "the controllers ignore cordoned folders below metadata.version 4.3, so they may place "
-        "new replicas on broker %d: upgrade metadata.version, or assign replicas explicitly",
+        "the controllers ignore cordoned log directories below metadata.version 4.3, so they may "
+        "place new replicas on broker %d: upgrade metadata.version, or assign replicas explicitly",
         cluster->options.node_id);
 }
 
-/* An administrator can assign replicas to a node although its folder is cordoned. One that does not
- * lead is fenced as long as there are any, so that it delays no write: they are copies that nobody
- * counts on. */
+/* An administrator can assign replicas to a node even if it is cordoned. A node that does not lead
+ * stays fenced while it has any, so that its replicas never join the ISR and delay writes. */
 static void on_change(void *arg)
 {
     struct cluster *cluster = arg;
@@ -342,13 +341,12 @@ static void on_stop(void *arg, const char *why)
 {
     struct cluster *cluster = arg;
     diag_set(&cluster->why, "%s", why);
-    log_error(logger_of(cluster), "cluster", "cannot follow the cluster's metadata any more: %s",
-              why);
+    log_error(logger_of(cluster), "cluster", "stopped reading the cluster's metadata: %s", why);
     cluster->has_stopped = true;
     fence(cluster);
 }
 
-/* The folder's identity; a folder without one gets a new id. */
+/* Reads the data directory's identity, or generates a directory id if it has none. */
 static enum err identity_open(struct cluster *cluster, struct diag *diag)
 {
     const struct cluster_options *options = &cluster->options;
@@ -369,10 +367,10 @@ static enum err identity_open(struct cluster *cluster, struct diag *diag)
     if (err)
         return err;
     if (identity->node_id != options->node_id)
-        diag_set(diag, "the data folder belongs to the node %d, but node.id is %d",
+        diag_set(diag, "the data directory belongs to the node %d, but node.id is %d",
                  identity->node_id, options->node_id);
     else if (options->cluster_id && strcmp(options->cluster_id, identity->cluster_id) != 0)
-        diag_set(diag, "the data folder belongs to the cluster %s, but cluster.id is %s",
+        diag_set(diag, "the data directory belongs to the cluster %s, but cluster.id is %s",
                  identity->cluster_id, options->cluster_id);
     else
         return ERR_OK;
@@ -401,11 +399,11 @@ static void mails_close(struct cluster *cluster)
         *mails = NULL;
     }
     struct cluster_inquiries *inquiries = cluster->inquiries;
-    cluster->inquiries = NULL; /* who is told of the end may ask again */
+    cluster->inquiries = NULL; /* the callbacks of failed requests may send new ones */
     cluster_inquiries_free(inquiries);
 }
 
-/* What a node needs that leads. */
+/* Creates the components that a node needs to lead partitions. */
 static bool leads_open(struct cluster *cluster, const struct cluster_between *between)
 {
     const struct cluster_options *options = &cluster->options;
@@ -507,7 +505,7 @@ static bool parts_open(struct cluster *cluster)
            cluster->strays;
 }
 
-/* The clock of the core stands still before it runs. */
+/* Starts from a task, because the core's clock does not advance until the core runs. */
 static void task_run(struct core *core, struct core_task *task)
 {
     timer_run(core, &CONTAINER_OF(task, struct cluster, task)->timer);
@@ -549,7 +547,7 @@ static void marks_saved(void *arg, enum err err)
     cluster->done(cluster->done_arg);
 }
 
-/* Outside the membership's own call. */
+/* Runs as a task, so that the lifecycle is not freed inside its own callback. */
 static void leaving_run(struct core *core, struct core_task *task)
 {
     struct cluster *cluster = CONTAINER_OF(task, struct cluster, leaving);

@@ -1,4 +1,4 @@
-// The face of the room: this node as a broker under Apache Kafka's controllers.
+// The room's main interface: runs this node as a broker under Apache Kafka's controllers.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,72 +10,73 @@ struct cluster_image;
 struct cluster_leads_ops;
 struct cluster_replicas;
 
-/* How many partitions and replicas one of Kafka's own topics begins with, when this node is the
- * first one that needs it. */
+/* The settings for creating one of Kafka's internal topics, if this node needs it first. */
 struct cluster_internal_topic {
     int32_t partitions;
     int16_t replicas;
-    int16_t in_sync_min; /* 0: the cluster's */
-    bool is_kept_whole;  /* no record replaces an older one of its key: its coordinator trims it */
+    int16_t in_sync_min; /* 0 for the cluster's default */
+    bool is_kept_whole;  /* not compacted; its coordinator trims it */
 };
 
 struct cluster_options {
     struct reactor *reactor;
     const char *data_dir;
     int32_t node_id;
-    const char *cluster_id; /* which cluster it must be; NULL: the data folder's, or any */
-    const char *rack;       /* NULL: none */
-    const struct cluster_address *controllers; /* some of them, at least one */
+    const char *cluster_id; /* required cluster id; NULL: the data directory's, or any */
+    const char *rack;       /* may be NULL */
+    const struct cluster_address *controllers; /* bootstrap addresses, at least one */
     size_t controller_count;
     const struct cluster_endpoint *endpoints;
     size_t endpoint_count;
     struct cluster_internal_topic offsets_topic;
     struct cluster_internal_topic transactions_topic;
     struct cluster_internal_topic shares_topic;
-    struct cluster_replicas *replicas; /* cluster/replicas.h; lives longer than the cluster */
-    const char *between;               /* the listener by which brokers reach each other */
-    /* One reference of each, also on failure; NULL: bytes are plain. */
+    struct cluster_replicas *replicas; /* see cluster/replicas.h; outlives the cluster */
+    const char *between;               /* name of the inter-broker listener */
+    /* Takes one reference to each, even on failure. NULL means plaintext. */
     struct security_tls *take_controller_tls;
     struct security_tls *take_between_tls;
-    const struct cluster_login *controller_login; /* NULL: none */
+    const struct cluster_login *controller_login; /* NULL: no SASL */
     const struct cluster_login *between_login;
-    /* cluster/leads.h: who serves partitions that this node leads. NULL: it leads none, and fences
-     * itself when it has copies. */
+    /* Callbacks that serve the partitions this node leads; see cluster/leads.h. If NULL, the node
+     * leads no partitions and fences itself when it is assigned replicas. */
     const struct cluster_leads_ops *leads;
     void *leads_arg;
-    /* Called when the metadata is there, and after each change of its ACLs. False: again, soon. */
+    /* Called when the metadata is loaded and after each ACL change. If it returns false, it is
+     * retried soon. */
     bool (*adopt_acls)(void *arg, const struct cluster_image *image);
     void *adopt_arg;
-    /* The same for client quotas. NULL: they are not enforced. */
+    /* Likewise for client quotas. If NULL, they are not enforced. */
     bool (*adopt_quotas)(struct core *core, const struct cluster_image *image);
-    /* The effective settings of a topic's logs: the topic's own, then this broker's, then those of
-     * all brokers, then the file's. Runs on core 0. Returns false if memory runs out. */
+    /* Resolves a topic's log settings. Precedence: the topic's own, this broker's, the cluster-wide
+     * defaults, the configuration file. Runs on core 0. Returns false if out of memory. */
     bool (*log_config)(void *arg, const struct cluster_image *image, struct slice topic,
                        struct store_log_config *out);
     void *log_config_arg;
-    int32_t in_sync_min;   /* min.insync.replicas of the file; 0: not set */
+    int32_t in_sync_min;   /* min.insync.replicas from the configuration file; 0 if unset */
     uint64_t lag_ms;       /* replica.lag.time.max.ms */
     uint64_t session_ms;   /* broker.session.timeout.ms of the controllers */
-    unsigned heartbeat_ms; /* broker.heartbeat.interval.ms; 0: Kafka's default */
-    bool stays_fenced;     /* no client and no broker is sent here */
-    bool is_cordoned;      /* replicas come here only when an administrator assigns them */
+    unsigned heartbeat_ms; /* broker.heartbeat.interval.ms; 0 for Kafka's default */
+    bool stays_fenced;     /* never unfence, so clients and brokers are not directed here */
+    bool is_cordoned;      /* replicas are placed here only by explicit assignment */
 };
 
-/* Before reactor_run(); options' texts and arrays live as long as the cluster. Errors come with
- * words: the data folder is another node's or another cluster's. */
+/* Call before reactor_run(). The strings and arrays in options must outlive the cluster. Fails with
+ * a message if the data directory belongs to another node or cluster. */
 NODISCARD enum err cluster_open(const struct cluster_options *options, struct cluster **out,
                                 struct diag *diag);
-/* Core 0: leaves in order, then closes all connections; done is called once, later. */
+/* Performs a controlled shutdown, then closes all connections. Core 0 only. done is called once,
+ * never synchronously. */
 void cluster_leave(struct cluster *cluster, void (*done)(void *arg), void *arg);
-void cluster_close(struct cluster *cluster); /* NULL is allowed */
-/* What this node knows of the metadata log, and how it reads it. */
+void cluster_close(struct cluster *cluster); /* accepts NULL */
+/* This node's position in the metadata log, and its traffic with the quorum. */
 struct cluster_quorum_state {
-    int32_t leader_id; /* -1: unknown */
+    int32_t leader_id; /* -1 if unknown */
     int32_t epoch;
-    int64_t offset; /* behind the last record that is known to be committed */
+    int64_t offset; /* offset after the last record known to be committed */
     struct cluster_traffic traffic;
 };
-/* Core 0. */
+/* Core 0 only. */
 void cluster_report_quorum(const struct cluster *cluster, struct cluster_quorum_state *out);
 
 struct cluster_append;
@@ -89,10 +90,10 @@ struct cluster_share;
 struct cluster_size;
 struct cluster_wanted;
 
-/* What coordinators and NATS clients on this node ask of the cluster, on core 0. Whoever is handed
- * these functions works without a cluster, too. */
+/* Cluster operations for this node's coordinators and NATS clients, on core 0. They are passed as a
+ * table, so their users also work without a cluster. */
 struct cluster_work {
-    /* The metadata, valid until it changes; NULL: not known. */
+    /* Returns the metadata image, valid until it changes, or NULL if it is not loaded. */
     const struct cluster_image *(*metadata)(const struct cluster *cluster);
     void (*write_marker)(struct cluster *cluster, struct cluster_marker *marker);
     void (*get_producer_id)(struct cluster *cluster, struct cluster_producer_id *asked);
@@ -107,7 +108,7 @@ struct cluster_work {
 };
 extern const struct cluster_work cluster_work;
 
-/* The options' own. */
+/* Returns cluster_options.replicas. */
 struct cluster_replicas *cluster_replicas_of(const struct cluster *cluster);
 
 /* Core 0: calls fn for each replica of this node with damage at offsets first to next - 1. The
@@ -115,5 +116,6 @@ struct cluster_replicas *cluster_replicas_of(const struct cluster *cluster);
 typedef void (*cluster_damage_fn)(void *arg, struct slice topic, uint32_t partition, int64_t first,
                                   int64_t next);
 void cluster_report_damage(const struct cluster *cluster, cluster_damage_fn fn, void *arg);
-/* Core 0: appends a JSON object: this node's state, the brokers; with_topics: topics, too. */
+/* Appends this node's state and the brokers as a JSON object, optionally with topics. Core 0
+ * only. */
 void cluster_report(const struct cluster *cluster, bool with_topics, struct text *out);

@@ -1,4 +1,4 @@
-// OffsetCommit to the coordinator of a group.
+// Sends OffsetCommit to a group's coordinator.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/commits.h"
 
@@ -41,7 +41,7 @@ static void committed(struct cluster_inquiry *inquiry, const void *message, cons
     commit_end(CONTAINER_OF(inquiry, struct cluster_commit, inquiry), err);
 }
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct kafka_offset_commit_request *request_make(struct cluster_commit *commit)
 {
     struct arena *arena = &commit->arena;

@@ -1,4 +1,4 @@
-// Moves a group without members that another broker coordinates.
+// Commits offsets for an empty group that another broker coordinates.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -12,20 +12,20 @@ struct cluster_commit_place {
     int64_t offset;
 };
 
-/* Its memory is the caller's until done, as what it names. */
+/* The struct and the data it points to must stay valid until done. */
 struct cluster_commit {
-    void (*done)(struct cluster_commit *commit); /* once, perhaps inside the call */
+    void (*done)(struct cluster_commit *commit); /* called once, possibly synchronously */
     struct slice group;
     struct slice topic;
     struct uuid topic_id;
     const struct cluster_commit_place *places;
     size_t place_count;
-    /* out. MEMBER_UNKNOWN: the group has members; ACCESS: this node may not move it; MOVED: no
-     * broker coordinates it now, or that one does not answer */
+    /* Result. MEMBER_UNKNOWN: the group has members. ACCESS: this node may not commit for it.
+     * MOVED: the group has no coordinator, or the coordinator does not respond. */
     enum err err;
     /* private */
     struct cluster_inquiry inquiry;
     struct arena arena;
 };
-/* On core 0. */
+/* Core 0 only. */
 void cluster_commits_send(struct cluster *cluster, struct cluster_commit *commit);

@@ -1,11 +1,11 @@
-// AddPartitionsToTxn to the coordinators of transactions.
+// Sends AddPartitionsToTxn to transaction coordinators.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/coordinators.h"
 
 #include "cluster/state.h"
 #include "wire/kafka_add_partitions_to_txn.h"
 
-#define JOIN_MIN 5 /* the coordinator adds partitions for a leader */
+#define JOIN_MIN 5 /* lets a leader add partitions to a transaction */
 
 static struct cluster_join *join_of(struct list *node)
 {
@@ -53,7 +53,7 @@ static void joins_take(const void *message, struct list *under_way)
         join_answer(&response->results_by_transaction[i], under_way);
 }
 
-/* A transaction is named once in a request: its other partitions wait for the next. */
+/* A transaction may appear only once per request; its other partitions wait for the next one. */
 static bool is_named(const struct kafka_add_partitions_to_txn_request *request,
                      const struct cluster_join *join)
 {

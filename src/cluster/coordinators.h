@@ -1,4 +1,4 @@
-// Questions to the coordinators of transactions, which are other brokers.
+// Requests to transaction coordinators on other brokers.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,24 +6,25 @@
 
 struct cluster;
 
-/* Whether a transaction includes a partition that this node leads (KIP-890). Its memory is the
- * caller's until done is called; slices stay valid until then. */
+/* Verifies that a transaction includes a partition that this node leads (KIP-890). The struct and
+ * its slices must stay valid until done. */
 struct cluster_join {
-    void (*done)(struct cluster_join *join); /* once, on the calling core, never inside the call */
+    /* called once on the calling core, never synchronously */
+    void (*done)(struct cluster_join *join);
     struct slice transactional_id;
     int64_t producer_id;
     int16_t producer_epoch;
-    bool verify_only; /* else the partition joins the transaction */
+    bool verify_only; /* if false, the partition is added to the transaction */
     struct slice topic;
     int32_t partition;
-    int16_t code; /* out: the coordinator's; COORDINATOR_NOT_AVAILABLE: it does not answer */
+    int16_t code; /* out: Kafka error code; COORDINATOR_NOT_AVAILABLE if there is no response */
     /* private */
     struct cluster *cluster;
     struct core *origin;
     struct core_message message;
     struct list node;
 };
-/* On any core. */
+/* May be called on any core. */
 void cluster_coordinators_ask(struct cluster *cluster, struct core *core,
                               struct cluster_join *join);
 

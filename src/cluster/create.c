@@ -1,4 +1,4 @@
-// Asks for topics, and tells in the log why one could not be made.
+// Sends CreateTopics to the active controller and logs failures.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/create.h"
 
@@ -13,20 +13,20 @@
 #define AS_THE_CLUSTER   (-1)
 #define CREATE_MS        30000
 #define CONFIGS_MAX      5
-#define INTERNAL_SEGMENT "104857600" /* small, since each start of a coordinator reads it */
+#define INTERNAL_SEGMENT "104857600" /* small, since a coordinator reads it at each start */
 #define NAME_SIZE_MAX    249
 
 struct creation {
     struct list node;
     struct cluster *cluster;
     struct cluster_errand errand;
-    struct cluster_call call; /* who asks; only for the envelope */
+    struct cluster_call call; /* the requester; used only for the envelope */
     struct kafka_envelope_request envelope;
     struct kafka_create_topics_request request;
     struct kafka_create_topics_request_topic topic;
     struct kafka_create_topics_request_config configs[CONFIGS_MAX];
     char in_sync_min[8];
-    struct cluster_wanted *wanted; /* NULL: nobody waits */
+    struct cluster_wanted *wanted; /* NULL if no caller is waiting */
     struct arena arena;
 };
 
@@ -44,7 +44,7 @@ void cluster_create_close(struct cluster *cluster)
         creation_free(LIST_ENTRY(node, struct creation, node));
 }
 
-/* NULL: it is under way, or there is no memory. */
+/* Returns NULL if the topic is already being created, or if out of memory. */
 static struct creation *creation_new(struct cluster *cluster, struct slice name)
 {
     list_for_each (node, &cluster->creations)
@@ -73,7 +73,7 @@ static void creation_end(struct creation *creation,
                          const struct kafka_create_topics_response *response, const char *why)
 {
     struct slice name = creation->topic.name;
-    struct slice words = slice_text(why ? why : "the answer cannot be read");
+    struct slice words = slice_text(why ? why : "cannot decode the response");
     int16_t code = -1;
     if (response && response->topics_count == 1) {
         code = response->topics[0].error_code;
@@ -83,11 +83,10 @@ static void creation_end(struct creation *creation,
     struct diag told_before = *told;
     told->text[0] = 0;
     if (code != CLUSTER_CODE_NONE && code != ALREADY_EXISTS)
-        diag_set(told, "topic %.*s is not created: error %d: %.*s", (int)name.size,
+        diag_set(told, "cannot create topic %.*s: error %d: %.*s", (int)name.size,
                  (const char *)name.data, code, (int)MIN(words.size, 300),
                  (const char *)words.data);
-    if (told->text[0] &&
-        strcmp(told->text, told_before.text) != 0) /* clients ask again and again */
+    if (told->text[0] && strcmp(told->text, told_before.text) != 0) /* clients keep retrying */
         log_warn(core_logger(creation->cluster->core), "cluster", "%s", told->text);
     struct cluster_wanted *wanted = creation->wanted;
     if (wanted) {
@@ -98,7 +97,7 @@ static void creation_end(struct creation *creation,
     creation_free(creation);
 }
 
-/* --- Kafka's own ------------------------------------------------------------------------------ */
+/* --- internal topics -------------------------------------------------------------------------- */
 
 static int16_t code_of(const void *message)
 {
@@ -147,7 +146,7 @@ void cluster_create_internal(struct cluster *cluster, struct slice name,
     cluster_errands_add(cluster->errands, &creation->errand);
 }
 
-/* --- a client's ------------------------------------------------------------------------------- */
+/* --- topics requested by clients -------------------------------------------------------------- */
 
 static void client_done(struct cluster_errand *errand, const void *message, const char *why)
 {
@@ -158,7 +157,7 @@ static void client_done(struct cluster_errand *errand, const void *message, cons
                  why);
 }
 
-/* In the name of who asks. False: no memory. */
+/* Sends the request on behalf of the client. Returns false if out of memory. */
 static bool creation_send(struct creation *creation, const struct cluster_call *call)
 {
     creation->call = *call;
@@ -211,6 +210,7 @@ void cluster_create_wanted(struct cluster *cluster, struct cluster_wanted *wante
             return;
         creation_free(creation);
     }
-    wanted->words = SLICE_LITERAL("It is asked for already, or there is no memory.");
+    wanted->words =
+        SLICE_LITERAL("The topic is already being created, or the server is out of memory.");
     wanted->done(wanted);
 }

@@ -1,31 +1,30 @@
-// Topics that this node asks the controllers for: those that a client names, and Kafka's own.
+// Creates topics through the controllers: topics that clients name, and Kafka's internal topics.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "cluster/call.h"
 #include "cluster/cluster.h"
 
-/* Nobody waits for the topic: clients ask again. A name that is under way is not asked for twice.
- */
+/* Does not wait for the topic, since clients retry. Does nothing if its creation is pending. */
 void cluster_create_for_client(struct cluster_call *call, struct slice name);
-/* A topic that a coordinator on this node needs for one of its clients, who asks for it. */
+/* A topic that a local coordinator creates on behalf of a client. */
 struct cluster_wanted {
-    void (*done)(struct cluster_wanted *wanted); /* once, perhaps inside the call */
+    void (*done)(struct cluster_wanted *wanted); /* called once, possibly synchronously */
     struct slice user;
     struct slice address; /* 16 bytes */
     struct slice name;
     int32_t partition_count;
-    int16_t replication_factor; /* -1: the cluster's */
+    int16_t replication_factor; /* -1 for the cluster's default */
     size_t setting_count;
     void (*setting)(const struct cluster_wanted *wanted, size_t index, struct slice *out_name,
                     struct slice *out_value);
-    bool is_made;       /* out: it is there now */
-    struct slice words; /* out: why not; valid during done */
+    bool is_made;       /* out: the topic exists now */
+    struct slice words; /* out: the error message; valid during done */
 };
-/* On core 0. */
+/* Core 0 only. */
 void cluster_create_wanted(struct cluster *cluster, struct cluster_wanted *wanted);
-/* name: __consumer_offsets, __transaction_state, __share_group_state. */
+/* name is __consumer_offsets, __transaction_state or __share_group_state. */
 void cluster_create_internal(struct cluster *cluster, struct slice name,
                              const struct cluster_internal_topic *wanted);
-/* Before the room goes. */
+/* Frees the pending creations when the cluster closes. */
 void cluster_create_close(struct cluster *cluster);

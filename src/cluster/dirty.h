@@ -7,7 +7,7 @@
 
 /* A zeroed struct is the empty set. A key may occur more than once. */
 struct cluster_dirty {
-    bool is_all; /* every partition; keys do not matter then */
+    bool is_all; /* every partition; keys is then ignored */
     struct store_log_key *keys;
     size_t count;
     size_t capacity;
@@ -24,7 +24,7 @@ void cluster_dirty_add_changes(struct cluster_dirty *dirty, const struct cluster
 /* Adds the partitions of from, which is empty afterwards. */
 void cluster_dirty_move(struct cluster_dirty *dirty, struct cluster_dirty *from);
 
-/* As cluster_image_walk, for the partitions of a set that have a replica here. */
+/* Like cluster_image_walk, for the partitions of a set that have a replica here. */
 struct cluster_dirty_walk {
     struct cluster_image_walk all; /* has_failed is valid for this walk, too */
     const struct cluster_dirty *dirty;

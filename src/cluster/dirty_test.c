@@ -59,7 +59,7 @@ static void setting_put(struct world *world, enum cluster_resource type, const c
     apply(world, &record);
 }
 
-/* Bit n: partition n of the busy topic has changed since the last call. -1: all partitions. */
+/* Returns a mask of the busy topic's partitions changed since the last call, or -1 for all. */
 static int changed(struct world *world)
 {
     int bits = 0;
@@ -105,7 +105,7 @@ static void test_changes_of_one_topic(void **state)
     assert_int_equal(changed(world), 0);
     topic_put(world, "busy", busy, 3);
     assert_int_equal(changed(world), 7);
-    partition_put(world, busy, 1, NODE + 1); /* it moves away */
+    partition_put(world, busy, 1, NODE + 1); /* reassigned to another node */
     assert_int_equal(changed(world), 2);
     partition_put(world, busy, 1, NODE + 2);
     assert_int_equal(changed(world), 0);
@@ -125,7 +125,7 @@ static void test_changes_of_all_or_of_none(void **state)
     assert_int_equal(changed(world), -1);
     setting_put(world, CLUSTER_RESOURCE_BROKER, "");
     assert_int_equal(changed(world), -1);
-    topic_put(world, "busy", busy, IDLE_SIZE); /* more than the image remembers */
+    topic_put(world, "busy", busy, IDLE_SIZE); /* overflows the image's change history */
     assert_int_equal(changed(world), -1);
 }
 

@@ -1,22 +1,22 @@
-// Sends errands to the active controller in their order, and waits while there is none.
+// Sends queued requests to the active controller in order, and waits while there is none.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/errands.h"
 
 #include <stdlib.h>
 
 #define NS_PER_MS UINT64_C(1000000)
-/* As long as Kafka's brokers try; its clients give up later. */
+/* The same timeout as Kafka's brokers use; Kafka's clients wait longer. */
 #define ERRAND_MS 30000
 #define RETRY_MS  50
-#define LOOK_MS   200 /* while a controller is asked, for another one that is active by now */
+#define LOOK_MS   200 /* interval for detecting a controller change during a request */
 
 struct cluster_errands {
     struct core *core;
     struct cluster_quorum *quorum;
     struct cluster_channel *channel;
-    struct list waiting; /* oldest first; the channel asks for the first */
+    struct list waiting; /* oldest first; only the first can be in flight */
     struct cluster_address asked;
-    int32_t asked_epoch; /* of the quorum */
+    int32_t asked_epoch; /* quorum epoch when the request was sent */
     struct core_timer timer;
     struct diag why; /* the last failure */
 };
@@ -48,7 +48,8 @@ static void answered(void *arg, const void *response, const char *why)
     go_on(errands, 0);
 }
 
-/* One that is paused, cut off, or has started anew never answers, and says nothing of it either. */
+/* Aborts the request if the active controller has changed. A controller that is paused, partitioned
+ * or restarted neither responds nor closes the connection. */
 static void asked_look(struct cluster_errands *errands)
 {
     const struct cluster_quorum *quorum = errands->quorum;
@@ -60,7 +61,7 @@ static void asked_look(struct cluster_errands *errands)
         go_on(errands, LOOK_MS);
 }
 
-/* Whoever came later has more time left: the first one's is up first. */
+/* Requests expire in queue order, so only the first deadline is checked. */
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct cluster_errands *errands = CONTAINER_OF(timer, struct cluster_errands, timer);
@@ -123,7 +124,7 @@ void cluster_errands_end(struct cluster_errands *errands)
     errands->channel = NULL;
     while ((node = list_pop_front(&errands->waiting))) {
         struct cluster_errand *errand = LIST_ENTRY(node, struct cluster_errand, node);
-        errand->done(errand, NULL, "this node leaves the cluster");
+        errand->done(errand, NULL, "this node is leaving the cluster");
     }
 }
 

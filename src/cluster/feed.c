@@ -1,4 +1,4 @@
-// Takes batches apart: control records, metadata transactions, and what goes to the image.
+// Splits batches into control records, metadata transactions and records for the image.
 // SPDX-License-Identifier: Apache-2.0
 //
 // The key of a control record is a version and a type, both i16:
@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#define BATCH_SIZE_MAX ((size_t)256 << 20) /* of its records; Kafka's own is 8 MiB */
+#define BATCH_SIZE_MAX ((size_t)256 << 20) /* decompressed size; Kafka's own limit is 8 MiB */
 
 enum control { CONTROL_SNAPSHOT_HEADER = 3, CONTROL_SNAPSHOT_FOOTER = 4 };
 
@@ -72,7 +72,7 @@ static enum err transaction_end(struct cluster_feed *feed, struct diag *diag)
     return err;
 }
 
-/* The type of a record that begins or ends a transaction; another's: 0. */
+/* Returns the record's type if it begins or ends a transaction, otherwise 0. */
 static uint32_t transaction_step(struct slice value)
 {
     struct wire_reader r;
@@ -94,7 +94,7 @@ static enum err record_take(struct cluster_feed *feed, struct slice value, struc
                                     : cluster_image_apply(feed->image, value, diag);
     if (begins == feed->in_transaction) {
         diag_set(diag, begins ? "a metadata transaction begins inside another"
-                              : "a metadata transaction ends that has not begun");
+                              : "a metadata transaction ends without having begun");
         return ERR_CORRUPT;
     }
     feed->in_transaction = begins;
@@ -150,7 +150,7 @@ enum err cluster_feed_end(struct cluster_feed *feed, int64_t offset, int32_t epo
                           struct diag *diag)
 {
     if (!feed->has_header || !feed->has_footer || feed->in_transaction) {
-        diag_set(diag, "a snapshot of the metadata log is not whole");
+        diag_set(diag, "a snapshot of the metadata log is incomplete");
         return ERR_CORRUPT;
     }
     feed->is_snapshot = false;

@@ -1,4 +1,4 @@
-// Feeds an image with record batches: the metadata log behind its last record, or a snapshot.
+// Loads record batches from the metadata log or from a snapshot into an image.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,30 +6,30 @@
 #include "cluster/image.h"
 #include "record/codec.h"
 
-/* Embed it in its owner. Records of a metadata transaction wait until it ends (KIP-868). */
+/* Embedded in its owner. Records of a metadata transaction are buffered until it ends (KIP-868). */
 struct cluster_feed {
     struct budget *budget;
     struct cluster_image *image;
-    int64_t offset_next; /* of the log; everything below is applied, or waits in a transaction */
-    int32_t epoch;       /* of the last batch; 0: none yet */
+    int64_t offset_next; /* all lower log offsets are applied or buffered in a transaction */
+    int32_t epoch;       /* leader epoch of the last batch; 0 before the first */
     bool is_snapshot;
-    bool has_header; /* of a snapshot */
+    bool has_header; /* the snapshot's header has been read */
     bool has_footer;
     bool in_transaction;
-    struct list waiting; /* its records, in order */
+    struct list waiting; /* records of the open transaction, in order */
     struct codec_output scratch;
 };
 
-/* ERR_NO_MEMORY. For a snapshot: call cluster_feed_end() behind its last batch. */
+/* May return ERR_NO_MEMORY. For a snapshot, call cluster_feed_end() after its last batch. */
 NODISCARD enum err cluster_feed_init(struct cluster_feed *feed, struct budget *budget,
                                      bool is_snapshot);
 void cluster_feed_deinit(struct cluster_feed *feed);
 
-/* One whole batch, the next of the log: batches below offset_next are left out. ERR_CORRUPT,
- * ERR_UNSUPPORTED (both with words), ERR_NO_MEMORY: the image is of no use any more. */
+/* Applies the next complete batch; batches below offset_next are skipped. After ERR_CORRUPT or
+ * ERR_UNSUPPORTED (both with a message) or ERR_NO_MEMORY, the image is unusable. */
 NODISCARD enum err cluster_feed_batch(struct cluster_feed *feed, struct slice batch,
                                       struct diag *diag);
-/* The snapshot is read: its image is that of the log below offset, whose last batch has epoch.
- * ERR_CORRUPT: it is not whole. */
+/* Finishes a snapshot, which covers the log below offset and ends in the given epoch. Returns
+ * ERR_CORRUPT if the snapshot is incomplete. */
 NODISCARD enum err cluster_feed_end(struct cluster_feed *feed, int64_t offset, int32_t epoch,
                                     struct diag *diag);

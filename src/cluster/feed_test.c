@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #define SAMPLE_SIZE_MAX 65536
-/* The recorded snapshot holds the recorded log up to here, in this epoch. */
+/* End offset and epoch of the recorded snapshot within the recorded log. */
 #define SAMPLE_END   1624
 #define SAMPLE_EPOCH 1
 
@@ -64,7 +64,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* --- what a real controller wrote ------------------------------------------------------------- */
+/* --- data recorded from a real controller ----------------------------------------------------- */
 
 static void assert_same(const struct cluster_image *a, const struct cluster_image *b)
 {
@@ -100,9 +100,9 @@ static void test_log_and_snapshot_give_the_same_image(void **state)
     cluster_feed_deinit(&snapshot);
 }
 
-/* --- what the sample has not ------------------------------------------------------------------ */
+/* --- cases that the sample lacks -------------------------------------------------------------- */
 
-/* Feeds records as one batch, in the order of the arguments; NULL ends them. */
+/* Loads a NULL-terminated array of records as one batch. */
 static enum err feed_records(struct fixture *fixture, const struct cluster_record *const *records)
 {
     struct build build;
@@ -162,7 +162,7 @@ static void test_transactions_show_when_they_end(void **state)
     assert_int_equal(topic_count(fixture), 1);
     assert_int_equal(FEED(&end), ERR_CORRUPT);
     assert_string_equal(fixture->diag.text,
-                        "at offset 6: a metadata transaction ends that has not begun");
+                        "at offset 6: a metadata transaction ends without having begun");
 }
 
 static void test_a_topic_is_made_again_in_one_batch(void **state)
@@ -200,7 +200,7 @@ static void test_changed_topics_are_told_until_they_are_many(void **state)
     struct uuid id = {{0}};
     cluster_image_watch(fixture->feed.image, 1, 1);
     uint64_t seen = cluster_image_topic_changes(image);
-    assert_false(cluster_image_topic_changed(image, 0, &id)); /* of the image before */
+    assert_false(cluster_image_topic_changed(image, 0, &id)); /* a change from the previous image */
     assert_true(cluster_image_topic_changed(image, seen, &id));
     assert_int_equal(FEED(&topic_a, &partition, &remove_a), ERR_OK);
     assert_int_equal(cluster_image_topic_changes(image), seen + 3);
@@ -227,7 +227,7 @@ static void test_changes_of_unknown_things_are_refused(void **state)
     assert_int_equal(FEED(&remove_a), ERR_CORRUPT);
     assert_int_equal(FEED(&fence), ERR_CORRUPT);
     assert_string_equal(fixture->diag.text,
-                        "at offset 0: a change of broker 3, which is not registered");
+                        "at offset 0: a record changes broker 3, which is not registered");
     assert_int_equal(FEED(&broker, &fence), ERR_OK);
     assert_true(cluster_image_broker(fixture->feed.image, 3, &fixture->arena, &found));
     assert_true(found.fenced);

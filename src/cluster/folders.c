@@ -1,10 +1,10 @@
-// Tells the controllers in which folder each replica is (KIP-858), and that a full disk has none.
+// Reports each replica's log directory to the controllers (KIP-858), or LOST if the disk is full.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A replica whose folder is lost neither leads nor is in sync, while its broker lives on: reads,
-// deletions and retention go on, and partitions that no other replica can lead stay here. The same
-// request mends what names a folder that this node had before its disk was replaced. A damaged
-// replica is reported as lost while repairs.c works on it.
+// A replica in the LOST directory can neither lead nor be in sync, but its broker stays live:
+// reads, deletions and retention continue, and partitions that no other replica can lead stay here.
+// The same request corrects assignments to a directory that this node had before its disk was
+// replaced. A damaged replica is reported as LOST while repairs.c works on it.
 #include "cluster/folders.h"
 
 #include <stdlib.h>
@@ -12,11 +12,12 @@
 #include "wire/kafka_assign_replicas_to_dirs.h"
 #include "wire/kafka_elect_leaders.h"
 
-#define NS_PER_MS      UINT64_C(1000000)
-#define LOOK_MS        500
-#define SPACE_MS       5000 /* so long there is space before the disk counts as good again */
-#define PARTITIONS_MAX 2000 /* of a request; Kafka sends 2250 at most */
-#define RESERVED       100  /* ids below this one have a meaning of their own */
+#define NS_PER_MS UINT64_C(1000000)
+#define LOOK_MS   500
+/* space must be available this long before the disk counts as healthy */
+#define SPACE_MS       5000
+#define PARTITIONS_MAX 2000 /* per request; Kafka sends at most 2250 */
+#define RESERVED       100  /* directory ids below this value have special meanings */
 
 static const struct uuid lost = {{[15] = 2}};
 
@@ -25,15 +26,15 @@ struct cluster_folders {
     struct core_timer timer;
     struct cluster_errand errand;
     struct kafka_assign_replicas_to_dirs_request request;
-    struct kafka_assign_replicas_to_dirs_request_directory directories[2]; /* lost, this one */
+    struct kafka_assign_replicas_to_dirs_request_directory directories[2]; /* LOST, then ours */
     struct kafka_elect_leaders_request election;
     struct arena arena;   /* for the request in flight */
-    uint64_t full_ns;     /* when the disk was full last; 0: never */
-    uint64_t out_changes; /* of cluster_marks, at the last look */
+    uint64_t full_ns;     /* when the disk was last seen full; 0 if never */
+    uint64_t out_changes; /* cluster_marks.out_changes at the last check */
     bool is_full;
     bool is_asking;
-    bool has_moved; /* replicas were assigned to folders at the last look: elections may be left */
-    bool must_look; /* the metadata, or the disk, is another one */
+    bool has_moved; /* the last check reassigned replicas; elections may still be needed */
+    bool must_look; /* the metadata or the disk state has changed */
 };
 
 static void wake_in(struct cluster_folders *folders, uint64_t wait_ms)
@@ -42,14 +43,14 @@ static void wake_in(struct cluster_folders *folders, uint64_t wait_ms)
     core_timer_set(core, &folders->timer, core_now_ns(core) + wait_ms * NS_PER_MS);
 }
 
-/* --- where a replica should be ---------------------------------------------------------------- */
+/* --- choosing a replica's directory ----------------------------------------------------------- */
 
 static bool is_reserved(const struct uuid *id)
 {
     return be64_get(id->bytes) == 0 && be64_get(id->bytes + 8) < RESERVED;
 }
 
-/* The folder that the controllers know; NULL: they know none. */
+/* Returns the directory that the metadata lists for this node's replica, or NULL. */
 static const struct uuid *folder_of(const struct cluster_folders *folders,
                                     const struct kafka_partition_record *partition)
 {
@@ -67,8 +68,8 @@ bool cluster_folders_is_lost(const struct kafka_partition_record *partition, int
     return false;
 }
 
-/* Others go on without this replica. A follower leaves one to spare, since the leader's disk may be
- * just as full. */
+/* Whether the partition stays available without this replica. A follower leaves only if two others
+ * are in sync, since the leader's disk may be just as full. */
 static bool can_leave(const struct cluster_folders *folders,
                       const struct kafka_partition_record *partition)
 {
@@ -84,7 +85,7 @@ static bool can_leave(const struct cluster_folders *folders,
     return partition->leader >= 0 && is_in_sync && others > 1;
 }
 
-/* NULL: it is where it should be. */
+/* Returns the directory that the replica should move to, or NULL if it needs no change. */
 static struct kafka_assign_replicas_to_dirs_request_directory *
 folder_wanted(struct cluster_folders *folders, const struct kafka_partition_record *partition)
 {
@@ -109,8 +110,8 @@ folder_wanted(struct cluster_folders *folders, const struct kafka_partition_reco
 
 /* --- elections -------------------------------------------------------------------------------- */
 
-/* When all disks were full at once nobody leads, and no controller looks for a leader because a
- * folder is there again. */
+/* Whether the partition has no leader and this node is eligible. This happens when all disks were
+ * full at once, since controllers hold no election when a directory comes back. */
 static bool could_lead(const struct cluster_folders *folders,
                        const struct kafka_partition_record *partition)
 {
@@ -135,10 +136,10 @@ static void elected(struct cluster_errand *errand, const void *message, const ch
 {
     struct cluster_folders *folders = CONTAINER_OF(errand, struct cluster_folders, errand);
     folders->is_asking = false;
-    folders->must_look = true; /* there may be more */
+    folders->must_look = true; /* more elections may be needed */
 }
 
-/* One topic at a time. */
+/* Requests leader elections, for one topic at a time. */
 static void elect(struct cluster_folders *folders, const struct cluster_image *image)
 {
     struct cluster_image_walk walk;
@@ -175,7 +176,7 @@ static void elect(struct cluster_folders *folders, const struct cluster_image *i
     cluster_errands_add(folders->options.errands, &folders->errand);
 }
 
-/* --- the request ------------------------------------------------------------------------------ */
+/* --- AssignReplicasToDirs --------------------------------------------------------------------- */
 
 static bool directory_add(struct cluster_folders *folders,
                           struct kafka_assign_replicas_to_dirs_request_directory *directory,
@@ -195,7 +196,7 @@ static bool directory_add(struct cluster_folders *folders,
     return true;
 }
 
-/* What does not fit comes with the next request. */
+/* Partitions that do not fit are sent in the next request. */
 static void directories_fill(struct cluster_folders *folders, const struct cluster_image *image)
 {
     struct cluster_image_walk walk;
@@ -218,7 +219,7 @@ static int16_t code_of(const void *response)
     return ((const struct kafka_assign_replicas_to_dirs_response *)response)->error_code;
 }
 
-/* The metadata says what has come of it. */
+/* The outcome for each partition arrives through the metadata. */
 static void answered(struct cluster_errand *errand, const void *message, const char *why)
 {
     struct cluster_folders *folders = CONTAINER_OF(errand, struct cluster_folders, errand);
@@ -226,8 +227,8 @@ static void answered(struct cluster_errand *errand, const void *message, const c
     if (message && code_of(message) == CLUSTER_CODE_NONE)
         return;
     log_debug(core_logger(folders->options.core), "cluster",
-              "the controllers do not take the folders of replicas: %s error=%d",
-              message ? "" : why, message ? code_of(message) : 0);
+              "cannot assign replicas to log directories: %s error=%d", message ? "" : why,
+              message ? code_of(message) : 0);
     folders->must_look = true;
 }
 
@@ -245,11 +246,11 @@ static void ask(struct cluster_folders *folders, const struct cluster_image *ima
     }
     if (leaving > 0)
         log_warn(core_logger(folders->options.core), "cluster",
-                 "%s: %zu partitions are left to other brokers",
+                 "%s: handing %zu partitions over to other brokers",
                  folders->is_full ? "the disk is full" : "replicas are damaged", leaving);
     if (coming > 0)
         log_info(core_logger(folders->options.core), "cluster",
-                 "%zu partitions may be in sync here again", coming);
+                 "the replicas of %zu partitions may rejoin the in-sync replicas", coming);
     kafka_assign_replicas_to_dirs_request_init(request);
     request->broker_id = folders->options.node_id;
     request->broker_epoch = cluster_membership_epoch(folders->options.membership);
@@ -266,7 +267,7 @@ static void ask(struct cluster_folders *folders, const struct cluster_image *ima
     cluster_errands_add(folders->options.errands, &folders->errand);
 }
 
-/* --- when ------------------------------------------------------------------------------------- */
+/* --- scheduling ------------------------------------------------------------------------------- */
 
 static void disk_look(struct cluster_folders *folders)
 {
@@ -294,7 +295,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     wake_in(folders, LOOK_MS);
 }
 
-/* False for the usual partition: it has a leader, and its replica is where it should be. */
+/* False in the common case: the partition has a leader and the replica's directory is correct. */
 static bool needs_look(struct cluster_folders *folders,
                        const struct kafka_partition_record *partition)
 {

@@ -1,4 +1,4 @@
-// Hands partitions over while this node's disk is full, and takes part again when there is space.
+// Gives up partitions while this node's disk is full, and rejoins when space is available.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -17,13 +17,13 @@ struct cluster_folders_options {
     struct uuid folder_id;
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct cluster_folders *cluster_folders_new(const struct cluster_folders_options *options);
-void cluster_folders_free(struct cluster_folders *folders); /* NULL is allowed */
-/* The metadata has changed. */
+void cluster_folders_free(struct cluster_folders *folders); /* accepts NULL */
+/* Call when the metadata has changed. */
 void cluster_folders_update(struct cluster_folders *folders, const struct cluster_image *image,
                             const struct cluster_dirty *dirty);
-/* Whether the controllers know the broker's replica as lost. */
+/* Whether the metadata assigns the broker's replica to the LOST directory. */
 bool cluster_folders_is_lost(const struct kafka_partition_record *partition, int32_t broker);
-/* The disk has no room, or had none a moment ago. */
+/* Whether the disk is full, or was full very recently. */
 bool cluster_folders_are_full(const struct cluster_folders *folders);

@@ -1,18 +1,18 @@
-// Asks each leader for the records of this node's copies, in an incremental fetch session.
+// Fetches records for this node's replicas from each leader, in an incremental fetch session.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A turn is one Fetch for all copies that one broker leads, then the appends and cuts that follow
-// from its answer. The next Fetch begins when all of these are durable: the offset in it tells the
-// leader what this node cannot lose any more.
+// A round is one Fetch for all replicas that one broker leads, followed by the appends and
+// truncations that its response requires. The next Fetch starts when these are durable, because its
+// offset tells the leader which records this node can no longer lose.
 //
-// A copy that is behind is fetched while its disk writes. Its offset then says too much, and nobody
-// relies on it: it lies below the high watermark that the leader told in the same epoch. A leader,
-// Kafka's too, takes a replica for in sync only from its high watermark on, and moves that mark by
-// no offset below it.
+// A lagging replica fetches ahead while its appends are still being written. Its fetch offset then
+// overstates what is durable. This is safe because the offset is below the high watermark that the
+// leader reported in the same epoch: a leader, Kafka's included, adds a replica to the ISR only
+// once it reaches the high watermark, and a lower offset never moves the high watermark.
 //
-// In a session (KIP-227) a Fetch names only the partitions whose position has changed, and the
-// answer only those with news. A turn looks only at the parts that are due, so idle partitions cost
-// nothing. With a leader that opens no session, all parts are due in every turn.
+// In a session (KIP-227) a Fetch lists only the partitions whose position has changed, and the
+// response only those with new data. A round examines only the partitions that are due, so idle
+// partitions cost nothing. If the leader opens no session, all partitions are due in every round.
 #include "cluster/followers.h"
 
 #include <stdio.h>
@@ -23,12 +23,12 @@
 
 #define FETCH_WAIT_MS      500
 #define FETCH_SIZE_MAX     (10 << 20)
-#define PARTITION_SIZE_MAX (4 << 20) /* a copy that is behind syncs once for so much */
-#define AHEAD_SIZE_MAX     (8 << 20) /* with more on its way to the disk nothing is fetched */
+#define PARTITION_SIZE_MAX (4 << 20) /* a lagging replica syncs once per this many bytes */
+#define AHEAD_SIZE_MAX     (8 << 20) /* fetching pauses above this many unsynced bytes */
 #define ASK_TIMEOUT_MS     30000
 #define EARLIEST           (-2)
-#define FETCH_MIN          13 /* topics by their ids */
-#define LIST_OFFSETS_MIN   4  /* with the leader's epoch */
+#define FETCH_MIN          13 /* the first version with topic ids */
+#define LIST_OFFSETS_MIN   4  /* the first version with the leader epoch */
 
 _Static_assert(sizeof(struct store_log_key) == 20, "keys of the map of parts have no padding");
 
@@ -45,7 +45,7 @@ bool cluster_followers_is_free(const struct cluster_follower *follower)
             (follower->is_ahead && follower->unsynced_bytes < AHEAD_SIZE_MAX));
 }
 
-/* --- parts ------------------------------------------------------------------------------------ */
+/* --- partitions ------------------------------------------------------------------------------- */
 
 bool cluster_followers_owns(const struct cluster_follower *follower,
                             const struct cluster_replica *replica)
@@ -69,7 +69,7 @@ struct follower_part *cluster_followers_part_due(struct cluster_follower *follow
     return part;
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool part_add(struct cluster_follower *follower, const struct store_log_key *key)
 {
     if (cluster_followers_part_due(follower, key))
@@ -105,9 +105,9 @@ void cluster_followers_session_end(struct cluster_follower *follower)
     follower->session_epoch = 0;
 }
 
-/* --- questions -------------------------------------------------------------------------------- */
+/* --- requests --------------------------------------------------------------------------------- */
 
-/* Asks where the leader's log begins instead of for records. */
+/* Builds a ListOffsets request for the leader's log start offset, instead of a Fetch. */
 static bool lost_ask(struct cluster_follower *follower, struct cluster_replica *replica,
                      struct cluster_ask *ask)
 {
@@ -141,7 +141,8 @@ static bool lost_ask(struct cluster_follower *follower, struct cluster_replica *
     return true;
 }
 
-/* Whether it can be asked for now; else *out_retry_ns may say when. */
+/* Whether the replica can be fetched now. If not, *out_retry_ns may be lowered to the retry
+ * time. */
 static bool is_ready(const struct cluster_follower *follower, const struct cluster_replica *replica,
                      uint64_t *out_retry_ns)
 {
@@ -159,9 +160,10 @@ static bool is_ready(const struct cluster_follower *follower, const struct clust
     return false;
 }
 
-/* A replica without disk space asks only for the leader's log start. At its end it would count as
- * caught up, and the leader would wait for it with the next record. A probe names no log start, so
- * that the leader does not take its offset for all that the replica has. */
+/* Sets the partition's fetch position. Without disk space the replica fetches below its log end,
+ * only to learn the log start offset; at its log end it would count as caught up, and the leader
+ * would wait for it to replicate the next record. A probe sends no log start offset, so that the
+ * leader does not take the probe's offset as the replica's log end. */
 static void part_aim(const struct cluster_follower *follower, struct follower_part *part,
                      const struct cluster_replica *replica)
 {
@@ -218,7 +220,8 @@ static void part_ask(struct cluster_follower *follower, struct follower_part *pa
     topic->partitions_count = 1;
 }
 
-/* The part stays due: the request refers to it, and the next turn adds or frees it. */
+/* Removes the partition from the session. It stays due because the request points to it; the next
+ * round adds it again or frees it. */
 static void part_forget(struct cluster_follower *follower, struct follower_part *part)
 {
     struct kafka_fetch_request *request = &follower->fetch;
@@ -232,8 +235,8 @@ static void part_forget(struct cluster_follower *follower, struct follower_part 
     follower->session_count--;
 }
 
-/* Frees parts that have ended, and counts the others that are due. *out_lost: a replica that must
- * begin elsewhere first. */
+/* Frees the due partitions that are no longer fetched here, and counts the rest. Sets *out_lost to
+ * a replica whose offset is out of range, if there is one. */
 static size_t due_count(struct cluster_follower *follower, struct cluster_replica **out_lost)
 {
     size_t count = 0;
@@ -254,7 +257,7 @@ static size_t due_count(struct cluster_follower *follower, struct cluster_replic
     return count;
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool fetch_fill(struct cluster_follower *follower, size_t count, uint64_t *out_retry_ns)
 {
     struct kafka_fetch_request *request = &follower->fetch;
@@ -281,8 +284,8 @@ static bool fetch_fill(struct cluster_follower *follower, size_t count, uint64_t
     return true;
 }
 
-/* The leader fills its answer in the order of the request: each time another copy comes first, or
- * some would get nothing while others are far behind. */
+/* The leader fills its response in request order. Rotating the order keeps replicas that are far
+ * behind from starving the others. */
 static void fetch_rotate(struct cluster_follower *follower)
 {
     struct kafka_fetch_request *request = &follower->fetch;
@@ -296,7 +299,7 @@ static void fetch_rotate(struct cluster_follower *follower)
     request->topics = topics;
 }
 
-/* False: there is nothing to fetch now; the timer is set if that changes by itself. */
+/* Returns false if there is nothing to fetch now; the timer is then set for any pending retry. */
 static bool fetch_ask(struct cluster_follower *follower, size_t count, struct cluster_ask *ask)
 {
     const struct cluster_followers_options *options = &follower->all->options;
@@ -319,7 +322,7 @@ static bool fetch_ask(struct cluster_follower *follower, size_t count, struct cl
     request->replica_id = options->node_id;
     request->session_id = follower->session_id; /* with epoch 0 it closes the old session */
     request->session_epoch = follower->session_epoch;
-    if (retry_ns < UINT64_MAX) /* then another copy is to be asked for */
+    if (retry_ns < UINT64_MAX) /* return in time for another replica's retry */
         wait_ms = MIN(wait_ms, (retry_ns - MIN(retry_ns, now_ns)) / FOLLOWERS_NS_PER_MS + 1);
     request->max_wait_ms = (int32_t)wait_ms;
     request->min_bytes = 1;
@@ -361,7 +364,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     cluster_channel_ask(follower->channel, &address, &ask);
 }
 
-/* --- all of them ------------------------------------------------------------------------------ */
+/* --- the set of fetchers ---------------------------------------------------------------------- */
 
 static void follower_free(struct cluster_follower *follower)
 {
@@ -383,7 +386,7 @@ static void follower_free(struct cluster_follower *follower)
     free(follower);
 }
 
-/* There is one for each broker that has ever led a copy. NULL: out of memory. */
+/* Finds or creates the fetcher for a leader; it is kept for good. Returns NULL if out of memory. */
 static struct cluster_follower *follower_get(struct cluster_followers *followers, int32_t leader)
 {
     struct cluster_follower *follower = followers->first;

@@ -1,4 +1,4 @@
-// Follows the leaders of this node's copies: one connection to each broker that leads any.
+// Replica fetchers: one connection to each broker that leads a partition replicated here.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -16,14 +16,14 @@ struct cluster_followers_options {
     int32_t node_id;
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct cluster_followers *cluster_followers_new(const struct cluster_followers_options *options);
-void cluster_followers_free(struct cluster_followers *followers); /* NULL is allowed */
-/* The metadata has changed for copies here. */
+void cluster_followers_free(struct cluster_followers *followers); /* accepts NULL */
+/* Call when the metadata of local replicas has changed. */
 void cluster_followers_update(struct cluster_followers *followers,
                               const struct cluster_dirty *dirty);
-/* The same for one replica: its leader, its assignment or its repair has changed. */
+/* Call when the leader, assignment or repair state of one replica has changed. */
 void cluster_followers_touch(struct cluster_followers *followers,
                              const struct cluster_replica *replica);
-/* It has changed anyhow: leaders may have started anew. */
+/* Call after any metadata change: aborts requests to leaders that have restarted. */
 void cluster_followers_renew(struct cluster_followers *followers);

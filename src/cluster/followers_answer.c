@@ -1,12 +1,12 @@
-// Applies a leader's answers: appends records unchanged, and truncates replicas that have diverged.
+// Applies Fetch responses: appends records unchanged, and truncates replicas that have diverged.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
 #include "cluster/followers_state.h"
 #include "cluster/observer.h"
 
-#define REFUSED_MS 16    /* the first wait; each one is twice as long as the one before */
-#define TIERED_MS  30000 /* between two Fetches for records that are in tiered storage */
+#define REFUSED_MS 16    /* initial backoff; doubles with each error */
+#define TIERED_MS  30000 /* retry interval for records that are in tiered storage */
 
 static void replica_wait(struct cluster_replica *replica, struct cluster_follower *follower,
                          enum err err)
@@ -26,7 +26,7 @@ static void replica_refused(struct cluster_replica *replica, struct cluster_foll
     replica->refusals++;
 }
 
-/* "orders-0", for logs. */
+/* Formats the partition's name for log messages, such as "orders-0". */
 static void name_fill(const struct cluster_follower *follower,
                       const struct cluster_replica *replica, struct diag *out)
 {
@@ -38,7 +38,7 @@ static void name_fill(const struct cluster_follower *follower,
     diag_set(out, "%.*s-%u", (int)name.size, (const char *)name.data, replica->key.partition);
 }
 
-/* --- what an answer begins -------------------------------------------------------------------- */
+/* --- appends and truncations ------------------------------------------------------------------ */
 
 static void step_begin(struct cluster_follower *follower, struct cluster_replica *replica)
 {
@@ -47,7 +47,7 @@ static void step_begin(struct cluster_follower *follower, struct cluster_replica
     replica->turn = follower;
 }
 
-/* Another broker leads the replica by now, and waits to be asked. */
+/* Wakes the fetcher for the replica's new leader, which was waiting for this I/O to finish. */
 static void other_go_on(struct cluster_follower *follower, int32_t leader)
 {
     for (struct cluster_follower *each = follower->all->first; each; each = each->next)
@@ -55,7 +55,7 @@ static void other_go_on(struct cluster_follower *follower, int32_t leader)
             cluster_followers_go_on(each, 0);
 }
 
-/* The follower may have gone meanwhile. */
+/* The fetcher may have been freed in the meantime. */
 static void step_end(struct cluster_replica *replica, enum err err)
 {
     struct cluster_follower *follower = replica->turn;
@@ -101,8 +101,8 @@ static void cut(struct cluster_follower *follower, struct cluster_replica *repli
     struct diag name;
     name_fill(follower, replica, &name);
     log_info(core_logger(follower->all->options.core), "cluster",
-             "the copy of %s is cut from offset %lld to %lld, where the leader's log goes another "
-             "way",
+             "truncating the replica of %s from offset %lld to %lld, where it diverges from the "
+             "leader's log",
              name.text, (long long)store_log_end(replica->log), (long long)offset);
     step_begin(follower, replica);
     store_log_truncate(replica->log, offset, cut_done, replica);
@@ -137,18 +137,19 @@ static void diverge(struct cluster_follower *follower, struct cluster_replica *r
         end = MIN(end, leader->end_offset);
     end = MAX(end, store_log_start(replica->log));
     if (end >= store_log_end(replica->log))
-        replica_wait(replica, follower, ERR_CORRUPT); /* no progress: the leader is confused */
+        /* no progress: the response is inconsistent */
+        replica_wait(replica, follower, ERR_CORRUPT);
     else
         cut(follower, replica, end);
 }
 
-/* ERR_AGAIN: the copy is changed first, and what follows is fetched again. */
+/* Returns ERR_AGAIN if the replica must be truncated first; the batch is then fetched again. */
 static enum err batch_append(struct cluster_follower *follower, struct cluster_replica *replica,
                              struct buf_range range, const struct batch_header *header)
 {
     int64_t end = store_log_end(replica->log);
     if (batch_last_offset(header) < end)
-        return ERR_OK; /* it is there */
+        return ERR_OK; /* already in the log */
     if (header->base_offset < end) {
         if (replica->under_way > 0)
             return ERR_AGAIN;
@@ -196,7 +197,7 @@ static enum err records_append(struct cluster_follower *follower, struct cluster
         if (!err)
             err = batch_check(rest, &header);
         if (!err && header.leader_epoch > replica->leader_epoch)
-            break; /* of a leader that the metadata does not know yet */
+            break; /* from a leader epoch that the metadata does not have yet */
         struct buf_range range = {buf, (uint32_t)at, header.size};
         if (!err)
             err = batch_append(follower, replica, range, &header);
@@ -206,7 +207,7 @@ static enum err records_append(struct cluster_follower *follower, struct cluster
     return err == ERR_AGAIN ? ERR_OK : err;
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 static void start_moved(void *arg, enum err err)
 {
@@ -259,11 +260,11 @@ static void refusal_take(struct cluster_follower *follower, struct cluster_repli
     struct diag name;
     name_fill(follower, replica, &name);
     if (reason && code != replica->refusal)
-        log_error(core_logger(core), "cluster", "%s cannot be copied from broker %d (error %d): %s",
+        log_error(core_logger(core), "cluster", "cannot replicate %s from broker %d (error %d): %s",
                   name.text, follower->leader, code, reason);
     else if (!replica->err)
         log_info(core_logger(core), "cluster",
-                 "%s is not copied now: broker %d answers with error %d", name.text,
+                 "replication of %s is delayed: broker %d returned error %d", name.text,
                  follower->leader, code);
     replica->refusal = code;
     replica_refused(replica, follower);
@@ -291,7 +292,7 @@ static void probe_take(struct cluster_follower *follower, struct cluster_replica
     }
     name_fill(follower, replica, &name);
     log_warn(core_logger(follower->all->options.core), "cluster",
-             "the damaged replica of %s is not repaired now: broker %d cannot supply offset %lld "
+             "cannot repair the damaged replica of %s now: broker %d cannot supply offset %lld "
              "(error %d)",
              name.text, follower->leader, (long long)replica->repair.offset, code);
     cluster_repairs_give_up(replica, is_damaged);
@@ -312,7 +313,7 @@ static void records_take(struct cluster_follower *follower, struct cluster_repli
     if (partition->records.bytes.size > 0)
         err = records_append(follower, replica, partition->records.bytes);
     cluster_marks_high_raise(replica, MIN(partition->high_watermark, store_log_end(replica->log)));
-    start_take(follower, replica, partition->log_start_offset); /* on a full disk, too */
+    start_take(follower, replica, partition->log_start_offset); /* even on a full disk */
     if (!err) {
         ahead_judge(follower, replica, part->end);
         return;
@@ -322,7 +323,7 @@ static void records_take(struct cluster_follower *follower, struct cluster_repli
         return;
     name_fill(follower, replica, &name);
     log_warn(core_logger(follower->all->options.core), "cluster",
-             "the copy of %s cannot take records at offset %lld: %s", name.text,
+             "cannot append to the replica of %s at offset %lld: %s", name.text,
              (long long)part->end, err_text(err));
 }
 
@@ -410,15 +411,15 @@ void cluster_followers_fetched(void *arg, const void *message, const char *why)
     if (!response || response->error_code != CLUSTER_CODE_NONE) {
         cluster_followers_session_end(follower);
         if (!follower->is_failing)
-            log_warn(logger, "cluster", "broker %d sends no records to copy: %s error=%d",
-                     follower->leader, response ? "it refuses" : why,
+            log_warn(logger, "cluster", "cannot fetch from broker %d: %s error=%d",
+                     follower->leader, response ? "it rejected the request" : why,
                      response ? response->error_code : 0);
         follower->is_failing = true;
         turn_end(follower, FOLLOWERS_RETRY_MS);
         return;
     }
     if (follower->is_failing)
-        log_info(logger, "cluster", "broker %d sends records again", follower->leader);
+        log_info(logger, "cluster", "resumed fetching from broker %d", follower->leader);
     follower->is_failing = false;
     for (size_t i = 0; i < response->responses_count; i++) {
         const struct kafka_fetch_response_topic *topic = &response->responses[i];
@@ -438,10 +439,10 @@ void cluster_followers_fetched(void *arg, const void *message, const char *why)
     turn_end(follower, 0);
 }
 
-/* --- a log that begins elsewhere -------------------------------------------------------------- */
+/* --- offset out of range ---------------------------------------------------------------------- */
 
-/* A copy that ends before that place, or is empty, begins anew. Any other one keeps what it has:
- * the leader has less, and says with the next records where both logs part. */
+/* A replica that is empty or ends before the leader's log start offset restarts there. Any other
+ * keeps its records: the leader's log is shorter, and a later Fetch reports where they diverge. */
 static void start_found(struct cluster_follower *follower, struct cluster_replica *replica,
                         int64_t start)
 {
@@ -455,8 +456,8 @@ static void start_found(struct cluster_follower *follower, struct cluster_replic
     }
     name_fill(follower, replica, &name);
     log_info(core_logger(follower->all->options.core), "cluster",
-             "the copy of %s begins anew at offset %lld, where the leader's log begins", name.text,
-             (long long)start);
+             "restarting the replica of %s at offset %lld, the start of the leader's log",
+             name.text, (long long)start);
     restart(follower, replica, start);
 }
 
@@ -474,6 +475,6 @@ void cluster_followers_listed(void *arg, const void *message, const char *why)
         start_found(follower, replica, response->topics[0].partitions[0].offset);
     else if (!response)
         log_info(core_logger(follower->all->options.core), "cluster",
-                 "broker %d does not say where its log begins: %s", follower->leader, why);
+                 "cannot get the log start offset from broker %d: %s", follower->leader, why);
     turn_end(follower, is_fine ? 0 : FOLLOWERS_RETRY_MS);
 }

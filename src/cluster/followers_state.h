@@ -1,4 +1,4 @@
-// The follower of one leader, shared by followers.c and followers_answer.c.
+// State of the fetcher for one leader, shared by followers.c and followers_answer.c.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -18,18 +18,19 @@ enum follower_purpose {
 /* A partition that is fetched from the leader. It may outlive its replica. */
 struct follower_part {
     struct store_log_key key;
-    struct list due_node;                      /* the next Fetch must check it */
+    struct list due_node;                      /* linked if the next Fetch must check it */
     struct kafka_fetch_request_partition sent; /* the state in the leader's fetch session */
     enum follower_purpose purpose;             /* the purpose of `sent` */
     int64_t end;                               /* the replica's log end offset at that time */
     struct {
-        int64_t base;  /* of the batch, where the empty replica begins */
-        int64_t start; /* of the leader's log, which refuses a Fetch of an earlier offset */
-        int32_t epoch; /* of that leader */
-    } inside;          /* the leader's log begins inside a batch; all 0: it does not */
+        int64_t base;  /* base offset of the batch; the empty replica restarts there */
+        int64_t start; /* the leader's log start offset; it rejects a Fetch below it */
+        int32_t epoch; /* that leader's epoch */
+    } inside;          /* set if the leader's log starts inside a batch; otherwise all 0 */
     bool is_in_session;
-    bool is_outdated; /* an answer was not applied, and the leader repeats it only for a partition
-                         that leaves the session and is added again */
+    /* A response was not applied. The leader resends the data only if the partition is removed from
+     * the session and added again. */
+    bool is_outdated;
 };
 
 struct cluster_follower {
@@ -40,20 +41,20 @@ struct cluster_follower {
     struct core_timer timer;
     struct arena arena; /* for the request in flight */
     struct map parts;   /* by key */
-    struct list due;    /* parts that are not in the session, or may have changed */
+    struct list due;    /* partitions that are not in the session, or may have changed */
     size_t session_count;
     int32_t session_id;    /* 0: the leader has not assigned one */
-    int32_t session_epoch; /* of the next Fetch; 0: it names all partitions */
-    unsigned under_way;    /* appends and cuts of this turn */
-    size_t unsynced_bytes; /* of the appends */
+    int32_t session_epoch; /* for the next Fetch; 0 means a full Fetch */
+    unsigned under_way;    /* pending appends and truncations */
+    size_t unsynced_bytes; /* size of the pending appends */
     size_t turns;
-    bool is_in_answer; /* the turn cannot end yet */
-    bool is_ahead;     /* a copy of the last answer is behind */
-    bool is_failing;   /* the log says so */
-    bool lacks_space;  /* at the last Fetch */
+    bool is_in_answer; /* a request is in flight or being processed */
+    bool is_ahead;     /* a replica in the last response lags and fetches ahead */
+    bool is_failing;   /* a fetch failure has been logged */
+    bool lacks_space;  /* the disk was full at the last Fetch */
     struct kafka_fetch_request fetch;
     struct kafka_list_offsets_request list_offsets;
-    struct store_log_key lost; /* that list_offsets is about */
+    struct store_log_key lost; /* the partition that list_offsets queries */
     char name[48];
 };
 
@@ -63,19 +64,19 @@ struct cluster_followers {
 };
 
 /* --- followers.c --- */
-/* Begins the next turn after this time. */
+/* Schedules the next round after wait_ms. */
 void cluster_followers_go_on(struct cluster_follower *follower, uint64_t wait_ms);
 /* Whether the next Fetch can begin. */
 bool cluster_followers_is_free(const struct cluster_follower *follower);
-/* Whether this follower fetches the replica. replica may be NULL. */
+/* Whether this fetcher is responsible for the replica, which may be NULL. */
 bool cluster_followers_owns(const struct cluster_follower *follower,
                             const struct cluster_replica *replica);
-/* Marks the partition for the next Fetch. Returns NULL if the follower has no such part. */
+/* Marks the partition for the next Fetch. Returns NULL if the fetcher does not have it. */
 struct follower_part *cluster_followers_part_due(struct cluster_follower *follower,
                                                  const struct store_log_key *key);
-/* The next Fetch names all partitions and opens a new session. */
+/* Ends the session; the next Fetch lists all partitions and opens a new one. */
 void cluster_followers_session_end(struct cluster_follower *follower);
 
-/* --- followers_answer.c: cluster_ask.done, with the follower as arg --- */
+/* --- followers_answer.c: response callbacks, with the fetcher as arg --- */
 void cluster_followers_fetched(void *arg, const void *message, const char *why);
 void cluster_followers_listed(void *arg, const void *message, const char *why);

@@ -1,4 +1,4 @@
-// Visits each coordinator: lists its groups, counts their members, and fetches their offsets.
+// Queries each coordinator: lists its groups, counts their members, and fetches their offsets.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/groups.h"
 
@@ -20,26 +20,26 @@ struct cluster_visit {
     struct cluster_groups *groups;
     struct cluster_inquiry inquiry;
     void *request;
-    struct arena arena; /* of the request */
+    struct arena arena; /* holds the request */
     unsigned stage;
     struct cluster_group *list;
     size_t count;
-    size_t next;  /* group that the stage looks at next */
-    size_t found; /* by the answer, last */
+    size_t next;  /* index of the next group for the current stage */
+    size_t found; /* index of the group that was last found */
 };
 
-/* A request for many groups, and what its answer says of each. */
+/* One kind of batched request, and the handler for its response. */
 struct stage {
     const struct kafka_codec *request;
     const struct kafka_codec *response;
     int16_t version_min;
-    const char *type; /* of the groups that it is about; NULL: all but share groups */
+    const char *type; /* the group type it applies to; NULL: all but share groups */
     bool is_of_members;
     bool (*fill)(void *request, struct arena *arena, struct slice *ids, size_t count);
     void (*take)(struct cluster_visit *visit, const void *response);
 };
 
-/* Answers come in the order of the questions. NULL: there is no such group. */
+/* Responses are in request order, so the search resumes at the last match. May return NULL. */
 static struct cluster_group *group_find(struct cluster_visit *visit, struct slice id)
 {
     for (size_t i = 0; i < visit->count; i++) {
@@ -54,7 +54,7 @@ static struct cluster_group *group_find(struct cluster_visit *visit, struct slic
 
 /* --- members ---------------------------------------------------------------------------------- */
 
-/* False: the response has an error, or the group is not in the list. */
+/* Returns false if the response has an error or the group is not in the list. */
 static bool members_take(struct cluster_visit *visit, struct slice id, int16_t code, size_t count)
 {
     struct cluster_group *group = code == CLUSTER_CODE_NONE ? group_find(visit, id) : NULL;
@@ -63,7 +63,7 @@ static bool members_take(struct cluster_visit *visit, struct slice id, int16_t c
     return group != NULL;
 }
 
-/* To the group that was found last. */
+/* Adds a topic to the group that was last found. */
 static void topic_add(void *arg, struct slice name, int32_t partition)
 {
     struct cluster_visit *visit = arg;
@@ -123,7 +123,7 @@ streams_group_describe_topics(struct cluster_visit *visit,
     }
 }
 
-/* The four kinds of groups have APIs of their own, which are alike. */
+/* Each of the four group types has its own describe API, and all have the same shape. */
 #define DESCRIBE(api, ids, ids_count)                                                              \
     static bool api##_fill(void *message, struct arena *arena, struct slice *names, size_t count)  \
     {                                                                                              \
@@ -148,7 +148,7 @@ DESCRIBE(streams_group_describe, group_ids, group_ids_count)
 
 /* --- offsets ---------------------------------------------------------------------------------- */
 
-/* False: no memory. */
+/* Returns false if out of memory. */
 static bool places_make(struct cluster_visit *visit, struct cluster_group *group, size_t count)
 {
     group->places = arena_alloc_array(&visit->groups->arena, count, sizeof(*group->places));
@@ -162,7 +162,7 @@ static void place_add(struct cluster_group *group, struct slice topic, int32_t p
     group->places[group->place_count++] = (struct cluster_group_place){topic, partition, committed};
 }
 
-/* Null: there is no such topic any more, or no memory. */
+/* Copies the topic's name. Returns null if the topic no longer exists or if out of memory. */
 static struct slice topic_of(struct cluster_visit *visit, struct slice name, const struct uuid *id)
 {
     const struct cluster_image *image = cluster_observer_image(visit->groups->cluster->observer);
@@ -254,7 +254,7 @@ static const struct stage stages[] = {
      share_offsets_take},
 };
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- completion ------------------------------------------------------------------------------- */
 
 static void groups_end(struct cluster_groups *groups)
 {
@@ -284,12 +284,12 @@ static void groups_drop(struct cluster_groups *groups)
 static void visit_fail(struct cluster_visit *visit, const char *why)
 {
     struct text *fault = &visit->groups->fault;
-    text_add_format(fault, "%sGroups that broker %d coordinates are missing or not complete: %s.",
+    text_add_format(fault, "%sGroups that broker %d coordinates are missing or incomplete: %s.",
                     fault->size > 0 ? " " : "", visit->inquiry.broker, why);
     groups_drop(visit->groups);
 }
 
-/* --- the way ---------------------------------------------------------------------------------- */
+/* --- running the stages ----------------------------------------------------------------------- */
 
 static bool concerns(const struct stage *stage, const struct cluster_group *group)
 {
@@ -301,7 +301,8 @@ static bool concerns(const struct stage *stage, const struct cluster_group *grou
 
 static void stage_answered(struct cluster_inquiry *inquiry, const void *response, const char *why);
 
-/* Groups that the stage concerns, from the next one on. False: there are none, or no memory. */
+/* Builds the stage's request for the next groups. Returns false if none are left or out of
+ * memory. */
 static bool stage_fill(struct cluster_visit *visit, const struct stage *stage)
 {
     size_t count = 0;
@@ -351,7 +352,7 @@ static void stage_answered(struct cluster_inquiry *inquiry, const void *response
     visit_go_on(visit);
 }
 
-/* --- the list --------------------------------------------------------------------------------- */
+/* --- ListGroups ------------------------------------------------------------------------------- */
 
 static void list_take(struct cluster_visit *visit, const struct kafka_list_groups_response *from)
 {
@@ -385,7 +386,7 @@ static void list_answered(struct cluster_inquiry *inquiry, const void *message, 
     if (visit->count < response->groups_count)
         visit_fail(visit, err_text(ERR_NO_MEMORY));
     else if (response->error_code != CLUSTER_CODE_NONE)
-        visit_fail(visit, "it still loads them");
+        visit_fail(visit, "it is still loading them");
     else
         visit_go_on(visit);
 }
@@ -402,7 +403,7 @@ static void visit_start(struct cluster_visit *visit)
     visit_ask(visit, &kafka_list_groups_request_codec, &kafka_list_groups_response_codec, 5);
 }
 
-/* --- who coordinates -------------------------------------------------------------------------- */
+/* --- finding the coordinators ----------------------------------------------------------------- */
 
 static bool is_visited(const struct cluster_groups *groups, int32_t broker)
 {
@@ -412,7 +413,7 @@ static bool is_visited(const struct cluster_groups *groups, int32_t broker)
     return broker == groups->cluster->options.node_id;
 }
 
-/* Leaders of Kafka's topic for groups. */
+/* The coordinators are the leaders of the partitions of __consumer_offsets. */
 static void coordinators_find(struct cluster_groups *groups, const struct cluster_image *image)
 {
     struct uuid topic;

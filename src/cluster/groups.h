@@ -1,4 +1,4 @@
-// The groups that other brokers coordinate: who is in them, and what they have read.
+// Lists the groups that other brokers coordinate, with their members and committed offsets.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,7 +11,7 @@ struct cluster;
 struct cluster_group_place {
     struct slice topic;
     int32_t partition;
-    int64_t committed; /* of a share group where it begins; -1: nothing */
+    int64_t committed; /* the start offset for a share group; -1 if unset */
 };
 
 struct cluster_group_topic {
@@ -23,25 +23,25 @@ struct cluster_group {
     struct slice id;
     struct slice type;                  /* classic, consumer, share, streams */
     struct slice state;                 /* Stable, Empty, ... */
-    int64_t member_count;               /* -1: not known */
-    struct cluster_group_topic *topics; /* that members subscribe to, perhaps repeated */
-    bool has_places;                    /* false: its coordinator does not report offsets */
+    int64_t member_count;               /* -1 if unknown */
+    struct cluster_group_topic *topics; /* subscribed topics; may contain duplicates */
+    bool has_places;                    /* false if the coordinator did not report offsets */
     struct cluster_group_place *places;
     size_t place_count;
 };
 
-/* Each coordinator is asked in a few requests, however many groups it has. */
+/* Groups are batched, so each coordinator receives only a few requests. */
 struct cluster_groups {
-    void (*done)(struct cluster_groups *groups); /* once, perhaps inside the call */
-    struct arena arena;                          /* the caller's, of all that follows */
+    void (*done)(struct cluster_groups *groups); /* called once, possibly synchronously */
+    struct arena arena;                          /* owned by the caller; holds the results */
     struct cluster_group *list;                  /* out */
     size_t count;
-    struct text fault; /* out, the caller's: whose groups are missing, and why; empty: none */
+    struct text fault; /* out, freed by the caller: which groups are missing and why, or empty */
     /* private */
     struct cluster *cluster;
     struct cluster_visit *visits;
     size_t visit_count;
     size_t left;
 };
-/* On core 0. */
+/* Core 0 only. */
 void cluster_groups_ask(struct cluster *cluster, struct cluster_groups *groups);

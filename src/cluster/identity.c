@@ -1,4 +1,4 @@
-// Reads and replaces the file cluster.properties of a data folder.
+// Reads and replaces the file cluster.properties in a data directory.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/identity.h"
 
@@ -15,7 +15,7 @@ static void path_of(const char *data_dir, const char *end, char out[PATH_SIZE_MA
     (void)snprintf(out, PATH_SIZE_MAX, "%s/cluster.properties%s", data_dir, end);
 }
 
-/* The value of a key; null: there is none. */
+/* Returns the value of a key, or null if it is missing. */
 static struct slice value_of(struct slice file, const char *key)
 {
     size_t key_size = strlen(key);
@@ -65,8 +65,8 @@ enum err cluster_identity_read(struct os *os, const char *data_dir, struct clust
     }
     if (!parse(slice_make(bytes, (size_t)size), &found)) {
         diag_set(diag,
-                 "%s says wrongly which cluster, node and directory this folder is: restore "
-                 "it, or remove it to join as a new node",
+                 "%s has no valid cluster, node and directory ids: restore it, or remove it to "
+                 "join as a new node",
                  path);
         return ERR_CORRUPT;
     }

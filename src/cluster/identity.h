@@ -1,9 +1,9 @@
-// Who a data folder is to a cluster: the file cluster.properties.
+// The identity of a data directory within a cluster: the file cluster.properties.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A line a fact, in Java's Properties syntax, as in Kafka's meta.properties:
+// One property per line, in Java's Properties syntax, like Kafka's meta.properties:
 //   version=1   cluster.id=<the cluster's>   node.id=<number>   directory.id=<uuid, 22 characters>
-// A backup does not have the file: a copy of the data on another machine is another replica.
+// Backups omit the file, because a copy of the data on another machine is a different replica.
 #pragma once
 
 #include "base/text.h"
@@ -13,14 +13,14 @@
 #define CLUSTER_ID_SIZE_MAX 255
 
 struct cluster_identity {
-    char cluster_id[CLUSTER_ID_SIZE_MAX + 1]; /* empty: the folder belongs to no cluster yet */
+    char cluster_id[CLUSTER_ID_SIZE_MAX + 1]; /* empty until the directory joins a cluster */
     int32_t node_id;
     struct uuid folder_id;
 };
 
-/* ERR_NOT_FOUND: there is no file; ERR_CORRUPT and errors of the disk, with words. Blocks. */
+/* Blocks. Returns ERR_NOT_FOUND if there is no file; ERR_CORRUPT and disk errors set a message. */
 NODISCARD enum err cluster_identity_read(struct os *os, const char *data_dir,
                                          struct cluster_identity *out, struct diag *diag);
-/* Durable when it returns. Blocks. */
+/* Blocks until the file is durable. */
 NODISCARD enum err cluster_identity_write(struct os *os, const char *data_dir,
                                           const struct cluster_identity *identity);

@@ -2,13 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A key is the record's type in one byte, then:
-//   REGISTER_BROKER, REGISTER_CONTROLLER  id i32        PRODUCER_IDS  nothing
-//   TOPIC, ACCESS_CONTROL_ENTRY           id uuid       PARTITION     topic id uuid, index i32
+//   REGISTER_BROKER, REGISTER_CONTROLLER  id i32
+//   PRODUCER_IDS                          nothing
+//   TOPIC, ACCESS_CONTROL_ENTRY           id uuid
+//   PARTITION                             topic id uuid, index i32
 //   CONFIG                                resource type i8, resource, name
-//   FEATURE_LEVEL, DELEGATION_TOKEN       name          USER_SCRAM_CREDENTIAL  mechanism i8, name
-//   CLIENT_QUOTA                          for each part of the entity: type, 0 or 1 and name; then
-//   key IMAGE_TOPIC_NAME                      name; the value is the topic's id
-// Numbers are big-endian; a text that is not last has its size u32 before it.
+//   FEATURE_LEVEL, DELEGATION_TOKEN       name
+//   USER_SCRAM_CREDENTIAL                 mechanism i8, name
+//   CLIENT_QUOTA                          for each entity part: type, 0 or 1, name; then quota key
+//   IMAGE_TOPIC_NAME                      name; the value is the topic's id
+// Numbers are big-endian. A string that is not last is preceded by its size as u32.
 #include "cluster/image_state.h"
 
 #include <stdio.h>
@@ -94,7 +97,7 @@ void cluster_image_here_note(struct cluster_image *image, const struct uuid *top
 /* Whether the ring buffer still holds the change when its counter is `next`. */
 static bool is_kept(uint64_t change, uint64_t next)
 {
-    uint64_t first = next & ~(uint64_t)UINT32_MAX; /* of this image */
+    uint64_t first = next & ~(uint64_t)UINT32_MAX; /* this image's first change */
     return change >= first && change <= next && next - change <= IMAGE_CHANGES_KEPT;
 }
 
@@ -267,7 +270,8 @@ bool cluster_image_broker(const struct cluster_image *image, int32_t id, struct 
     return true;
 }
 
-/* A short key: a kind and a name. NULL: none, also when the name is empty or longer than any is. */
+/* Finds the entry keyed by kind and name. Returns NULL if none, or if the name is empty or too
+ * long. */
 static const struct cluster_entry *find_named(const struct cluster_image *image, uint8_t kind,
                                               struct slice name)
 {
@@ -310,7 +314,7 @@ bool cluster_image_topic_after(const struct cluster_image *image, struct slice a
     size_t size = MIN(after.size, 256);
     if (size > 0)
         memcpy(key + 1, after.data, size);
-    /* the smallest key behind this name is the name and a zero */
+    /* The smallest key after this name is the name followed by a zero byte. */
     struct cluster_entry probe = {.key = slice_make(key, 1 + size + (after.data != NULL))};
     const struct cluster_entry *entry = entry_of(tree_at_least(&image->entries, &probe.node));
     if (!has_prefix(entry, slice_make(key, 1)))
@@ -380,8 +384,8 @@ bool cluster_image_partition(const struct cluster_image *image, const struct uui
     return true;
 }
 
-#define SETTING_RESOURCE_AT                                                                        \
-    6 /* in a key: kind, type, size of the resource's name; its setting follows */
+/* Offset of the resource name in a CONFIG key, after kind, resource type and name size. */
+#define SETTING_RESOURCE_AT 6
 
 const struct cluster_entry *cluster_image_setting_first(const struct cluster_image *image,
                                                         enum cluster_resource type,

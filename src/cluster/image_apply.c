@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "cluster/image_state.h"
 
-/* The folder of a replica for which no broker has named one (KIP-858). */
+/* The directory id of a replica that its broker has not assigned yet (KIP-858). */
 static const struct uuid folder_unassigned = {{[15] = 1}};
 
 #define LEADER_UNCHANGED   (-2)
@@ -48,7 +48,7 @@ static enum err remove_found(struct cluster_image *image)
 
 /* --- brokers ---------------------------------------------------------------------------------- */
 
-/* Arrays that Kafka keeps as maps have their order by name here: the same state, the same bytes. */
+/* Arrays that Kafka keeps as maps are sorted by name, so equal state encodes to equal bytes. */
 static int compare_endpoints(const void *a, const void *b)
 {
     const struct kafka_register_broker_record_broker_endpoint *left = a, *right = b;
@@ -103,19 +103,19 @@ static enum err unregister_broker(struct cluster_image *image, struct cluster_re
     return remove_found(image);
 }
 
-/* The registration that a change is about, with image->key set to it. */
+/* Finds the registration that a change refers to, and sets image->key to its key. */
 static enum err broker_find(struct cluster_image *image, int32_t id, int64_t epoch,
                             struct cluster_record *out, struct diag *diag)
 {
     key_i32(image, CLUSTER_RECORD_REGISTER_BROKER, id);
     const struct cluster_entry *entry = found(image);
     if (!entry) {
-        diag_set(diag, "a change of broker %d, which is not registered", id);
+        diag_set(diag, "a record changes broker %d, which is not registered", id);
         return ERR_CORRUPT;
     }
     enum err err = cluster_image_decode(image, entry, out);
     if (!err && out->register_broker.broker_epoch != epoch) {
-        diag_set(diag, "a change of broker %d in epoch %lld, whose epoch is %lld", id,
+        diag_set(diag, "a record changes broker %d in epoch %lld, but its epoch is %lld", id,
                  (long long)epoch, (long long)out->register_broker.broker_epoch);
         err = ERR_CORRUPT;
     }
@@ -178,8 +178,8 @@ static enum err topic(struct cluster_image *image, struct cluster_record *record
     const struct kafka_topic_record *wanted = &record->topic;
     struct uuid id;
     if (cluster_image_topic(image, wanted->name, &id) && !uuid_equal(&id, &wanted->topic_id)) {
-        diag_set(diag, "topic %.*s is created, but exists", (int)MIN(wanted->name.size, 249),
-                 (const char *)wanted->name.data);
+        diag_set(diag, "a record creates topic %.*s, which already exists",
+                 (int)MIN(wanted->name.size, 249), (const char *)wanted->name.data);
         return ERR_CORRUPT;
     }
     key_text(image, IMAGE_TOPIC_NAME, wanted->name);
@@ -200,11 +200,11 @@ static enum err topic_find(struct cluster_image *image, struct uuid id, struct c
         return cluster_image_decode(image, entry, out);
     char text[UUID_TEXT_SIZE + 1];
     uuid_to_text(&id, text);
-    diag_set(diag, "a change of the topic with id %s, which does not exist", text);
+    diag_set(diag, "a record changes the topic with id %s, which does not exist", text);
     return ERR_CORRUPT;
 }
 
-/* Its partitions and settings go with it. */
+/* Also removes the topic's partitions and settings. */
 static enum err remove_topic(struct cluster_image *image, struct cluster_record *record,
                              struct diag *diag)
 {
@@ -235,7 +235,7 @@ static bool lists_replica(const int32_t *replicas, size_t count, int32_t replica
     return false;
 }
 
-/* A replica keeps the folder that it has in old (NULL: none); the others' are unassigned. */
+/* Each replica keeps its directory from old, which may be NULL; new replicas are unassigned. */
 static enum err folders_fill(struct cluster_image *image, const struct kafka_partition_record *old,
                              struct kafka_partition_record *partition)
 {
@@ -260,7 +260,7 @@ static enum err partition_put(struct cluster_image *image, struct cluster_record
 {
     struct kafka_partition_record *partition = &record->partition;
     if (partition->directories_count != partition->replicas_count) {
-        diag_set(diag, "partition %d has %zu replicas in %zu folders", partition->partition_id,
+        diag_set(diag, "partition %d has %zu replicas in %zu directories", partition->partition_id,
                  partition->replicas_count, partition->directories_count);
         return ERR_CORRUPT;
     }
@@ -296,8 +296,8 @@ static enum err partition(struct cluster_image *image, struct cluster_record *re
         merged->field##_count = change->field##_count;                                             \
     }
 
-/* What a change lacks stays as it is. Every change raises the partition epoch, and one that names a
- * leader the leader epoch, too, also when it names the same one. */
+/* Fields that the change omits keep their values. Every change increments the partition epoch. A
+ * change that names a leader also increments the leader epoch, even if the leader is the same. */
 static enum err partition_merge(struct cluster_image *image,
                                 const struct kafka_partition_change_record *change,
                                 struct kafka_partition_record *merged)
@@ -334,7 +334,8 @@ static enum err partition_change(struct cluster_image *image, struct cluster_rec
     if (!entry) {
         char id[UUID_TEXT_SIZE + 1];
         uuid_to_text(&change->topic_id, id);
-        diag_set(diag, "a change of partition %d of the topic with id %s, which does not exist",
+        diag_set(diag,
+                 "a record changes partition %d of the topic with id %s, which does not exist",
                  change->partition_id, id);
         return ERR_CORRUPT;
     }
@@ -344,7 +345,7 @@ static enum err partition_change(struct cluster_image *image, struct cluster_rec
     return err ? err : partition_put(image, &merged, diag);
 }
 
-/* For one topic, or for all when the name is empty. */
+/* Clears the eligible leader replicas of one topic, or of all if the name is empty. */
 static enum err clear_elr(struct cluster_image *image, struct cluster_record *record,
                           struct diag *diag)
 {
@@ -357,7 +358,7 @@ static enum err clear_elr(struct cluster_image *image, struct cluster_record *re
     while (entry && !err) {
         struct cluster_record changed;
         struct kafka_partition_record *its = &changed.partition;
-        arena_reset(&image->arena); /* of the partition before */
+        arena_reset(&image->arena); /* frees the previous partition */
         err = cluster_image_decode(image, entry, &changed);
         bool is_meant = !err && (name.size == 0 || uuid_equal(&its->topic_id, &id)) &&
                         (its->eligible_leader_replicas || its->last_known_elr);
@@ -425,14 +426,14 @@ static enum err client_quota(struct cluster_image *image, struct cluster_record 
 static enum err producer_ids(struct cluster_image *image, struct cluster_record *record,
                              struct diag *diag)
 {
-    /* Who asked for the ids does not count, and a snapshot leaves it out. */
+    /* The requesting broker is irrelevant, and snapshots omit it. */
     record->producer_ids.broker_id = -1;
     record->producer_ids.broker_epoch = -1;
     cluster_image_key(image, CLUSTER_RECORD_PRODUCER_IDS);
     return cluster_image_put(image, record);
 }
 
-/* --- users and their rights ------------------------------------------------------------------- */
+/* --- users and ACLs --------------------------------------------------------------------------- */
 
 static enum err access_control_entry(struct cluster_image *image, struct cluster_record *record,
                                      struct diag *diag)
@@ -484,9 +485,9 @@ static enum err remove_delegation_token(struct cluster_image *image, struct clus
     return remove_found(image);
 }
 
-/* --- all of them ------------------------------------------------------------------------------ */
+/* --- dispatch --------------------------------------------------------------------------------- */
 
-/* Without effect on a broker. */
+/* These records have no effect on a broker. */
 static enum err no_op(struct cluster_image *image, struct cluster_record *record, struct diag *diag)
 {
     return ERR_OK;
@@ -498,10 +499,10 @@ static enum err zk_migration_state(struct cluster_image *image, struct cluster_r
     return ERR_OK;
 }
 
-/* cluster/feed.c keeps these away. */
+/* cluster/feed.c handles transaction records, so they should never reach the image. */
 static enum err misplaced(struct diag *diag)
 {
-    diag_set(diag, "a metadata transaction where none may be");
+    diag_set(diag, "unexpected metadata transaction record");
     return ERR_CORRUPT;
 }
 
@@ -523,7 +524,7 @@ static enum err abort_transaction(struct cluster_image *image, struct cluster_re
     return misplaced(diag);
 }
 
-/* Every leader looks at which of its followers live. */
+/* Broker changes affect all local replicas, since each leader tracks which followers are live. */
 static bool is_of_broker(enum cluster_record_type type)
 {
     switch (type) {

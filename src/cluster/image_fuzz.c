@@ -1,4 +1,4 @@
-// Fuzzes metadata records and the image: records, each after its size in two bytes.
+// Fuzzes metadata records and the image; each input record is preceded by a two-byte size.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/image.h"
 
@@ -6,7 +6,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* What was decoded must encode to what decodes to the same again. */
+/* A decoded record must survive an encode and decode round trip. */
 static void encode_and_decode(struct slice value)
 {
     struct arena arena;

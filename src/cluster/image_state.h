@@ -1,32 +1,32 @@
-// What the files of the metadata image share.
+// Private state of the metadata image.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "cluster/image.h"
 
-/* The first byte of a key that leads from a topic's name to its id; no record has this type. */
+/* The first key byte of entries that map a topic name to its id; no record has this type. */
 #define IMAGE_TOPIC_NAME 0xff
 #define IMAGE_KINDS      256
-/* More changes than these at once, and readers look at all topics. */
+/* Size of the change history. A reader that falls further behind must scan all topics. */
 #define IMAGE_CHANGES_KEPT 1024
 
 struct cluster_image {
     struct budget *budget;
     struct tree entries;        /* cluster_entry */
     size_t counts[IMAGE_KINDS]; /* by the first byte of the key */
-    int32_t node_id;            /* of cluster_image_watch(); -1: none */
+    int32_t node_id;            /* set by cluster_image_watch(); -1 if unset */
     size_t here;
     struct list partitions_here; /* of cluster_entry.here */
     uint64_t topic_changes;
-    struct uuid topics_changed[IMAGE_CHANGES_KEPT]; /* a ring, by the change's number */
+    struct uuid topics_changed[IMAGE_CHANGES_KEPT]; /* ring buffer, by change number */
     uint64_t here_changes;
     struct cluster_image_change here_changed[IMAGE_CHANGES_KEPT]; /* likewise */
     uint64_t acl_changes;
     uint64_t quota_changes;
     uint64_t default_changes;
-    struct wire_writer key; /* of the entry that is looked for or changed */
+    struct wire_writer key; /* key of the entry being looked up or changed */
     struct wire_writer value;
-    struct arena arena; /* of one change */
+    struct arena arena; /* reset after each change */
 };
 
 /* Records a change for cluster_image_here_changes(). A NULL topic means all topics. */
@@ -34,13 +34,13 @@ void cluster_image_here_note(struct cluster_image *image, const struct uuid *top
                              int32_t partition);
 /* Begins a key; the caller appends its parts to image->key. */
 void cluster_image_key(struct cluster_image *image, uint8_t kind);
-/* A text of a key that is not its last part. */
+/* Appends a size-prefixed string, for a key part that is not the last. */
 void cluster_image_key_text(struct cluster_image *image, struct slice text);
 struct cluster_entry *cluster_image_find(const struct cluster_image *image, struct slice key);
-/* The first entry at or behind the key that begins with it; NULL: none. */
+/* Returns the first entry whose key starts with prefix, or NULL. */
 struct cluster_entry *cluster_image_find_prefix(const struct cluster_image *image,
                                                 struct slice prefix);
-/* Sets the entry of image->key. */
+/* Inserts or replaces the entry with the key in image->key. */
 NODISCARD enum err cluster_image_put_bytes(struct cluster_image *image, struct slice value);
 NODISCARD enum err cluster_image_put(struct cluster_image *image,
                                      const struct cluster_record *record);

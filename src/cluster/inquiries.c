@@ -1,4 +1,4 @@
-// Keeps a connection to each broker that was ever asked, and a queue for it.
+// Keeps a connection and a request queue for each broker that has been contacted.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/inquiries.h"
 
@@ -11,7 +11,7 @@ struct desk {
     struct cluster_inquiries *inquiries;
     int32_t broker;
     struct cluster_channel *channel;
-    struct list waiting; /* oldest first; the channel asks for the first */
+    struct list waiting; /* oldest first; only the first can be in flight */
     struct core_task task;
 };
 
@@ -40,7 +40,7 @@ static void task_run(struct core *core, struct core_task *task)
         return;
     const struct cluster_inquiry *inquiry = LIST_ENTRY(node, struct cluster_inquiry, node);
     if (!cluster_brokers_find(&desk->inquiries->between, desk->broker, &address)) {
-        answered(desk, NULL, "nobody knows where it listens");
+        answered(desk, NULL, "its address is unknown");
         return;
     }
     struct cluster_ask ask = {
@@ -55,7 +55,7 @@ static void task_run(struct core *core, struct core_task *task)
     cluster_channel_ask(desk->channel, &address, &ask);
 }
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct desk *desk_get(struct cluster_inquiries *inquiries, int32_t broker)
 {
     struct desk *desk = inquiries->first;
@@ -108,7 +108,7 @@ struct cluster_inquiries *cluster_inquiries_new(struct core *core, const char *c
     return inquiries;
 }
 
-/* Who is told of a failure may ask on: desks go when nobody asks any more. */
+/* A failed request's callback may queue another, so each queue is drained before it is freed. */
 void cluster_inquiries_free(struct cluster_inquiries *inquiries)
 {
     struct desk *desk;
@@ -118,7 +118,7 @@ void cluster_inquiries_free(struct cluster_inquiries *inquiries)
         struct list *node;
         while ((node = list_pop_front(&desk->waiting))) {
             struct cluster_inquiry *inquiry = LIST_ENTRY(node, struct cluster_inquiry, node);
-            inquiry->done(inquiry, NULL, "this node leaves the cluster");
+            inquiry->done(inquiry, NULL, "this node is leaving the cluster");
         }
         inquiries->first = desk->next;
         core_task_cancel(&desk->task);

@@ -1,4 +1,4 @@
-// The leader's rules of Kafka: replicas in sync, the high watermark, changes of both.
+// Kafka's rules for a leader: ISR membership and the high watermark.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/lead.h"
 
@@ -40,9 +40,9 @@ static bool lists(const int32_t *ids, size_t count, int32_t id)
     return false;
 }
 
-/* --- what the metadata says ------------------------------------------------------------------- */
+/* --- metadata changes ------------------------------------------------------------------------- */
 
-/* Who is in sync has the whole time to show it to a new leader. */
+/* A new leader gives each in-sync follower the full lag time to catch up. */
 static struct cluster_peer peer_begin(int32_t id, bool is_in_sync, struct cluster_moment at)
 {
     return (struct cluster_peer){.id = id,
@@ -59,7 +59,7 @@ enum err cluster_lead_take(struct cluster_lead *lead, int32_t node_id,
 {
     bool is_new = lead->epoch != partition->leader_epoch;
     if (!is_new && partition->partition_epoch <= lead->partition_epoch)
-        return ERR_OK; /* an answer of the controller was faster */
+        return ERR_OK; /* the controller's response arrived first */
     struct cluster_peer *peers = calloc(MAX(partition->replicas_count, 1), sizeof(*peers));
     size_t count = 0;
     if (!peers)
@@ -87,9 +87,9 @@ enum err cluster_lead_take(struct cluster_lead *lead, int32_t node_id,
     return ERR_OK;
 }
 
-/* --- how far all are -------------------------------------------------------------------------- */
+/* --- follower progress ------------------------------------------------------------------------ */
 
-/* A resting replica is silent for a reason. It was up to date until the log grew. */
+/* An idle follower is not expected to fetch: it was caught up until the log grew. */
 static void end_take(struct cluster_lead *lead, struct cluster_moment at)
 {
     for (size_t i = 0; i < lead->peer_count && at.end > lead->end; i++)
@@ -98,8 +98,9 @@ static void end_take(struct cluster_lead *lead, struct cluster_moment at)
     lead->end = at.end;
 }
 
-/* A replica was caught up at its previous Fetch if it now fetches from the log end of that time.
- * One that goes back below the high watermark has lost records; the leader does not wait for it. */
+/* A follower was caught up at its previous Fetch if it now fetches from the log end of that time. A
+ * follower that moves back below the high watermark has lost records; the leader does not wait for
+ * it. */
 void cluster_lead_fetched(struct cluster_lead *lead, struct cluster_peer *peer, int64_t offset,
                           struct cluster_moment at)
 {
@@ -122,8 +123,8 @@ static bool is_caught_up(const struct cluster_lead *lead, const struct cluster_p
            (peer->caught_up_ns > 0 && at.now_ns - peer->caught_up_ns <= lead->lag_ns);
 }
 
-/* While a change is under way both sides of it count: a replica may be in sync already, and one
- * that is to leave still is. */
+/* While an ISR change is pending, both the old and the new ISR count: a joining replica may already
+ * be a member, and a leaving one may still be. */
 static bool is_counted(const struct cluster_lead *lead, const struct cluster_peer *peer)
 {
     return peer->is_in_sync || (lead->is_asking && peer->is_wanted);
@@ -138,10 +139,9 @@ bool cluster_lead_lacks_replicas(const struct cluster_lead *lead)
     return count < wanted;
 }
 
-/* A replica that is about to join holds the high watermark, too: else it would never reach it under
- * load. With too few in sync the high watermark stands still, so that any of them can lead
- * (KIP-966).
- */
+/* A replica that is about to join also holds back the high watermark; otherwise it could never
+ * reach it under load. Below min.insync.replicas the high watermark does not advance, so that any
+ * eligible replica can lead (KIP-966). */
 bool cluster_lead_advance(struct cluster_lead *lead, struct cluster_moment at)
 {
     int64_t high = at.end;
@@ -170,9 +170,10 @@ bool cluster_lead_is_elsewhere(const struct cluster_lead *lead, int64_t first, i
     return false;
 }
 
-/* --- changes of who is in sync ---------------------------------------------------------------- */
+/* --- ISR changes ------------------------------------------------------------------------------ */
 
-/* It has all that anybody may have read, and is not merely near a mark that stands still. */
+/* The follower must have every record that a consumer may have read, and be caught up to the log
+ * end; reaching a stalled high watermark is not enough. */
 static bool should_join(const struct cluster_lead *lead, const struct cluster_peer *peer,
                         struct cluster_moment at)
 {

@@ -1,75 +1,76 @@
-// One partition that this node leads: how far each replica is, who is in sync, what all have.
+// Leader state of one partition: follower positions, the ISR and the high watermark.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A state machine over numbers: the caller says what time it is and where the log ends. End is the
-// durable end everywhere, since what is not on this disk counts for nobody.
+// A pure state machine: the caller passes in the time and the log end offset. "End" always means
+// the durable end, since records that are not yet on this node's disk do not count.
 #pragma once
 
 #include "base/err.h"
 #include "wire/kafka_metadata_records.h"
 
-/* Another replica. */
+/* The leader's view of one follower. */
 struct cluster_peer {
     int32_t id;
-    int64_t end;           /* offset of its last Fetch: it has all below; -1: none came yet */
-    int64_t start;         /* its log start offset in that Fetch; -1: not known */
-    int64_t broker_epoch;  /* that it said with it */
-    uint64_t caught_up_ns; /* when it had all that there was */
-    int64_t then_end;      /* where the log ended at its last Fetch, */
-    uint64_t then_ns;      /* and when that was */
-    bool is_in_sync;       /* as the controllers know it */
-    bool is_resting;       /* its fetch session leaves the partition out until the log grows */
-    bool is_wanted;        /* in sync after the change that is under way */
-    bool may_join;         /* its broker lives, and is the one that fetches */
+    int64_t end;           /* offset of its last Fetch; -1 before the first */
+    int64_t start;         /* log start offset in that Fetch; -1 if unknown */
+    int64_t broker_epoch;  /* broker epoch in that Fetch */
+    uint64_t caught_up_ns; /* when it last had all of the leader's records */
+    int64_t then_end;      /* the leader's log end offset at its last Fetch */
+    uint64_t then_ns;      /* time of its last Fetch */
+    bool is_in_sync;       /* in the ISR that the controllers have committed */
+    bool is_resting;       /* its fetch session omits the partition until the log grows */
+    bool is_wanted;        /* in the proposed ISR */
+    bool may_join;         /* its broker is live, and fetches with its current epoch */
 };
 
 struct cluster_lead {
-    int32_t epoch; /* of the leader; -1: the leadership has not begun */
+    int32_t epoch; /* leader epoch; -1 until leadership begins */
     int32_t partition_epoch;
-    int64_t epoch_start; /* where the log ended when it began */
-    int64_t high;        /* the high watermark: all in sync have what is below */
-    int64_t end;         /* of the log at the last call */
+    int64_t epoch_start; /* log end offset when the leader epoch began */
+    int64_t high;        /* all in-sync replicas have the records below it */
+    int64_t end;         /* log end offset at the last call */
     int32_t in_sync_min;
-    uint64_t lag_ns; /* who has not been up to date for so long is not in sync */
-    bool is_asking;  /* a change of who is in sync is under way, or its outcome is unknown */
-    bool is_sent;    /* the controller has it */
+    uint64_t lag_ns; /* a follower that lags for longer leaves the ISR */
+    bool is_asking;  /* an ISR change is pending, or its outcome is unknown */
+    bool is_sent;    /* the change has been sent to the controller */
     struct cluster_peer *peers;
     size_t peer_count;
 };
 
-NODISCARD struct cluster_lead *cluster_lead_new(uint64_t lag_ns); /* NULL: out of memory */
-void cluster_lead_free(struct cluster_lead *lead);                /* NULL is allowed */
+NODISCARD struct cluster_lead *cluster_lead_new(uint64_t lag_ns); /* NULL if out of memory */
+void cluster_lead_free(struct cluster_lead *lead);                /* accepts NULL */
 
 struct cluster_moment {
     uint64_t now_ns;
-    int64_t end; /* of the log, durable */
+    int64_t end; /* durable log end offset */
 };
 
-/* What the metadata says of the partition, which node_id leads: a new leadership, other replicas,
- * or who is in sync. ERR_NO_MEMORY: nothing has changed. */
+/* Applies the metadata of a partition that node_id leads: a new leader epoch, replica set or ISR.
+ * On ERR_NO_MEMORY the state is unchanged. */
 NODISCARD enum err cluster_lead_take(struct cluster_lead *lead, int32_t node_id,
                                      const struct kafka_partition_record *partition,
                                      struct cluster_moment at);
-/* NULL: it has no replica here. */
+/* Returns NULL if the broker is not a follower of the partition. */
 struct cluster_peer *cluster_lead_peer(const struct cluster_lead *lead, int32_t id);
-/* The replica has all below offset, and asks for what follows. */
+/* Records a Fetch: the follower has all records below offset. */
 void cluster_lead_fetched(struct cluster_lead *lead, struct cluster_peer *peer, int64_t offset,
                           struct cluster_moment at);
-/* After a Fetch, or when the log has grown. True: the high watermark has moved. */
+/* Call after a Fetch or when the log has grown. Returns true if the high watermark advanced. */
 bool cluster_lead_advance(struct cluster_lead *lead, struct cluster_moment at);
-/* Fewer are in sync than min.insync.replicas asks for. */
+/* Whether the ISR is smaller than min.insync.replicas. */
 bool cluster_lead_lacks_replicas(const struct cluster_lead *lead);
 /* Whether another replica may have records between these offsets. Only a Fetch rules that out. */
 bool cluster_lead_is_elsewhere(const struct cluster_lead *lead, int64_t first, int64_t next);
-/* Whether others should be in sync: peers[].is_wanted says who, and is_asking is set. */
+/* Returns true if the ISR should change. It then marks the proposed ISR in the followers' states
+ * and records the change as pending. */
 bool cluster_lead_judge(struct cluster_lead *lead, struct cluster_moment at);
 
-/* The controller's answer to that, or what else ended it. */
+/* The outcome of a proposed ISR change. */
 enum cluster_verdict {
-    CLUSTER_VERDICT_DONE,    /* lead->partition_epoch and is_in_sync are as it says */
-    CLUSTER_VERDICT_REFUSED, /* surely nothing has changed: as before */
-    CLUSTER_VERDICT_WAIT,    /* the metadata will say more */
-    CLUSTER_VERDICT_AGAIN,   /* nobody knows: the same question again */
+    CLUSTER_VERDICT_DONE,    /* applied; adopt the response's ISR and partition epoch */
+    CLUSTER_VERDICT_REFUSED, /* definitely not applied; keep the current ISR */
+    CLUSTER_VERDICT_WAIT,    /* wait for the metadata to show the outcome */
+    CLUSTER_VERDICT_AGAIN,   /* unknown; resend the same request */
 };
 void cluster_lead_answer(struct cluster_lead *lead, enum cluster_verdict verdict,
                          const int32_t *in_sync, size_t in_sync_count, int32_t partition_epoch);

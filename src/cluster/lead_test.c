@@ -1,4 +1,4 @@
-// Tests the rules of a leader: by cases, and in a simulated cluster where replicas stop and return.
+// Tests the ISR rules, case by case and in a simulation where replicas stop and return.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/lead.h"
 
@@ -15,7 +15,7 @@
 #define LAG    (30 * SECOND)
 #define NODE   7
 
-/* --- by cases --------------------------------------------------------------------------------- */
+/* --- individual cases ------------------------------------------------------------------------- */
 
 struct fixture {
     struct cluster_lead *lead;
@@ -67,7 +67,7 @@ static void fetch(struct fixture *fixture, int32_t id, int64_t offset)
 static void the_high_watermark_waits_for_all_in_sync(void **state)
 {
     struct fixture *fixture = *state;
-    assert_false(cluster_lead_advance(fixture->lead, fixture->at)); /* 1 has not said anything */
+    assert_false(cluster_lead_advance(fixture->lead, fixture->at)); /* 1 has not fetched */
     fetch(fixture, 1, 4);
     assert_int_equal(fixture->lead->high, 4);
     fetch(fixture, 1, 10);
@@ -88,14 +88,14 @@ static void a_replica_joins_when_it_has_all(void **state)
     assert_true(cluster_lead_peer(fixture->lead, 2)->is_wanted);
     assert_false(cluster_lead_judge(fixture->lead, fixture->at)); /* one change at a time */
 
-    /* It counts from the question on. */
+    /* The follower counts as soon as the change is proposed. */
     fixture->at.end = 12;
     fetch(fixture, 1, 12);
     assert_int_equal(fixture->lead->high, 10);
     int32_t in_sync[] = {NODE, 1, 2};
     cluster_lead_answer(fixture->lead, CLUSTER_VERDICT_DONE, in_sync, 3, 2);
     assert_true(cluster_lead_peer(fixture->lead, 2)->is_in_sync);
-    int32_t old[] = {NODE, 1}; /* the metadata is behind the answer */
+    int32_t old[] = {NODE, 1}; /* the metadata is older than the response */
     take(fixture, 1, 1, old, 2);
     assert_true(cluster_lead_peer(fixture->lead, 2)->is_in_sync);
 }
@@ -104,12 +104,12 @@ static void a_silent_replica_leaves(void **state)
 {
     struct fixture *fixture = *state;
     fetch(fixture, 1, 10);
-    fixture->at.now_ns += 2 * LAG; /* nothing was written: it has all */
+    fixture->at.now_ns += 2 * LAG; /* no new records, so it is still caught up */
     assert_false(cluster_lead_judge(fixture->lead, fixture->at));
     fixture->at.end = 11;
     assert_true(cluster_lead_judge(fixture->lead, fixture->at));
     assert_false(cluster_lead_peer(fixture->lead, 1)->is_wanted);
-    assert_false(cluster_lead_advance(fixture->lead, fixture->at)); /* until the controller knows */
+    assert_false(cluster_lead_advance(fixture->lead, fixture->at)); /* until the change commits */
     int32_t in_sync[] = {NODE};
     cluster_lead_answer(fixture->lead, CLUSTER_VERDICT_DONE, in_sync, 1, 2);
     assert_true(cluster_lead_advance(fixture->lead, fixture->at));
@@ -150,13 +150,13 @@ static void with_too_few_in_sync_nothing_new_is_seen(void **state)
     fixture->at.end = 12;
     assert_true(cluster_lead_lacks_replicas(fixture->lead));
     assert_false(cluster_lead_advance(fixture->lead, fixture->at));
-    /* Near a mark that stands still is not up to date. */
+    /* Reaching a stalled high watermark does not count as caught up. */
     fixture->at.now_ns += 2 * LAG;
     fetch(fixture, 2, 10);
     assert_false(cluster_lead_judge(fixture->lead, fixture->at));
     fetch(fixture, 2, 12);
     assert_true(cluster_lead_judge(fixture->lead, fixture->at));
-    fixture->lead->in_sync_min = 9; /* more than there are */
+    fixture->lead->in_sync_min = 9; /* more than the number of replicas */
     int32_t all[] = {NODE, 1, 2};
     take(fixture, 1, 3, all, 3);
     assert_false(cluster_lead_lacks_replicas(fixture->lead));
@@ -182,7 +182,7 @@ static void an_unknown_outcome_is_asked_again(void **state)
 #define PEERS 2
 #define STEPS 400
 
-/* What the controller and the replicas' disks really have. */
+/* The true state of the controller and of the followers' disks. */
 struct world {
     struct os_fake_random random;
     struct cluster_lead *lead;
@@ -190,9 +190,9 @@ struct world {
     int32_t isr[PEERS + 1];
     size_t isr_count;
     int32_t partition_epoch;
-    int64_t ends[PEERS]; /* durable there */
+    int64_t ends[PEERS]; /* durable end offset of each follower */
     bool is_up[PEERS];
-    bool is_under_way; /* the controller has a question: */
+    bool is_under_way; /* the controller has this pending request: */
     int32_t asked[PEERS + 1];
     size_t asked_count;
     int32_t asked_epoch;
@@ -231,7 +231,7 @@ static void ask(struct world *world)
     world->is_under_way = true;
 }
 
-/* The controller applies the question, or not; the answer may be lost. */
+/* The controller may or may not apply the request, and the response may be lost. */
 static void decide(struct world *world)
 {
     if (!world->is_under_way)
@@ -272,7 +272,7 @@ static void step(struct world *world)
     case 3:
         decide(world);
         break;
-    case 4: /* the metadata comes when it comes */
+    case 4: /* the metadata arrives at an arbitrary time */
         world_take(world, 1);
         break;
     default:
@@ -288,7 +288,7 @@ static void step(struct world *world)
     ask(world);
 }
 
-/* Whoever the controller may elect has all that was ever acknowledged. */
+/* Every replica that the controller may elect has all acknowledged records. */
 static void nothing_acknowledged_can_be_lost(void **state)
 {
     for (unsigned seed = 0; seed < 2000; seed++) {

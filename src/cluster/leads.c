@@ -1,4 +1,4 @@
-// Asks the controllers to change who is in sync: AlterPartition, one request for all partitions.
+// Manages leadership, and sends the ISR changes of all partitions in one AlterPartition request.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/leads.h"
 
@@ -10,15 +10,15 @@
 
 #define NS_PER_MS UINT64_C(1000000)
 #define RETRY_MS  50
-#define ALTER_MIN 3 /* with the epochs of brokers (KIP-903) */
+#define ALTER_MIN 3 /* the first version with broker epochs (KIP-903) */
 
 struct cluster_leads {
     struct cluster_leads_options options;
-    struct core_timer timer; /* looks for replicas that fall behind */
+    struct core_timer timer; /* checks for lagging followers */
     struct core_timer ask_timer;
     struct cluster_errand errand;
     struct kafka_alter_partition_request request;
-    struct arena arena; /* of the request under way */
+    struct arena arena; /* for the request in flight */
     bool is_asking;
 };
 
@@ -46,7 +46,7 @@ static void moved(struct cluster_leads *leads, struct cluster_replica *replica)
     leads->options.ops->moved(leads->options.arg, replica->holder);
 }
 
-/* --- who is in sync --------------------------------------------------------------------------- */
+/* --- ISR changes ------------------------------------------------------------------------------ */
 
 static enum cluster_verdict verdict_of(int16_t code)
 {
@@ -78,8 +78,8 @@ static void answer_take(struct cluster_leads *leads, const struct uuid *topic,
     if (verdict == CLUSTER_VERDICT_DONE && partition->leader_epoch != replica->lead->epoch)
         verdict = CLUSTER_VERDICT_WAIT;
     if (partition->error_code != CLUSTER_CODE_NONE)
-        log_debug(core_logger(leads->options.core), "cluster",
-                  "a change of the replicas in sync gets error %d", partition->error_code);
+        log_debug(core_logger(leads->options.core), "cluster", "an ISR change failed with error %d",
+                  partition->error_code);
     cluster_lead_answer(replica->lead, verdict, partition->isr, partition->isr_count,
                         partition->partition_epoch);
     (void)cluster_lead_advance(replica->lead, moment_of(leads, replica));
@@ -144,7 +144,7 @@ static bool partition_ask(struct cluster_leads *leads, struct cluster_replica *r
     return true;
 }
 
-/* All that waits goes into one request; what comes meanwhile into the next. */
+/* Sends all pending changes in one request; later changes go into the next. */
 static void ask_run(struct core *core, struct core_timer *timer)
 {
     struct cluster_leads *leads = CONTAINER_OF(timer, struct cluster_leads, ask_timer);
@@ -193,7 +193,8 @@ static void judge(struct cluster_leads *leads, struct cluster_replica *replica)
         wake_in(leads, &leads->ask_timer, 0);
 }
 
-/* As often as Kafka looks. What waits for metadata that has not come is asked again, too. */
+/* Runs at Kafka's interval, half the lag time. Also resends changes whose outcome has not yet
+ * appeared in the metadata. */
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct cluster_leads *leads = CONTAINER_OF(timer, struct cluster_leads, timer);
@@ -205,16 +206,17 @@ static void timer_run(struct core *core, struct core_timer *timer)
         if (!leads->is_asking)
             replica->lead->is_sent = false;
         judge(leads, replica);
-        cluster_leads_grown(replica); /* one that is behind may hold the high watermark no more */
+        /* a lagging follower may no longer hold back the high watermark */
+        cluster_leads_grown(replica);
     }
     if (!leads->is_asking)
         wake_in(leads, &leads->ask_timer, 0);
     wake_in(leads, &leads->timer, leads->options.lag_ms / 2);
 }
 
-/* --- what followers and the log say ----------------------------------------------------------- */
+/* --- fetches and log growth ------------------------------------------------------------------- */
 
-/* As the metadata has it: only a broker that lives may be in sync. */
+/* Only a broker that the metadata shows as live may join the ISR. */
 static bool may_join(const struct cluster_image *image, const struct cluster_peer *peer)
 {
     struct kafka_register_broker_record broker;
@@ -226,7 +228,7 @@ static bool may_join(const struct cluster_image *image, const struct cluster_pee
     return is_fine;
 }
 
-/* The epoch of a broker as the metadata knows it; -1: it does not. */
+/* Returns the broker's epoch from the metadata, or -1 if it is not registered. */
 static int64_t broker_epoch_of(const struct cluster_image *image, int32_t id)
 {
     struct kafka_register_broker_record broker;
@@ -314,7 +316,7 @@ void cluster_leads_grown(struct cluster_replica *replica)
         moved(leads, replica);
 }
 
-/* --- begins and ends -------------------------------------------------------------------------- */
+/* --- gaining and losing leadership ------------------------------------------------------------ */
 
 int32_t cluster_leads_in_sync_min(const struct cluster_image *image, struct slice topic,
                                   int32_t of_file)
@@ -354,8 +356,8 @@ static void lead_refresh(struct cluster_leads *leads, struct cluster_replica *re
     (void)cluster_lead_advance(replica->lead, moment_of(leads, replica));
 }
 
-/* This replica knows the high watermark of its last Fetch, or the one that was stored before a
- * restart. The Fetch requests of the in-sync replicas advance it from there. */
+/* The high watermark starts at the value from this replica's last Fetch, or the value stored before
+ * a restart. Fetch requests from the in-sync replicas advance it from there. */
 static bool lead_begin(struct cluster_leads *leads, struct cluster_replica *replica)
 {
     int64_t end = store_log_durable(replica->log);
@@ -367,7 +369,7 @@ static bool lead_begin(struct cluster_leads *leads, struct cluster_replica *repl
     return true;
 }
 
-/* False: no memory. */
+/* Returns false if out of memory. */
 static bool lead_take(struct cluster_leads *leads, struct cluster_replica *replica,
                       const struct cluster_image *image)
 {
@@ -412,7 +414,7 @@ void cluster_leads_update(struct cluster_leads *leads, const struct cluster_imag
                        !cluster_arrivals_hold(cluster_replicas_arrivals(leads->options.replicas),
                                               &replica->key.topic, image);
         if (replica->lead && !replica->holder)
-            continue; /* its log comes back first, and with it a call of this */
+            continue; /* the log must be returned first, which triggers another update */
         replica->is_awaited |= is_here && replica->under_way > 0;
         if (is_here && (replica->lead || replica->under_way == 0))
             is_fine &= lead_take(leads, replica, image);
@@ -424,7 +426,7 @@ void cluster_leads_update(struct cluster_leads *leads, const struct cluster_imag
         cluster_replicas_again(leads->options.replicas);
 }
 
-/* --- all of them ------------------------------------------------------------------------------ */
+/* --- creation and shutdown -------------------------------------------------------------------- */
 
 struct cluster_leads *cluster_leads_new(const struct cluster_leads_options *options)
 {

@@ -1,4 +1,4 @@
-// The partitions that this node leads: begins and ends them, and keeps the controllers up to date.
+// The partitions that this node leads: starts and ends leadership, and reports ISR changes.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,17 +9,18 @@
 
 struct cluster_leads; /* on core 0 */
 
-/* Who serves clients and followers of the partitions. All are called on core 0. */
+/* Callbacks of the module that serves the partitions to clients and followers. All run on core
+ * 0. */
 struct cluster_leads_ops {
-    /* This node leads the partition: its log is the callee's until cluster_replicas_return(). NULL:
-     * no memory, it is asked again. */
+    /* This node has become the leader. The callee owns the log until cluster_replicas_return().
+     * Returns NULL if out of memory; the call is then retried. */
     void *(*begin)(void *arg, struct cluster_replica *replica);
-    /* It does not lead any more. */
+    /* This node is no longer the leader. */
     void (*end)(void *arg, void *holder);
-    /* Leader epoch, high watermark or who is in sync may have changed. */
+    /* The leader epoch, the high watermark or the ISR may have changed. */
     void (*moved)(void *arg, void *holder);
-    /* Behind each change of the metadata, when all begins and ends have been told. image NULL: this
-     * node has left, and leads nothing any more. False: no memory, it is asked again. */
+    /* Called after each metadata change, following all begin and end calls. image is NULL if this
+     * node has left the cluster. Returns false if out of memory; the call is then retried. */
     bool (*told)(void *arg, const struct cluster_image *image);
 };
 
@@ -31,42 +32,44 @@ struct cluster_leads_options {
     struct cluster_errands *errands;
     int32_t node_id;
     uint64_t lag_ms;     /* replica.lag.time.max.ms */
-    int32_t in_sync_min; /* min.insync.replicas of the file; 0: not set */
+    int32_t in_sync_min; /* min.insync.replicas from the configuration file; 0 if unset */
     const struct cluster_leads_ops *ops;
     void *arg;
-    /* The log of a partition that this node leads takes nothing any more. */
+    /* Called when the log of a partition that this node leads is no longer writable. */
     void (*on_offline)(void *arg);
     void *offline_arg;
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct cluster_leads *cluster_leads_new(const struct cluster_leads_options *options);
-/* This node leads nothing any more. */
+/* Gives up leadership of all partitions. */
 void cluster_leads_end(struct cluster_leads *leads);
-/* NULL is allowed. */
+/* Accepts NULL. */
 void cluster_leads_free(struct cluster_leads *leads);
-/* The metadata has changed, for these partitions or for topics that have no replica here. */
+/* Call when the metadata has changed for these partitions, or for topics without a local
+ * replica. */
 void cluster_leads_update(struct cluster_leads *leads, const struct cluster_image *image,
                           const struct cluster_dirty *dirty);
-/* min.insync.replicas of the topic, else of this broker, of all brokers, of the file, or 1. */
+/* Resolves min.insync.replicas. Precedence: the topic's setting, this broker's, the cluster-wide
+ * default, the configuration file, 1. */
 int32_t cluster_leads_in_sync_min(const struct cluster_image *image, struct slice topic,
                                   int32_t of_file);
 
-/* --- For who has the log, on core 0, between begin and end --- */
+/* --- For the log's owner, on core 0, between begin and end --- */
 
-/* A follower with this broker epoch has these offsets and fetches what follows; has.first is -1
- * when it does not name its log start. ERR_EPOCH_UNKNOWN: the metadata here
- * does not name it; ERR_MOVED: it is an earlier life of that broker. */
+/* Records a Fetch from a follower that has these offsets; has.first is -1 if it sent no log start
+ * offset. Errors: ERR_EPOCH_UNKNOWN (the local metadata does not list it as a replica), ERR_MOVED
+ * (its broker epoch is stale). */
 NODISCARD enum err cluster_leads_fetched(struct cluster_replica *replica, int32_t id,
                                          int64_t broker_epoch, struct cluster_span has);
-/* The low watermark: the lowest log start among the replicas on live brokers; -1: not known. */
+/* Returns the low watermark: the lowest log start offset on live brokers, or -1 if unknown. */
 int64_t cluster_leads_low(const struct cluster_replica *replica);
 /* Whether a consumer or a replica may skip damaged records. It must not while another replica may
  * have them; this node then hands the partition over as soon as it can. */
 bool cluster_leads_may_skip(struct cluster_replica *replica, struct cluster_span damage,
                             bool is_replica);
-/* Whether no other node can lead the partition by now: what is written here then without the others
- * is lost. */
+/* Whether this node is certainly still the leader. If another node leads, records written here
+ * without acks=all are lost. */
 bool cluster_leads_is_sure(const struct cluster_replica *replica);
-/* The log has grown. */
+/* Call when the durable end of the log has advanced. */
 void cluster_leads_grown(struct cluster_replica *replica);

@@ -1,9 +1,9 @@
-// A broker's lease of its leaderships: heartbeats keep it, and after a silence newer metadata.
+// The leader lease: heartbeats renew it, and after a lapse it also requires fresh metadata.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/lease.h"
 
-/* A node that slept wakes up with old metadata. Its first heartbeat makes it live again before it
- * has read who leads its partitions by now. */
+/* A paused node resumes with stale metadata. Its first heartbeat unfences it before it has learned
+ * who leads its partitions now. */
 void cluster_lease_heard(struct cluster_lease *lease, uint64_t sent_ns, uint64_t now_ns)
 {
     if (lease->heard_ns > 0 && now_ns - lease->heard_ns >= lease->session_ns)

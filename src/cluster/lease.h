@@ -1,19 +1,19 @@
-// How long a broker may take itself for the only leader of what it leads.
+// The leader lease: how long a broker may assume that no other has taken over its partitions.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* After a session's time without a heartbeat the controllers give its partitions to others. Zeroed
- * but for session_ns. */
+/* After one session timeout without a heartbeat, the controllers elect other leaders. Initialize to
+ * zero except for session_ns. */
 struct cluster_lease {
     uint64_t session_ns;
-    uint64_t heard_ns; /* when the last heartbeat was sent after which this node counted as live */
-    uint64_t back_ns;  /* when such an answer came after a silence of a session's time */
+    uint64_t heard_ns; /* send time of the last heartbeat that confirmed this node as live */
+    uint64_t back_ns;  /* time of the last such response after a gap of a full session */
 };
 
-/* A controller counts this node as live, after a heartbeat of sent_ns. */
+/* Renews the lease: the response to the heartbeat sent at sent_ns showed this node as live. */
 void cluster_lease_heard(struct cluster_lease *lease, uint64_t sent_ns, uint64_t now_ns);
-/* Whether no other node can lead by now. fresh_ns: the metadata here has all changes before it. */
+/* Whether the lease is valid. The local metadata includes all changes made before fresh_ns. */
 bool cluster_lease_holds(const struct cluster_lease *lease, uint64_t fresh_ns, uint64_t now_ns);

@@ -1,4 +1,4 @@
-// Tests when a broker may take itself for the only leader: by cases.
+// Tests when a broker's leader lease is valid.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/lease.h"
 
@@ -21,7 +21,7 @@ static void test_heartbeats_keep_it(void **state)
     assert_false(cluster_lease_holds(&lease, 111 * SECOND, 112 * SECOND));
 }
 
-/* It was away for a session's time: its first heartbeat says nothing of who leads by now. */
+/* After a gap of a full session, a heartbeat does not prove that the broker still leads. */
 static void test_a_silence_wants_newer_metadata(void **state)
 {
     struct cluster_lease lease = {.session_ns = SESSION};
@@ -35,7 +35,7 @@ static void test_a_silence_wants_newer_metadata(void **state)
     assert_true(cluster_lease_holds(&lease, 111 * SECOND, 114 * SECOND));
 }
 
-/* The answer came late: meanwhile the session may have ended and begun anew. */
+/* While a response was delayed, the session may have expired and restarted. */
 static void test_a_late_answer_is_a_silence(void **state)
 {
     struct cluster_lease lease = {.session_ns = SESSION};

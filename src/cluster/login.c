@@ -1,4 +1,4 @@
-// The messages of a login, one after another.
+// Produces the client's messages of a SASL exchange.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/login.h"
 
@@ -15,7 +15,7 @@ struct cluster_talk {
     unsigned step;
     uint8_t nonce[NONCE_SIZE];
     size_t nonce_size;
-    uint8_t *plain; /* of PLAIN */
+    uint8_t *plain; /* buffer for the PLAIN message */
     struct security_scram_client scram;
 };
 
@@ -44,7 +44,7 @@ void cluster_login_free(struct cluster_talk *talk)
     free(talk);
 }
 
-/* A zero, the name, a zero, the password (RFC 4616). */
+/* NUL, name, NUL, password (RFC 4616). */
 static struct slice plain_message(struct cluster_talk *talk)
 {
     const struct cluster_login *login = talk->login;
@@ -85,6 +85,6 @@ enum err cluster_login_next(struct cluster_talk *talk, struct slice answer,
         return ERR_OK;
     if (out_message->data)
         return ERR_OK;
-    diag_set(why, "its part of the login by %s is wrong", talk->login->mechanism);
+    diag_set(why, "its %s authentication message is invalid", talk->login->mechanism);
     return ERR_ACCESS;
 }

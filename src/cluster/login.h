@@ -1,4 +1,4 @@
-// How this node logs in at others: SASL on the client's side, PLAIN and SCRAM.
+// The SASL client (PLAIN and SCRAM) with which this node authenticates to other nodes.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,12 +11,13 @@ struct cluster_login {
     struct slice password;
 };
 
-struct cluster_talk; /* one login */
+struct cluster_talk; /* one SASL exchange */
 
-/* login lives as long. NULL: out of memory. */
+/* login must outlive the exchange. Returns NULL if out of memory. */
 struct cluster_talk *cluster_login_new(struct core *core, const struct cluster_login *login);
-void cluster_login_free(struct cluster_talk *talk); /* NULL is allowed */
-/* answer: what the other says; null at first. *out_message: what follows, valid until the next
- * call; null: the login is complete. ERR_ACCESS with words: the other is not who it should be. */
+void cluster_login_free(struct cluster_talk *talk); /* accepts NULL */
+/* Processes the server's message, which is null in the first call. *out_message is the next message
+ * to send, valid until the next call, or null when authentication is complete. Returns ERR_ACCESS
+ * with a message if the server cannot be verified. */
 NODISCARD enum err cluster_login_next(struct cluster_talk *talk, struct slice answer,
                                       struct slice *out_message, struct diag *why);

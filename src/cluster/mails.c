@@ -1,23 +1,23 @@
-// Gathers questions to each broker while the request before them is under way.
+// Collects the operations for each broker while the previous request is in flight.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/mails.h"
 
 #include <stdlib.h>
 
-/* A broker that has ever been asked. */
+/* The queue and connection for one broker; created on first use. */
 struct box {
     struct box *next;
     struct cluster_mails *mails;
     int32_t id;
     struct cluster_channel *channel;
     struct list waiting;
-    struct list under_way; /* those in the request */
+    struct list under_way; /* operations in the current request */
     void *request;
-    struct arena arena; /* of the request under way */
+    struct arena arena; /* for the request in flight */
     struct core_task task;
-    struct core_timer timer; /* the next request is being gathered */
-    uint64_t added;          /* questions, ever */
-    uint64_t added_seen;     /* when the timer was set */
+    struct core_timer timer; /* set while the next request is being collected */
+    uint64_t added;          /* total operations queued */
+    uint64_t added_seen;     /* value of added when the timer was set */
 };
 
 struct cluster_mails {
@@ -101,7 +101,7 @@ static void box_free(struct box *box)
     free(box);
 }
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct box *box_get(struct cluster_mails *mails, int32_t id)
 {
     struct box *box = mails->first;

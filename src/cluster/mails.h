@@ -1,4 +1,4 @@
-// Questions to other brokers: one request at a time to each, with all that waits for it.
+// Batches operations for other brokers: one request in flight per broker, carrying all queued.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,30 +7,32 @@
 
 struct cluster_mails; /* on core 0 */
 
-/* What is asked lies in lists by a node of its own. */
+/* Describes one request type. Operations are queued by an embedded list node. */
 struct cluster_mail_ops {
     const struct kafka_codec *request;
     const struct kafka_codec *response;
-    int16_t version_min; /* the oldest that says what is meant */
-    unsigned timeout_ms; /* with connecting */
-    /* Behind an answer the next request waits until nobody has asked for so long: who was answered
-     * asks again, and goes with the others instead of waiting for their answer. 0: it does not. */
+    int16_t version_min; /* the oldest version that can express the request */
+    unsigned timeout_ms; /* includes the time to connect */
+    /* After a response, delay the next request until no operation has been added for this long.
+     * Callers that resubmit then join that request instead of waiting for its response. 0: no
+     * delay. */
     unsigned gather_ms;
-    /* Moves what goes into the request from waiting to under_way; none: no memory. */
+    /* Builds the request, moving its operations from waiting to under_way. Moving none signals out
+     * of memory. */
     void (*fill)(void *request, struct arena *arena, struct list *waiting, struct list *under_way);
-    /* Finishes those that are answered, and removes them. */
+    /* Completes and unlinks the operations that the response covers. */
     void (*take)(const void *response, struct list *under_way);
-    /* The broker does not answer, or is not known. */
+    /* Fails an operation because the broker is unknown or does not respond. */
     void (*fail)(struct list *node);
 };
 
-/* client_id lives as long as they do. NULL: out of memory. */
+/* client_id must outlive the batcher. Returns NULL if out of memory. */
 struct cluster_mails *cluster_mails_new(struct core *core, const char *client_id,
                                         const struct cluster_between *between,
                                         const struct cluster_mail_ops *ops);
-/* Fails all that waits. NULL is allowed. */
+/* Fails all pending operations. Accepts NULL. */
 void cluster_mails_free(struct cluster_mails *mails);
-/* The metadata has changed: brokers may have started anew. What they were asked fails. */
+/* Call after a metadata change: fails the requests in flight to brokers that have restarted. */
 void cluster_mails_renew(struct cluster_mails *mails);
-/* id -1: it fails. */
+/* Queues an operation for a broker. With id -1 it fails immediately. */
 void cluster_mails_add(struct cluster_mails *mails, int32_t id, struct list *node);

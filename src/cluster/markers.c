@@ -1,4 +1,4 @@
-// WriteTxnMarkers to the leaders of partitions.
+// Sends WriteTxnMarkers to partition leaders.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/markers.h"
 
@@ -45,7 +45,7 @@ static enum err err_of(int16_t code)
     }
 }
 
-/* A response has one entry a producer, or one a marker. */
+/* A response may have one entry per producer or one per marker. */
 static void answer_take(int64_t producer_id,
                         const struct kafka_write_txn_markers_response_topic *topic,
                         struct list *under_way)
@@ -111,7 +111,7 @@ static void markers_fill(void *message, struct arena *arena, struct list *waitin
 const struct cluster_mail_ops cluster_markers_ops = {
     .request = &kafka_write_txn_markers_request_codec,
     .response = &kafka_write_txn_markers_response_codec,
-    .timeout_ms = 30000, /* a leader waits for its replicas in sync */
+    .timeout_ms = 30000, /* the leader waits for its in-sync replicas */
     .fill = markers_fill,
     .take = markers_take,
     .fail = marker_fail,

@@ -1,4 +1,4 @@
-// Ends of transactions, for partitions that other brokers lead.
+// Writes transaction markers to partitions that other brokers lead.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,9 +6,9 @@
 
 struct cluster;
 
-/* Its memory is the caller's until done is called; topic stays valid until then. */
+/* The struct and topic must stay valid until done is called. */
 struct cluster_marker {
-    void (*done)(struct cluster_marker *marker); /* once, never inside the call */
+    void (*done)(struct cluster_marker *marker); /* called once, never synchronously */
     struct slice topic;
     int32_t partition;
     int64_t producer_id;
@@ -16,14 +16,15 @@ struct cluster_marker {
     bool commit;
     int32_t coordinator_epoch;
     int8_t transaction_version;
-    enum err err; /* out: FENCED, COORDINATOR_FENCED, NOT_FOUND (the topic is deleted); else it can
-                     be tried again */
+    /* Result. All errors except FENCED, COORDINATOR_FENCED and NOT_FOUND (the topic was deleted)
+     * are retriable. */
+    enum err err;
     /* private */
     struct cluster *cluster;
     struct core_message message;
     struct list node;
 };
-/* On core 0. */
+/* Core 0 only. */
 void cluster_markers_write(struct cluster *cluster, struct cluster_marker *marker);
 
 extern const struct cluster_mail_ops cluster_markers_ops;

@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Key: "replica/marks/", topic id (16 bytes), partition u32. Value, big-endian:
-//    0 version u8 = 1     6 high i64
+//    0 version u8 = 1     6 high watermark i64
 //    1 is_cut u8         14 damage first i64
 //    2 epoch i32         22 damage next i64
-// epoch is the leader epoch of the record below high. The log may be truncated and written again
-// before the fact is replaced; the mark is therefore trusted only within that epoch.
+// epoch is the leader epoch of the record below the high watermark. The log may be truncated and
+// rewritten before the entry is replaced; the mark is therefore trusted only within that epoch.
 #include "cluster/marks.h"
 
 #include "cluster/replicas.h"
@@ -52,7 +52,7 @@ void cluster_marks_forget(struct cluster_replica *replica)
     fact_put(replica, SLICE_NULL, NULL, NULL);
 }
 
-/* Facts become durable in order, so the completion of the last one covers all of them. */
+/* Catalogue writes become durable in order, so the completion of the last one covers all. */
 void cluster_marks_flush(struct cluster_marks *marks, store_done_fn done, void *arg)
 {
     struct cluster_replica *last = NULL;
@@ -165,7 +165,7 @@ static void damage_found(void *arg, struct store_log_key key, int64_t first, int
     damaged_add(marks, replica);
 }
 
-/* --- the start and the end -------------------------------------------------------------------- */
+/* --- opening and closing ---------------------------------------------------------------------- */
 
 static void fact_found(void *arg, struct slice key, struct slice value)
 {

@@ -39,7 +39,7 @@ struct cluster_marks {
 
 struct cluster_marks *cluster_replicas_marks(struct cluster_replicas *replicas);
 
-/* Call after the replicas of earlier runs have their logs, and before any fact is stored. */
+/* Call after the replicas of earlier runs have their logs, and before any catalogue write. */
 void cluster_marks_open(struct cluster_marks *marks, struct core *core, struct store *store,
                         struct cluster_replicas *replicas);
 void cluster_marks_close(struct cluster_marks *marks);
@@ -54,7 +54,7 @@ void cluster_marks_forget(struct cluster_replica *replica);
 void cluster_marks_high_raise(struct cluster_replica *replica, int64_t high);
 /* The log was truncated: marks beyond its end no longer apply. */
 void cluster_marks_truncated(struct cluster_replica *replica);
-/* The part of the known damage that lies inside the log. */
+/* Returns the part of the known damage that is within the log. */
 struct cluster_span cluster_marks_damage(const struct cluster_replica *replica);
 void cluster_marks_damage_clear(struct cluster_replica *replica);
 /* Stores the marks now. done may be NULL. */

@@ -1,13 +1,12 @@
-// BrokerRegistration and BrokerHeartbeat, one request at a time.
+// Sends BrokerRegistration and BrokerHeartbeat, one request at a time.
 // SPDX-License-Identifier: Apache-2.0
 //
-// This node coordinates no groups and no transactions yet, whose topics the controllers would place
-// here as any other. So it cordons its folder in every heartbeat: the controller then places no
-// replica on it by itself, fenced or not.
+// With is_cordoned, every heartbeat cordons this node's log directory. The controller then places
+// no replica here automatically, whether or not the node is fenced.
 //
-// A broker that was killed loses its place among the replicas that may lead, unless it names its
-// epoch at its return (KIP-966). This node does: what it told others to have is on its disk. The
-// epoch is on the disk before the broker lives under it.
+// After an unclean shutdown a broker is removed from the eligible leader replicas, unless it
+// registers with its previous broker epoch (KIP-966). This node always does, because every record
+// that it has acknowledged is on its disk. Each epoch is stored before the broker unfences with it.
 #include "cluster/membership.h"
 
 #include <stdlib.h>
@@ -17,10 +16,10 @@
 
 #define NS_PER_MS        UINT64_C(1000000)
 #define ASK_TIMEOUT_MS   4500 /* half a session */
-#define RETRY_MS         100  /* until the active controller is known */
+#define RETRY_MS         100  /* retry interval until the active controller is known */
 #define RETRY_REFUSED_MS 2000
-#define HEARTBEAT_MS     2000 /* as broker.heartbeat.interval.ms */
-#define START_MS         50   /* between heartbeats until the metadata is complete */
+#define HEARTBEAT_MS     2000 /* default of broker.heartbeat.interval.ms */
+#define START_MS         50   /* heartbeat interval until the metadata is complete */
 #define LEAVE_MS         5000
 #define CORDON_SINCE     2 /* version of BrokerHeartbeat; Kafka 4.3 */
 #define REGISTRATION_MIN 3
@@ -29,11 +28,11 @@ struct cluster_membership {
     struct cluster_membership_options options;
     struct slice cluster_id;
     struct cluster_channel *channel;
-    struct uuid incarnation; /* of this process */
+    struct uuid incarnation; /* identifies this process */
     enum cluster_state state;
-    int64_t epoch;    /* -1: not registered */
-    int16_t refusal;  /* the last one told in the log */
-    uint64_t sent_ns; /* of the last heartbeat */
+    int64_t epoch;    /* broker epoch; -1 if not registered */
+    int16_t refusal;  /* the last registration error that was logged */
+    uint64_t sent_ns; /* send time of the last heartbeat */
     struct cluster_lease lease;
     bool is_caught_up;
     bool must_fence;
@@ -41,7 +40,7 @@ struct cluster_membership {
     struct core_timer leave_timer;
     void (*left)(void *arg);
     void *left_arg;
-    struct arena arena; /* of the request under way */
+    struct arena arena; /* for the request in flight */
     union {
         struct kafka_broker_registration_request registration;
         struct kafka_broker_heartbeat_request heartbeat;
@@ -63,12 +62,12 @@ static void ask_in(struct cluster_membership *membership, unsigned wait_ms)
 static void state_set(struct cluster_membership *membership, enum cluster_state state)
 {
     static const char *const words[] = {
-        [CLUSTER_STATE_SEEKING] = "looks for the active controller",
-        [CLUSTER_STATE_REFUSED] = "is refused",
-        [CLUSTER_STATE_STARTING] = "is registered and reads the metadata",
+        [CLUSTER_STATE_SEEKING] = "is looking for the active controller",
+        [CLUSTER_STATE_REFUSED] = "was rejected",
+        [CLUSTER_STATE_STARTING] = "is registered and loading the metadata",
         [CLUSTER_STATE_FENCED] = "is registered, fenced",
         [CLUSTER_STATE_RUNNING] = "is registered, live",
-        [CLUSTER_STATE_LEAVING] = "leaves",
+        [CLUSTER_STATE_LEAVING] = "is leaving",
         [CLUSTER_STATE_LEFT] = "has left",
     };
     if (membership->state == state)
@@ -91,7 +90,8 @@ static void left(struct cluster_membership *membership)
 
 /* --- registration ----------------------------------------------------------------------------- */
 
-/* The feature whose level in force this node lacks; NULL: none, or the metadata is not known. */
+/* Returns a feature whose finalized level this node does not support. Returns NULL if there is none
+ * or the metadata is not loaded. */
 static const char *feature_missing(const struct cluster_membership *membership)
 {
     static const struct {
@@ -119,27 +119,29 @@ static void refusal_explain(struct cluster_membership *membership, int16_t code)
     case CLUSTER_CODE_DUPLICATE_REGISTRATION:
         diag_set(
             why,
-            "another process is registered as broker %d. The session of one that "
-            "has ended lasts for broker.session.timeout.ms; if it runs, choose another node.id",
+            "another process is registered as broker %d. If it has exited, its session expires "
+            "after broker.session.timeout.ms; if it is running, choose another node.id",
             membership->options.node_id);
         break;
     case CLUSTER_CODE_UNSUPPORTED_VERSION:
-        diag_set(why, "the cluster uses a level of %s that this node does not know",
+        diag_set(why, "the cluster uses a level of %s that this node does not support",
                  feature ? feature : "a feature");
         break;
     case CLUSTER_CODE_INCONSISTENT_CLUSTER_ID:
-        diag_set(why, "the controllers belong to another cluster than %.*s",
+        diag_set(why, "the controllers belong to a cluster other than %.*s",
                  (int)membership->cluster_id.size, (const char *)membership->cluster_id.data);
         break;
     case CLUSTER_CODE_AUTHORIZATION_FAILED:
         diag_set(why, "this node needs ClusterAction on the cluster");
         break;
     case CLUSTER_CODE_INVALID_REGISTRATION:
-        diag_set(why, "the controller calls the registration invalid; its log says why. A copied "
-                      "data folder has the id of its original: remove cluster.properties there");
+        diag_set(
+            why,
+            "the controller rejected the registration as invalid; see its log. If the data "
+            "directory is a copy, it has the id of the original: remove its cluster.properties");
         break;
     default:
-        diag_set(why, "the controller answers with error %d", code);
+        diag_set(why, "the controller returned error %d", code);
     }
 }
 
@@ -163,7 +165,7 @@ static void registered(void *arg, const void *message, const char *why)
     struct cluster_membership *membership = arg;
     const struct kafka_broker_registration_response *response = message;
     if (!response) {
-        diag_set(&membership->why, "the controller does not answer: %s", why);
+        diag_set(&membership->why, "the controller does not respond: %s", why);
         ask_in(membership, RETRY_MS);
     } else if (response->error_code != CLUSTER_CODE_NONE) {
         refused(membership, response->error_code);
@@ -242,7 +244,7 @@ static void registration_send(struct cluster_membership *membership)
 
 /* --- heartbeats ------------------------------------------------------------------------------- */
 
-/* The controller does not know this epoch: the registration is gone, or another process has it. */
+/* Handles a stale broker epoch: the registration was removed, or another process replaced it. */
 static void epoch_lost(struct cluster_membership *membership)
 {
     const struct cluster_image *image = cluster_observer_image(membership->options.observer);
@@ -253,14 +255,14 @@ static void epoch_lost(struct cluster_membership *membership)
         !uuid_equal(&broker.incarnation_id, &membership->incarnation);
     log_warn(logger_of(membership), "cluster", "broker %d %s: registering again",
              membership->options.node_id,
-             is_taken ? "was registered by another process" : "is not registered any more");
+             is_taken ? "was registered by another process" : "is no longer registered");
     membership->epoch = -1;
     membership->is_caught_up = false;
     state_set(membership, CLUSTER_STATE_SEEKING);
     ask_in(membership, is_taken ? RETRY_REFUSED_MS : RETRY_MS);
 }
 
-/* The epoch is on its way to the disk. */
+/* Whether the current broker epoch is not yet durable. */
 static bool is_forgetful(const struct cluster_membership *membership)
 {
     const struct cluster_replicas *replicas = membership->options.replicas;
@@ -301,7 +303,7 @@ static void heartbeat_done(void *arg, const void *message, const char *why)
     struct cluster_membership *membership = arg;
     const struct kafka_broker_heartbeat_response *response = message;
     if (!response) {
-        log_debug(logger_of(membership), "cluster", "heartbeat without answer: %s", why);
+        log_debug(logger_of(membership), "cluster", "no response to a heartbeat: %s", why);
         ask_in(membership, RETRY_MS);
     } else if (response->error_code == CLUSTER_CODE_NONE) {
         heartbeat_take(membership, response);
@@ -311,7 +313,7 @@ static void heartbeat_done(void *arg, const void *message, const char *why)
         else
             epoch_lost(membership);
     } else {
-        ask_in(membership, RETRY_MS); /* all fields beside an error code have no meaning */
+        ask_in(membership, RETRY_MS); /* with an error, the other fields are meaningless */
     }
 }
 
@@ -339,7 +341,7 @@ static void heartbeat_send(struct cluster_membership *membership)
     ask(membership, heartbeat_ask, request);
 }
 
-/* --- the membership --------------------------------------------------------------------------- */
+/* --- the lifecycle ---------------------------------------------------------------------------- */
 
 static void timer_run(struct core *core, struct core_timer *timer)
 {
@@ -361,7 +363,8 @@ static void leave_timer_run(struct core *core, struct core_timer *timer)
         CONTAINER_OF(timer, struct cluster_membership, leave_timer);
     if (membership->epoch >= 0)
         log_warn(logger_of(membership), "cluster",
-                 "no controller lets broker %d go: it leaves without", membership->options.node_id);
+                 "no controller approved the shutdown of broker %d: stopping anyway",
+                 membership->options.node_id);
     left(membership);
 }
 

@@ -1,4 +1,4 @@
-// A broker's registration with the active controller, its heartbeats, and its orderly leave.
+// The broker lifecycle: registration with the controller, heartbeats and controlled shutdown.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,18 +9,18 @@
 struct cluster_membership; /* belongs to one core */
 
 enum cluster_state {
-    CLUSTER_STATE_SEEKING,  /* no registration yet */
-    CLUSTER_STATE_REFUSED,  /* the controller refuses it; `why` says the reason */
+    CLUSTER_STATE_SEEKING,  /* not registered yet */
+    CLUSTER_STATE_REFUSED,  /* registration was rejected; see cluster_membership_why() */
     CLUSTER_STATE_STARTING, /* registered; the metadata is not complete yet */
-    CLUSTER_STATE_FENCED,   /* registered: clients are not sent here, it leads nothing */
-    CLUSTER_STATE_RUNNING,  /* counts as a live broker */
+    CLUSTER_STATE_FENCED,   /* registered, but gets no clients and leads nothing */
+    CLUSTER_STATE_RUNNING,  /* registered and unfenced */
     CLUSTER_STATE_LEAVING,
     CLUSTER_STATE_LEFT,
 };
 
 /* An address at which clients or other brokers reach this node. */
 struct cluster_endpoint {
-    const char *name; /* of the listener */
+    const char *name; /* listener name */
     const char *host;
     uint16_t port;
     int16_t protocol; /* 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL */
@@ -33,32 +33,32 @@ struct cluster_membership_options {
     const char *client_id;
     int32_t node_id;
     struct uuid folder_id;
-    const char *rack; /* NULL: none */
+    const char *rack; /* may be NULL */
     const struct cluster_endpoint *endpoints;
     size_t endpoint_count;
     uint64_t session_ms;               /* broker.session.timeout.ms of the controllers */
-    unsigned heartbeat_ms;             /* broker.heartbeat.interval.ms; 0: Kafka's default */
-    struct cluster_replicas *replicas; /* that others count on; NULL: nobody does */
+    unsigned heartbeat_ms;             /* broker.heartbeat.interval.ms; 0 for Kafka's default */
+    struct cluster_replicas *replicas; /* NULL if no other broker relies on these replicas */
     bool stays_fenced;
-    bool is_cordoned; /* the controllers place no replica here by themselves */
+    bool is_cordoned; /* the controllers place no replicas here automatically */
 };
 
-/* Options' texts and arrays live as long as the membership. NULL: out of memory. */
+/* The strings and arrays in options must outlive the lifecycle. Returns NULL if out of memory. */
 struct cluster_membership *cluster_membership_new(const struct cluster_membership_options *options);
-void cluster_membership_free(struct cluster_membership *membership); /* NULL is allowed */
+void cluster_membership_free(struct cluster_membership *membership); /* accepts NULL */
 /* Registers, as soon as the active controller is known, and stays registered. */
 void cluster_membership_start(struct cluster_membership *membership, struct slice cluster_id);
-/* Whether the node fences itself, whatever the options say. */
+/* Sets whether the node must fence itself, regardless of the options. */
 void cluster_membership_fence(struct cluster_membership *membership, bool must_fence);
-/* Asks the controller to let it go; done is called once, later, also when no controller answers in
- * time. */
+/* Requests a controlled shutdown. done is called once, never synchronously, even if no controller
+ * responds in time. */
 void cluster_membership_leave(struct cluster_membership *membership, void (*done)(void *arg),
                               void *arg);
 
-/* Whether the image has the registration of this process, and so is newer than its start. */
+/* Whether the image contains this process's registration, and is therefore newer than its start. */
 bool cluster_membership_is_in(const struct cluster_membership *membership,
                               const struct cluster_image *image);
 enum cluster_state cluster_membership_state(const struct cluster_membership *membership);
 const struct cluster_lease *cluster_membership_lease(const struct cluster_membership *membership);
-int64_t cluster_membership_epoch(const struct cluster_membership *membership);   /* -1: none */
-const char *cluster_membership_why(const struct cluster_membership *membership); /* or "" */
+int64_t cluster_membership_epoch(const struct cluster_membership *membership);   /* -1 if unset */
+const char *cluster_membership_why(const struct cluster_membership *membership); /* may be "" */

@@ -1,10 +1,9 @@
-// Reads the metadata log by Fetch, as a Kafka broker does, and its snapshots by FetchSnapshot.
+// Reads the metadata log with Fetch, as a Kafka broker does, and its snapshots with FetchSnapshot.
 // SPDX-License-Identifier: Apache-2.0
 //
-// An observer acknowledges nothing, so the log is not kept on disk: each start reads a snapshot and
-// what follows. Controllers also send records that are not committed yet: those wait in `held`
-// until the high watermark has passed them, and go when another controller has other ones
-// (KIP-595).
+// An observer acknowledges nothing, so the log is not stored on disk: each start reads a snapshot
+// and the log after it. Controllers also send uncommitted records. These wait in `held` until the
+// high watermark passes them, and are dropped if a new controller's log diverges (KIP-595).
 #include "cluster/observer.h"
 
 #include <stdlib.h>
@@ -16,12 +15,12 @@
 #define NS_PER_MS        UINT64_C(1000000)
 #define FETCH_SIZE_MAX   (1 << 20)
 #define FETCH_WAIT_MS    500
-#define ASK_TIMEOUT_MS   2000 /* as controller.quorum.fetch.timeout.ms */
+#define ASK_TIMEOUT_MS   2000 /* default of controller.quorum.fetch.timeout.ms */
 #define RETRY_MS_MIN     20
 #define RETRY_MS_MAX     1000
 #define RETRY_DOUBLE_MAX 6
-#define FAILURES_TOLD    8                   /* in a row; an election takes fewer */
-#define PART_SIZE_MAX    ((size_t)256 << 20) /* of a snapshot: bytes that are no whole batch yet */
+#define FAILURES_TOLD    8 /* consecutive failures before a warning; an election causes fewer */
+#define PART_SIZE_MAX    ((size_t)256 << 20) /* limit on a partial snapshot batch */
 #define TOPIC_NAME       "__cluster_metadata"
 
 static const struct uuid topic_id = {{[15] = 1}};
@@ -36,11 +35,11 @@ struct held {
 
 struct snapshot {
     bool is_wanted;
-    int64_t offset; /* it holds the log below */
+    int64_t offset; /* the snapshot covers the log below this offset */
     int32_t epoch;
     int64_t position;
     struct cluster_feed feed;
-    struct codec_output part; /* bytes that are no whole batch yet */
+    struct codec_output part; /* bytes of an incomplete batch */
 };
 
 struct cluster_observer {
@@ -50,19 +49,19 @@ struct cluster_observer {
     struct slice cluster_id;
     struct cluster_feed feed;
     bool has_image;
-    uint32_t image_count; /* that were begun */
+    uint32_t image_count; /* images created so far */
     bool is_stopped;
     struct list held;
-    int64_t high_watermark; /* -1: unknown */
-    uint64_t asked_ns;      /* the Fetch under way */
-    uint64_t fresh_ns;      /* of cluster_observer_fresh_ns() */
+    int64_t high_watermark; /* -1 if unknown */
+    uint64_t asked_ns;      /* send time of the current Fetch */
+    uint64_t fresh_ns;      /* see cluster_observer_fresh_ns() */
     struct snapshot snapshot;
-    struct arena arena; /* of the request under way */
+    struct arena arena; /* for the request in flight */
     union {
         struct kafka_fetch_request fetch;
         struct kafka_fetch_snapshot_request fetch_snapshot;
     } request;
-    unsigned failures; /* in a row */
+    unsigned failures; /* consecutive failures */
     struct core_timer timer;
     struct diag why;
 };
@@ -84,7 +83,7 @@ static void ask_later(struct cluster_observer *observer)
     uint64_t wait_ms = MIN((uint64_t)RETRY_MS_MIN << doubled, RETRY_MS_MAX);
     if (observer->failures++ == FAILURES_TOLD)
         log_warn(core_logger(observer->options.core), "cluster",
-                 "no active controller answers: the cluster's metadata gets old");
+                 "no active controller responds: the cluster's metadata is becoming stale");
     core_timer_set(observer->options.core, &observer->timer,
                    core_now_ns(observer->options.core) + wait_ms * NS_PER_MS);
 }
@@ -96,7 +95,7 @@ static void stop(struct cluster_observer *observer)
     observer->options.on_stop(observer->options.arg, why.text);
 }
 
-/* --- records that are not committed yet ------------------------------------------------------- */
+/* --- uncommitted records ---------------------------------------------------------------------- */
 
 static void held_free(struct cluster_observer *observer, struct list *node)
 {
@@ -136,7 +135,7 @@ static enum err held_add(struct cluster_observer *observer, const struct batch_h
     return ERR_OK;
 }
 
-/* The controller's log has another history behind that offset of that epoch. */
+/* Drops held batches after the point where the controller's log diverges. */
 static enum err held_truncate(struct cluster_observer *observer, int32_t epoch, int64_t offset)
 {
     const struct held *last;
@@ -160,7 +159,7 @@ static enum err batches_take(struct cluster_observer *observer, struct slice byt
     while (!err && bytes.size >= BATCH_HEADER_SIZE) {
         err = batch_header_read(bytes, &header);
         if (err || header.size > bytes.size)
-            break; /* the rest of a batch comes with the next Fetch */
+            break; /* the next Fetch returns this partial batch again */
         if (list_empty(&observer->held) && batch_last_offset(&header) < observer->high_watermark)
             err = cluster_feed_batch(&observer->feed, bytes, &observer->why);
         else
@@ -184,7 +183,7 @@ static enum err committed_apply(struct cluster_observer *observer)
     return err;
 }
 
-/* Without memory the image begins anew, a little later; anything else ends the reading. */
+/* If memory ran out, rebuilds the image after a delay. Any other error stops the observer. */
 static void read_failed(struct cluster_observer *observer, enum err err)
 {
     if (err != ERR_NO_MEMORY) {
@@ -192,7 +191,7 @@ static void read_failed(struct cluster_observer *observer, enum err err)
         return;
     }
     log_warn(core_logger(observer->options.core), "cluster",
-             "no memory for the cluster's metadata: reading it again");
+             "out of memory for the cluster's metadata: reading it again");
     held_drop(observer);
     cluster_feed_deinit(&observer->feed);
     if (feed_init(observer, &observer->feed, false) != ERR_OK) {
@@ -243,7 +242,7 @@ static void partition_take(struct cluster_observer *observer,
     ask_next(observer);
 }
 
-/* --- where the leader is ---------------------------------------------------------------------- */
+/* --- finding the active controller ------------------------------------------------------------ */
 
 struct told {
     int16_t error_code;
@@ -253,7 +252,8 @@ struct told {
     uint16_t port;
 };
 
-/* True: the answer is the active controller's. Else the next question goes elsewhere, or waits. */
+/* Returns true if the response came from the active controller. Otherwise it schedules a retry,
+ * possibly with another controller. */
 static bool leader_answers(struct cluster_observer *observer, const struct told *told)
 {
     struct cluster_quorum *quorum = observer->options.quorum;
@@ -264,7 +264,7 @@ static bool leader_answers(struct cluster_observer *observer, const struct told 
                                  told->port);
         if (observer->failures > FAILURES_TOLD)
             log_info(core_logger(observer->options.core), "cluster",
-                     "follows the metadata of controller %d", quorum->leader_id);
+                     "reading the metadata from controller %d", quorum->leader_id);
         observer->failures = 0;
         return true;
     case CLUSTER_CODE_NOT_LEADER:
@@ -293,7 +293,8 @@ static void fetched(void *arg, const void *message, const char *why)
     struct cluster_observer *observer = arg;
     const struct kafka_fetch_response *response = message;
     if (!response) {
-        log_debug(core_logger(observer->options.core), "cluster", "no metadata: %s", why);
+        log_debug(core_logger(observer->options.core), "cluster", "cannot fetch the metadata: %s",
+                  why);
         cluster_quorum_lose(observer->options.quorum);
         ask_later(observer);
         return;
@@ -373,7 +374,7 @@ static void snapshot_drop(struct cluster_observer *observer)
     *snapshot = (struct snapshot){0};
 }
 
-/* Takes the whole batches off the beginning of what has come. */
+/* Adds the bytes to the buffer and loads all complete batches from it. */
 static enum err snapshot_take(struct cluster_observer *observer, struct slice bytes)
 {
     struct snapshot *snapshot = &observer->snapshot;
@@ -422,9 +423,10 @@ static void snapshot_fetched(void *arg, const void *message, const char *why)
             : NULL;
     if (!partition || partition->error_code != CLUSTER_CODE_NONE ||
         partition->position != snapshot->position) {
-        /* Another leader, or the snapshot is gone: Fetch says how it goes on. */
-        log_debug(core_logger(observer->options.core), "cluster", "snapshot given up: %s error=%d",
-                  response ? "refused" : why, partition ? partition->error_code : 0);
+        /* The leader has changed or the snapshot is gone; the next Fetch shows how to continue. */
+        log_debug(core_logger(observer->options.core), "cluster",
+                  "abandoned a snapshot download: %s error=%d", response ? "refused" : why,
+                  partition ? partition->error_code : 0);
         if (!response)
             cluster_quorum_lose(observer->options.quorum);
         snapshot_drop(observer);

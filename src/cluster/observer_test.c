@@ -1,4 +1,4 @@
-// Tests the observer against a controller that answers as the test says, on the recorded log.
+// Tests the observer against a scripted controller that serves the recorded log.
 // SPDX-License-Identifier: Apache-2.0
 #include <netinet/in.h>
 #include <setjmp.h>
@@ -18,7 +18,7 @@
 #include <cmocka.h>
 
 #define SAMPLE_SIZE_MAX 65536
-#define SAMPLE_END      1624 /* of the snapshot */
+#define SAMPLE_END      1624 /* end offset of the snapshot */
 #define LEADER          100
 #define EPOCH           1
 
@@ -29,19 +29,19 @@ struct world {
     struct cluster_address address;
     struct cluster_quorum quorum;
     struct cluster_observer *observer;
-    char why[512]; /* the observer stopped */
+    char why[512]; /* why the observer stopped */
     /* the controller */
     uint8_t log[SAMPLE_SIZE_MAX];
     size_t log_size;
     uint8_t snapshot[SAMPLE_SIZE_MAX];
     size_t snapshot_size;
-    size_t snapshot_part;   /* bytes an answer */
-    int64_t log_start;      /* what lies below is in the snapshot only */
-    int64_t high_watermark; /* of the next answers */
-    int64_t diverging;      /* the next Fetch is told so; -1: no */
+    size_t snapshot_part;   /* bytes per response */
+    int64_t log_start;      /* lower offsets are only in the snapshot */
+    int64_t high_watermark; /* reported in the next responses */
+    int64_t diverging;      /* divergence offset for the next Fetch, or -1 */
     int64_t fetched;        /* the offset of the last Fetch */
     int32_t fetched_epoch;
-    int refusals; /* as many answers say that the epoch is old */
+    int refusals; /* number of responses that report a stale epoch */
     int fetches;
     int snapshot_fetches;
 };
@@ -289,7 +289,7 @@ static void run_until(struct world *world, const int *count, int wanted)
         core_run_once(world->core, 50000000);
 }
 
-/* As many Fetches later what came before them is in the image. */
+/* Runs more Fetch rounds, so that the earlier responses are applied to the image. */
 static void run_fetches(struct world *world, int more)
 {
     run_until(world, &world->fetches, world->fetches + more);
@@ -326,7 +326,7 @@ static void test_only_what_is_committed_shows(void **state)
     assert_true(end > 1000);
     assert_int_equal(topic_count(world), 0);
     assert_int_equal(cluster_observer_offset(world->observer), 3);
-    world->diverging = 60; /* another controller has other records from there on */
+    world->diverging = 60; /* a new controller's log diverges here */
     run_fetches(world, 2);
     assert_in_range(world->fetched, 1, 60);
     run_fetches(world, 1);

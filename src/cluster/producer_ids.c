@@ -1,4 +1,4 @@
-// Gives out the ids of a block, and asks for the next one when it is used up.
+// Hands out the ids of a block, and requests the next block when it is exhausted.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/producer_ids.h"
 

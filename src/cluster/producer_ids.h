@@ -1,4 +1,4 @@
-// Producer ids, which the controllers give out in blocks: no two brokers have the same.
+// Producer ids, which the controllers allocate in blocks so that they are unique in the cluster.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,21 +7,21 @@
 
 struct cluster_producer_ids {
     int64_t next;
-    int64_t end;         /* of the block; what is left of it when the server stops is never used */
-    struct list waiting; /* calls */
-    struct list own;     /* of cluster_producer_id.node */
+    int64_t end;         /* end of the block; ids left at shutdown are never used */
+    struct list waiting; /* pending InitProducerId calls */
+    struct list own;     /* pending local requests, by cluster_producer_id.node */
     bool is_asking;
     struct cluster_errand errand;
     struct kafka_allocate_producer_ids_request request;
 };
 
 void cluster_producer_ids_init(struct cluster_producer_ids *ids);
-/* For this node's own coordinator of transactions. */
+/* A request from this node's own transaction coordinator. */
 struct cluster_producer_id {
-    void (*done)(struct cluster_producer_id *asked); /* once, perhaps inside the call */
-    int64_t id;                                      /* out; -1: no controller has answered */
+    void (*done)(struct cluster_producer_id *asked); /* called once, possibly synchronously */
+    int64_t id;                                      /* out; -1 if no controller responded */
     struct list node;
 };
 void cluster_producer_ids_ask(struct cluster *cluster, struct cluster_producer_id *asked);
-/* Finishes the call, an InitProducerId without a transactional id, now or later. */
+/* Serves an InitProducerId call without a transactional id, immediately or later. */
 void cluster_producer_ids_get(struct cluster_call *call);

@@ -1,4 +1,4 @@
-// Follows the controllers' elections from what their answers say.
+// Tracks the active controller from the leader information in responses.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/quorum.h"
 

@@ -1,4 +1,4 @@
-// Where the controllers are, and which of them is the active one.
+// The controller quorum: the controllers' addresses and which one is active.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,31 +9,31 @@
 struct cluster_address {
     char host[NAMES_HOST_SIZE_MAX + 1];
     uint16_t port;
-    int64_t epoch; /* of a broker: another one each time it starts; of others 0 */
+    int64_t epoch; /* broker epoch, new with each restart; 0 for controllers */
 };
 
-/* What others ask of a connection. */
+/* The security settings for connections to other nodes. */
 struct cluster_secure {
-    struct security_tls *tls;          /* NULL: bytes are plain */
-    const struct cluster_login *login; /* NULL: none */
+    struct security_tls *tls;          /* NULL for plaintext */
+    const struct cluster_login *login; /* NULL for no SASL */
 };
 
 struct cluster_quorum {
-    const struct cluster_address *bootstrap; /* of the configuration; lives as long as this */
+    const struct cluster_address *bootstrap; /* from the configuration; outlives the quorum */
     size_t bootstrap_count;                  /* at least 1 */
     size_t bootstrap_next;
-    struct cluster_secure secure; /* for all of them */
+    struct cluster_secure secure; /* applies to all controllers */
     struct cluster_address leader;
-    int32_t leader_id; /* -1: unknown */
+    int32_t leader_id; /* -1 if unknown */
     int32_t epoch;     /* the highest one seen */
 };
 
 void cluster_quorum_init(struct cluster_quorum *quorum, const struct cluster_address *bootstrap,
                          size_t bootstrap_count);
-/* The active controller, or, while it is unknown, one that may know it. */
+/* Returns the active controller or, while it is unknown, a bootstrap address. */
 const struct cluster_address *cluster_quorum_target(const struct cluster_quorum *quorum);
-/* What a controller says: leader -1: there is none. An epoch below the highest one is ignored. */
+/* Records the leader that a controller reported, or -1 for none. Stale epochs are ignored. */
 void cluster_quorum_learn(struct cluster_quorum *quorum, int32_t epoch, int32_t leader_id,
                           struct slice host, uint16_t port);
-/* The target does not answer, or is not the active controller: another one is next. */
+/* Moves to the next bootstrap address, after the target failed or proved not to be active. */
 void cluster_quorum_lose(struct cluster_quorum *quorum);

@@ -1,4 +1,4 @@
-// Fetch and ListOffsets to the leaders of partitions, in the words of a consumer.
+// Sends Fetch and ListOffsets to partition leaders, as a consumer would.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/reads.h"
 
@@ -8,10 +8,10 @@
 #include "wire/kafka_fetch.h"
 #include "wire/kafka_list_offsets.h"
 
-#define WAIT_MS        500 /* at the leader, for the first record */
+#define WAIT_MS        500 /* how long the leader waits for the first record */
 #define SIZE_MAX_FETCH (10 << 20)
-#define FETCH_MIN      13 /* topics by their ids */
-#define OFFSETS_MIN    7  /* with the newest record */
+#define FETCH_MIN      13 /* the first version with topic ids */
+#define OFFSETS_MIN    7  /* the first version with the max timestamp lookup */
 #define ASK_MS         10000
 #define PROMPT_MS      5000
 #define GATHER_MS      1
@@ -59,7 +59,7 @@ static enum err err_of(int16_t code)
     }
 }
 
-/* Answers come in about the order of the questions: the first ones are looked at first. */
+/* Responses are roughly in request order, so a search from the front is short. */
 static struct cluster_read *read_find(struct list *under_way, const struct uuid *topic,
                                       int32_t partition)
 {
@@ -79,8 +79,8 @@ static int compare_aborted(const void *a, const void *b)
     return left->first_offset < right->first_offset ? -1 : left->first_offset > right->first_offset;
 }
 
-/* The answer says where an aborted transaction begins. It ends with the next marker of its
- * producer, or behind these records. */
+/* The response gives only the first offset of an aborted transaction. It ends at its producer's
+ * next marker, or beyond these records. */
 static int64_t aborted_end(struct slice records, const struct store_aborted *aborted)
 {
     struct batch_header header;
@@ -112,7 +112,7 @@ static enum err aborted_take(struct cluster_read *read,
     return ERR_OK;
 }
 
-/* Whole batches; what is cut off at the end comes again. */
+/* Copies the complete batches; a partial batch at the end is fetched again. */
 static enum err batches_take(struct cluster_read *read, struct slice records)
 {
     struct core *core = read->cluster->core;
@@ -138,7 +138,7 @@ static enum err batches_take(struct cluster_read *read, struct slice records)
         return ERR_NO_MEMORY;
     memcpy(buf->data, records.data, size);
     read->records = (struct buf_range){buf, 0, size};
-    return ERR_OK; /* damage behind them is found with the next read */
+    return ERR_OK; /* the next read reports any damage after these batches */
 }
 
 static enum err partition_take(struct cluster_read *read,
@@ -159,7 +159,8 @@ static enum err partition_take(struct cluster_read *read,
     return err;
 }
 
-/* Those that got nothing ask first again: an answer has room for one large batch at its start. */
+/* Reads without records complete first, so they lead the next request: only the first partition of
+ * a response may have an oversized batch. */
 static void fetch_take(const void *message, struct list *under_way)
 {
     const struct kafka_fetch_response *response = message;
@@ -228,7 +229,8 @@ static void fetch_fill(void *message, struct arena *arena, struct list *waiting,
     }
 }
 
-/* One read a request: it has all the room, and others may want the same partition. */
+/* Sends one read per request: it gets the whole size limit, and others may want the same
+ * partition. */
 static void prompt_fill(void *message, struct arena *arena, struct list *waiting,
                         struct list *under_way)
 {
@@ -264,7 +266,7 @@ const struct cluster_mail_ops cluster_reads_prompt_ops = {
     .fail = read_fail,
 };
 
-/* --- places ----------------------------------------------------------------------------------- */
+/* --- offset lookups --------------------------------------------------------------------------- */
 
 static void end_take(const void *message, struct list *under_way)
 {
@@ -304,7 +306,8 @@ static int64_t timestamp_of(const struct cluster_read *read)
                                                 : MAX(read->time_ms, (int64_t)0);
 }
 
-/* A request has one level of isolation, and a partition once; the others are the next request. */
+/* A request has one isolation level and lists each partition once; other lookups wait for the
+ * next. */
 static void end_fill(void *message, struct arena *arena, struct list *waiting,
                      struct list *under_way)
 {
@@ -348,9 +351,9 @@ const struct cluster_mail_ops cluster_reads_end_ops = {
     .fail = read_fail,
 };
 
-/* --- who asks --------------------------------------------------------------------------------- */
+/* --- entry point ------------------------------------------------------------------------------ */
 
-/* The name outlives the topic: it is the question's. */
+/* Copies the topic's name, since the topic may be deleted while the request is pending. */
 static bool name_take(struct cluster_read *read, const struct cluster_image *image)
 {
     if (!cluster_image_topic_name(image, &read->topic, &read->name) ||
@@ -373,7 +376,7 @@ void cluster_reads_ask(struct cluster *cluster, struct cluster_read *read)
     read->aborted_count = 0;
     list_init(&read->node);
     int32_t leader = cluster_brokers_leader(cluster, &read->topic, read->partition);
-    bool is_here = leader == cluster->options.node_id; /* it is about to begin */
+    bool is_here = leader == cluster->options.node_id; /* about to take over as leader */
     if (!cluster->reads || !image || is_here || !name_take(read, image)) {
         read_finish(read, ERR_MOVED);
         return;

@@ -1,4 +1,4 @@
-// Records of partitions that other brokers lead, fetched from them as consumers do.
+// Reads partitions that other brokers lead, using a consumer's requests.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,34 +7,35 @@
 
 struct cluster;
 
-/* What a read with offset -1 asks for. */
+/* The offset that a read with offset -1 looks up. */
 enum cluster_read_place {
-    CLUSTER_READ_END, /* where the next record will be */
+    CLUSTER_READ_END, /* the offset of the next record */
     CLUSTER_READ_START,
-    CLUSTER_READ_TIME,   /* the first record that is not older than time_ms */
-    CLUSTER_READ_NEWEST, /* the first record with the greatest time */
+    CLUSTER_READ_TIME,   /* the first record with a timestamp of at least time_ms */
+    CLUSTER_READ_NEWEST, /* the first record with the greatest timestamp */
 };
 
-/* Reads what is committed from offset on, or, with offset -1, asks for a place. Waits at the leader
- * for a moment when there is nothing. Its memory is the caller's until done. */
+/* Reads committed records from offset on or, with offset -1, looks up an offset. The leader waits
+ * briefly if it has no records. The caller owns the memory until done. */
 struct cluster_read {
-    void (*done)(struct cluster_read *read); /* once, never inside the call */
+    void (*done)(struct cluster_read *read); /* called once, never synchronously */
     struct uuid topic;
     int32_t partition;
     int64_t offset;
-    uint32_t size_max; /* at least one batch comes, whatever its size */
-    bool is_prompt;    /* waits neither for records nor behind those who do */
+    uint32_t size_max; /* at least one batch is returned, whatever its size */
+    bool is_prompt;    /* neither waits for records nor queues after reads that do */
     enum cluster_read_place place;
     int64_t time_ms;
-    bool is_committed; /* of places: open transactions are beyond the end */
-    enum err err;      /* out: OUT_OF_RANGE, ACCESS (this node may not read the topic), CORRUPT,
-                          NO_MEMORY; MOVED: nobody is known to lead, or it does not answer: again */
-    int64_t high_watermark;        /* out; with offset -1 the place, -1: no such record */
+    bool is_committed; /* for offset lookups: use read_committed */
+    /* Result: OUT_OF_RANGE, ACCESS (this node may not read the topic), CORRUPT, NO_MEMORY, or the
+     * retriable MOVED (the leader is unknown or does not respond). */
+    enum err err;
+    int64_t high_watermark;        /* out; with offset -1, the offset found, or -1 if none */
     int64_t last_stable;           /* out */
     int64_t log_start;             /* out */
-    int64_t offset_next;           /* out: behind the last batch */
-    struct buf_range records;      /* out: whole batches; a reference, or buf NULL: none */
-    struct store_aborted *aborted; /* out: by first offset; the caller frees them */
+    int64_t offset_next;           /* out: the offset after the last batch */
+    struct buf_range records;      /* out: a reference to whole batches; buf is NULL if none */
+    struct store_aborted *aborted; /* out: sorted by first offset; the caller frees them */
     uint32_t aborted_count;
     /* private */
     struct cluster *cluster;
@@ -43,9 +44,9 @@ struct cluster_read {
     struct slice name;
     uint8_t name_bytes[249];
 };
-/* On core 0. */
+/* Core 0 only. */
 void cluster_reads_ask(struct cluster *cluster, struct cluster_read *read);
 
 extern const struct cluster_mail_ops cluster_reads_fetch_ops;
 extern const struct cluster_mail_ops cluster_reads_prompt_ops;
-extern const struct cluster_mail_ops cluster_reads_end_ops; /* for those with offset -1 */
+extern const struct cluster_mail_ops cluster_reads_end_ops; /* for reads with offset -1 */

@@ -3,7 +3,7 @@
 #include "cluster/record.h"
 
 #define FRAME_VERSION 1
-#define TYPE_COUNT    29 /* types are below */
+#define TYPE_COUNT    29 /* one more than the highest type */
 
 struct kind {
     const struct kafka_codec *codec;
@@ -48,7 +48,7 @@ enum err cluster_record_decode(struct slice value, struct arena *arena, struct c
         return r.error;
     if (r.error != ERR_OK || wire_reader_left(&r) > 0) {
         diag_set(diag, "a metadata record of type %u, version %u, cannot be read: %s", type,
-                 version, r.error ? err_text(r.error) : "bytes behind its end");
+                 version, r.error ? err_text(r.error) : "trailing bytes");
         return ERR_CORRUPT;
     }
     return ERR_OK;

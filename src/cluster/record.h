@@ -1,4 +1,4 @@
-// One record of the metadata log: from its bytes to a struct, and back.
+// Encodes and decodes one record of the metadata log.
 // SPDX-License-Identifier: Apache-2.0
 //
 // A record's value is a frame version (1), the record's type and its version, as unsigned varints,
@@ -22,12 +22,12 @@ struct cluster_record {
     };
 };
 
-/* Slices point into value, arrays are in the arena. ERR_UNSUPPORTED: a type or version that Kafka
- * 4.3 does not write; ERR_CORRUPT: cut short, malformed, or bytes behind its end; both with words.
- * ERR_NO_MEMORY. */
+/* Slices point into value; arrays are allocated in the arena. Errors: ERR_UNSUPPORTED (a type or
+ * version that Kafka 4.3 does not write) and ERR_CORRUPT (truncated, malformed or with trailing
+ * bytes), both with a message; ERR_NO_MEMORY. */
 NODISCARD enum err cluster_record_decode(struct slice value, struct arena *arena,
                                          struct cluster_record *out, struct diag *diag);
 /* Writes the record in the newest version of its type. */
 void cluster_record_encode(const struct cluster_record *record, struct wire_writer *w);
-/* "Partition"; NULL: unknown. */
+/* Returns the type's name, such as "PARTITION", or NULL if it is unknown. */
 const char *cluster_record_name(uint32_t type);

@@ -86,7 +86,7 @@ static size_t bytes_of(const char *hex, uint8_t *out)
     return size;
 }
 
-/* All but old versions are written again as they were. */
+/* Records re-encode to the same bytes, except for old versions. */
 static void test_records_of_a_real_controller(void **state)
 {
     for (size_t i = 0; i < COUNT_OF(samples); i++) {

@@ -1,4 +1,4 @@
-// DeleteTopics to the active controller, in the name of who asks.
+// Sends DeleteTopics to the active controller on behalf of the requesting user.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/remove.h"
 
@@ -7,13 +7,13 @@
 #include "cluster/state.h"
 #include "wire/kafka_delete_topics.h"
 
-#define VERSION   6 /* topics by their ids */
+#define VERSION   6 /* the first version with topic ids */
 #define REMOVE_MS 30000
 
 struct removing {
     struct cluster_removal *removal;
     struct cluster_errand errand;
-    struct cluster_call call; /* who asks; only for the envelope */
+    struct cluster_call call; /* the requester; used only for the envelope */
     struct kafka_envelope_request envelope;
     struct arena arena;
 };
@@ -54,13 +54,13 @@ static void removed(struct cluster_errand *errand, const void *message, const ch
         removing_end(removing, ERR_TIMEOUT, slice_text(why));
     else if (!response || response->responses_count != 1)
         removing_end(removing, ERR_INVALID,
-                     SLICE_LITERAL("the controller's answer cannot be read"));
+                     SLICE_LITERAL("cannot decode the controller's response"));
     else
         removing_end(removing, err_of(response->responses[0].error_code),
                      response->responses[0].error_message);
 }
 
-/* False: no memory. */
+/* Returns false if out of memory. */
 static bool envelope_fill(struct removing *removing)
 {
     const struct cluster_removal *removal = removing->removal;

@@ -1,20 +1,20 @@
-// Topics of the cluster that somebody at this node deletes, by the active controller.
+// Deletes a cluster topic through the active controller, on behalf of a local client.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "cluster/call.h"
 
-/* Its memory is the caller's until done, as what its slices name. */
+/* The struct and the data its slices point to must stay valid until done. */
 struct cluster_removal {
-    void (*done)(struct cluster_removal *removal); /* once, perhaps inside the call */
-    struct slice user;                             /* who deletes it */
+    void (*done)(struct cluster_removal *removal); /* called once, possibly synchronously */
+    struct slice user;                             /* the requesting user */
     struct slice address;                          /* 16 bytes */
     struct uuid topic;
-    /* out. NOT_FOUND; ACCESS; UNSUPPORTED: the cluster deletes no topics; INVALID: words say more;
-     * TIMEOUT: no controller has answered, and it may be deleted. */
+    /* Result: NOT_FOUND, ACCESS, UNSUPPORTED (topic deletion is disabled), INVALID (see the error
+     * message), or TIMEOUT (no controller responded; the topic may have been deleted). */
     enum err err;
-    struct slice words; /* valid during done */
+    struct slice words; /* the error message; valid during done */
 };
 
-/* On core 0. */
+/* Core 0 only. */
 void cluster_remove(struct cluster *cluster, struct cluster_removal *removal);

@@ -5,9 +5,9 @@
 // removes good records too, so it has three conditions:
 //   - Enough other replicas are in sync: two, or all if there are fewer.
 //   - A probe has read everything from the damage to the high watermark from the leader.
-//   - The replica is not in sync and cannot be elected. Its folder is reported as lost (KIP-858),
-//     and stays so, across restarts too, until the replica has caught up.
-// A leader reports its folder as lost first, which makes the controllers elect another replica.
+//   - The replica is not in sync and cannot be elected. Its log directory is reported as LOST
+//     (KIP-858), even across restarts, until the replica has caught up.
+// A leader first reports its directory as LOST, which makes the controllers elect another replica.
 #include "cluster/repairs.h"
 
 #include <stdlib.h>
@@ -35,13 +35,13 @@ struct standing {
     struct slice topic;
     int32_t leader;
     int32_t leader_epoch;
-    size_t others; /* in sync and able to lead */
+    size_t others; /* other replicas that are in sync and able to lead */
     bool has_spare;
     bool is_leader;
     bool is_in_sync;
-    bool is_eligible; /* KIP-966 */
+    bool is_eligible; /* an eligible leader replica (KIP-966) */
     bool is_lost;
-    bool can_be_lost; /* the controllers know the folders of replicas */
+    bool can_be_lost; /* the metadata has log directory assignments */
 };
 
 static uint64_t now_ns(const struct cluster_replica *replica)
@@ -186,7 +186,7 @@ static void cut_begin(struct cluster_repairs *repairs, struct cluster_replica *r
                       const struct standing *standing)
 {
     log_warn(core_logger(repairs->options.core), "cluster",
-             "the damaged replica of %.*s-%u is truncated to offset %lld and copied again from "
+             "truncating the damaged replica of %.*s-%u to offset %lld and fetching it again from "
              "broker %d",
              (int)standing->topic.size, (const char *)standing->topic.data, replica->key.partition,
              (long long)replica->repair.from, standing->leader);

@@ -20,15 +20,15 @@ enum cluster_repair_step {
 /* The repair of one replica. */
 struct cluster_repair {
     enum cluster_repair_step step;
-    int32_t leader_epoch; /* of the probe */
-    int64_t from;         /* where the probe began */
+    int32_t leader_epoch; /* leader epoch when the probe began */
+    int64_t from;         /* offset at which the probe began */
     int64_t offset;       /* the offset that the probe has reached */
-    uint64_t deadline_ns; /* for the controllers to take the replica out of the in-sync replicas */
+    uint64_t deadline_ns; /* deadline for the replica's removal from the ISR */
     uint64_t rest_ns;     /* no attempt begins before this time */
-    unsigned failures;    /* probes in a row that the leader could not serve */
+    unsigned failures;    /* consecutive probes that the leader could not serve */
     bool is_needed;       /* this node leads, and a reader waits for the damaged records */
-    bool is_out;       /* the replica must not be elected: folders.c reports its folder as lost */
-    bool is_returning; /* folders.c has asked to undo that */
+    bool is_out; /* The replica must not be elected: folders.c reports its directory as LOST. */
+    bool is_returning; /* folders.c has requested to undo that */
 };
 
 struct cluster_repairs_options {
@@ -40,11 +40,11 @@ struct cluster_repairs_options {
     bool may_lead; /* this node has a cluster_folders */
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct cluster_repairs *cluster_repairs_new(const struct cluster_repairs_options *options);
-void cluster_repairs_free(struct cluster_repairs *repairs); /* NULL is allowed */
+void cluster_repairs_free(struct cluster_repairs *repairs); /* accepts NULL */
 
-/* Processes the leader's answer to a probe. Returns false if the records are damaged. */
+/* Processes the leader's response to a probe. Returns false if the records are damaged. */
 bool cluster_repairs_probed(struct cluster_replica *replica, struct slice records, int64_t high);
 /* Ends a probe without a repair. is_damaged: the leader cannot read the records either. */
 void cluster_repairs_give_up(struct cluster_replica *replica, bool is_damaged);

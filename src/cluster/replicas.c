@@ -1,9 +1,9 @@
-// Makes the logs of this node's copies, remembers them in the catalogue, deletes what has moved.
+// Creates this node's replica logs, records them in the catalogue, and removes unassigned ones.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A copy is a fact of the catalogue: key "replica/", topic id (16 bytes), partition u32; value: a
-// version byte, 1. The fact is durable before the log is made, and goes after it: a start claims
-// every log. "replica/epoch": i64, the broker epoch of cluster_replicas_epoch().
+// Each replica has a catalogue entry: key "replica/", topic id (16 bytes), partition u32; value: a
+// version byte, 1. The entry is durable before the log is created and is removed after the log, so
+// startup claims every log. "replica/epoch" holds the i64 that cluster_replicas_epoch() returns.
 #include "cluster/replicas.h"
 
 #include <stdlib.h>
@@ -25,9 +25,9 @@ struct cluster_replicas {
     struct map map;
     void (*on_change)(void *arg);
     void *arg;
-    struct core_task task;      /* reports a change, outside the call that makes it */
+    struct core_task task;      /* reports a change outside the call that caused it */
     struct core_timer timer;    /* reports it after a delay */
-    int64_t epoch;              /* of cluster_replicas_epoch() */
+    int64_t epoch;              /* the stored broker epoch */
     int64_t epoch_next;         /* the epoch that is being stored */
     unsigned epoch_puts;        /* the number of epoch writes in progress */
     struct cluster_dirty dirty; /* replicas that have changed since the last update */
@@ -36,7 +36,7 @@ struct cluster_replicas {
     struct cluster_marks marks;
     cluster_log_config_fn log_config;
     void *log_config_arg;
-    enum err err; /* while it opens */
+    enum err err; /* first error while opening */
 };
 
 /* Until the metadata has given the topic's settings, nothing is deleted or compacted. */
@@ -167,7 +167,7 @@ static void epoch_kept(void *arg, enum err err)
         replicas->epoch = replicas->epoch_next;
     if (err)
         log_warn(core_logger(replicas->core), "cluster",
-                 "the broker epoch is not kept, and this node stays fenced: %s", err_text(err));
+                 "cannot store the broker epoch, so this node stays fenced: %s", err_text(err));
 }
 
 bool cluster_replicas_epoch_keep(struct cluster_replicas *replicas, int64_t epoch)
@@ -188,7 +188,7 @@ bool cluster_replicas_lack_space(const struct cluster_replicas *replicas)
     return store_lacks_space(replicas->store);
 }
 
-/* --- the end of a copy ------------------------------------------------------------------------ */
+/* --- removing a replica ----------------------------------------------------------------------- */
 
 static void fact_gone(void *arg, enum err err)
 {
@@ -203,8 +203,8 @@ static void log_gone(void *arg, enum err err)
     fact_put(arg, SLICE_NULL, fact_gone);
 }
 
-/* Before the store forgets that their logs were deleted: a later start would take them
- * for copies. */
+/* Removes the entries of deleted logs. This must happen before the store drops its record of the
+ * deletions, or a later start would load them as replicas. */
 static void left_over_forget(struct cluster_replicas *replicas)
 {
     struct cluster_replica *replica;
@@ -228,12 +228,13 @@ void cluster_replicas_rest(struct cluster_replica *replica)
         return;
     char id[UUID_TEXT_SIZE + 1];
     uuid_to_text(&replica->key.topic, id);
-    log_info(core_logger(replica->set->core), "cluster",
-             "the replica of partition %u of the topic with id %s %s", replica->key.partition, id,
-             replica->is_deleted
-                 ? "is deleted with its topic"
-                 : "is not assigned to this node: its files move to the folder " STORE_STRAY_FOLDER
-                   " for up to 24 hours");
+    log_info(
+        core_logger(replica->set->core), "cluster",
+        "the replica of partition %u of the topic with id %s %s", replica->key.partition, id,
+        replica->is_deleted
+            ? "is deleted with its topic"
+            : "is not assigned to this node: its files move to the directory " STORE_STRAY_FOLDER
+              " for up to 24 hours");
     replica->log = NULL;
     if (replica->is_deleted)
         store_log_delete(log, log_gone, replica);
@@ -265,7 +266,7 @@ void cluster_replicas_return(struct cluster_replica *replica)
     cluster_replicas_rest(replica);
 }
 
-/* --- its beginning ---------------------------------------------------------------------------- */
+/* --- creating a replica ----------------------------------------------------------------------- */
 
 static void coming_gone(void *arg, enum err err)
 {
@@ -278,12 +279,13 @@ static void fact_kept(void *arg, enum err err)
     if (!err && !replica->coming)
         err = log_open(replica, &replica->coming);
     if (err) {
-        log_warn(core_logger(replicas->core), "cluster", "no log for a copy: %s", err_text(err));
+        log_warn(core_logger(replicas->core), "cluster", "cannot create the log of a replica: %s",
+                 err_text(err));
         if (replica->coming)
             store_log_delete(replica->coming, coming_gone, NULL);
         cluster_dirty_add(&replicas->dirty, &replica->key);
         replica_free(replica);
-        return; /* the next change of the metadata tries again */
+        return; /* the next metadata change retries */
     }
     replica->log = replica->coming;
     replica->coming = NULL;
@@ -309,7 +311,7 @@ static void log_begun(void *arg, enum err err)
     replica_free(replica);
 }
 
-/* This node may have had the partition before, and its journal may know of that copy. */
+/* This node may have had a replica of the partition before, with records still in the journal. */
 static void replica_begin(struct cluster_replica *replica, int32_t partition_epoch)
 {
     if (partition_epoch <= 0)
@@ -352,10 +354,10 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
         }
         replica->is_assigned = replica->was_assigned = true;
         replica_begin(replica, partition->partition_epoch);
-        return; /* the rest comes when its log is there */
+        return; /* the rest is applied once the log exists */
     }
     if (replica->must_go)
-        return; /* it begins anew when it has gone */
+        return; /* it is recreated after its removal */
     replica->is_assigned = replica->was_assigned = true;
     if (replica->leader_epoch != partition->leader_epoch || replica->leader != partition->leader) {
         replica->retry_ns = 0;
@@ -405,7 +407,7 @@ struct cluster_marks *cluster_replicas_marks(struct cluster_replicas *replicas)
     return &replicas->marks;
 }
 
-/* --- the set ---------------------------------------------------------------------------------- */
+/* --- the set of replicas ---------------------------------------------------------------------- */
 
 struct cluster_replica *cluster_replicas_next(const struct cluster_replicas *replicas,
                                               size_t *position)

@@ -1,4 +1,4 @@
-// The copies of the cluster's partitions that this node keeps: their logs, and who leads them.
+// This node's replicas of cluster partitions: their logs and their leaders.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -17,78 +17,79 @@ struct cluster_leads;
 struct cluster_replica {
     struct cluster_replicas *set;
     struct store_log_key key;
-    uint8_t bytes[20];        /* the key's, for the map */
-    struct store_log *log;    /* NULL: the catalogue does not have the replica yet */
-    struct store_log *coming; /* that log, until then */
-    bool is_left_over;        /* the log was deleted, and the catalogue has the replica still */
-    int32_t leader;           /* -1: none */
+    uint8_t bytes[20];        /* the encoded key, for the map */
+    struct store_log *log;    /* NULL until the replica is in the catalogue */
+    struct store_log *coming; /* holds the log until then */
+    bool is_left_over;        /* the log was deleted, but its catalogue entry remains */
+    int32_t leader;           /* -1 if there is none */
     int32_t leader_epoch;
-    bool is_assigned;  /* the metadata names this node; false before it is known */
-    bool was_assigned; /* at some time since the start */
+    bool is_assigned;  /* the metadata assigns it here; false until that is loaded */
+    bool was_assigned; /* assigned at some time since startup */
     bool must_go;
     bool is_deleted; /* with must_go: its topic was deleted; otherwise the replica is a stray */
-    struct store_log_config config; /* of the log while this node does not lead it */
+    struct store_log_config config; /* log settings while this node is a follower */
     struct cluster_mark mark;
     struct cluster_repair repair;
     /* cluster/followers.c */
-    unsigned under_way;            /* appends and cuts */
-    struct cluster_follower *turn; /* that waits for them; NULL: none */
-    int32_t ahead_epoch;           /* of a leader that has more which all in sync have; -1: none */
-    bool is_out_of_range;          /* the leader's log begins elsewhere */
-    int16_t refusal;               /* Kafka's error code in the leader's last answer */
-    uint64_t retry_ns;             /* nothing is asked before */
-    unsigned refusals;             /* of the leader, one after another */
-    int64_t leader_end;            /* the leader's reported high watermark; -1: none yet */
-    uint64_t whole_ns;             /* when nothing that the leader had was missing; 0: never yet */
-    enum err err;                  /* of the last try */
+    unsigned under_way;            /* pending appends and truncations */
+    struct cluster_follower *turn; /* the fetcher that waits for them, or NULL */
+    int32_t ahead_epoch;           /* leader epoch in which it may fetch ahead, or -1 */
+    bool is_out_of_range;          /* the fetch offset is outside the leader's log */
+    int16_t refusal;               /* Kafka error code in the leader's last response */
+    uint64_t retry_ns;             /* no Fetch is sent before this time */
+    unsigned refusals;             /* consecutive errors from the leader */
+    int64_t leader_end;            /* the leader's reported high watermark; -1 if unknown */
+    uint64_t whole_ns;             /* when the replica was last caught up; 0 if never */
+    enum err err;                  /* result of the last attempt */
     /* cluster/leads.c */
-    struct cluster_lead *lead; /* NULL: this node does not lead it, and has its log back */
+    struct cluster_lead *lead; /* NULL if not the leader and the log has been returned */
     struct cluster_leads *leads;
-    void *holder;    /* who serves it; NULL: nobody, or not any more */
-    bool is_asked;   /* the controller is asked to change who is in sync */
-    bool is_awaited; /* it is to be led when nothing is under way */
+    void *holder;    /* the object that serves the partition, or NULL */
+    bool is_asked;   /* included in the current AlterPartition request */
+    bool is_awaited; /* leadership starts when pending I/O completes */
 };
 
-/* After store_open() and before store_logs_claimed(): copies of earlier runs are there. */
+/* Loads the replicas of earlier runs. Call after store_open() and before store_logs_claimed(). */
 NODISCARD enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
                                          struct cluster_replicas **out);
-/* After the store was drained, or the reactor never ran. NULL is allowed. */
+/* Call after the store has drained, or if the reactor never ran. Accepts NULL. */
 void cluster_replicas_close(struct cluster_replicas *replicas);
-/* Called when a copy can be followed or has gone; NULL: nobody follows any more. */
+/* Sets the callback for when a replica becomes ready or is removed. NULL unsets it. */
 void cluster_replicas_watch(struct cluster_replicas *replicas, void (*on_change)(void *arg),
                             void *arg);
-/* Gives the source of the topics' settings, as cluster_options.log_config; before any update. */
+/* Sets the source of topic settings (cluster_options.log_config). Call before any update. */
 typedef bool (*cluster_log_config_fn)(void *arg, const struct cluster_image *image,
                                       struct slice topic, struct store_log_config *out);
 void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
                                 void *arg);
-/* Creates and removes replicas to match the image, which is complete. may_end: it is known to be
- * newer than any image of an earlier run; otherwise replicas that it omits are kept. dirty: the
- * partitions whose metadata has changed; the call adds those whose replicas have changed. */
+/* Creates and removes replicas to match the image, which must be complete. Replicas that the image
+ * omits are removed only with may_end, which means that it is newer than any image of an earlier
+ * run. dirty holds the partitions whose metadata has changed; the call adds the partitions whose
+ * replicas have changed. */
 void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
                              bool may_end, struct cluster_dirty *dirty);
-/* The epoch under which all that this node told others to have is on its disk; -1: none. */
+/* Returns the stored broker epoch, under which all acknowledged records are on disk, or -1. */
 int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas);
-/* cluster_replicas_epoch() is this one as soon as a start would know it, too; to be called until it
- * is. False: the call before has failed, or this is the first. */
+/* Stores a broker epoch; call it until cluster_replicas_epoch() returns that epoch. Returns true if
+ * the write is already pending, false if this call started it (first attempt or retry). */
 bool cluster_replicas_epoch_keep(struct cluster_replicas *replicas, int64_t epoch);
-/* The disk refuses records. */
+/* Whether the disk is too full to accept records. */
 bool cluster_replicas_lack_space(const struct cluster_replicas *replicas);
-/* NULL: there is none. */
+/* Returns NULL if there is no such replica. */
 struct cluster_replica *cluster_replicas_find(const struct cluster_replicas *replicas,
                                               const struct store_log_key *key);
-/* Start with 0. NULL: no more. */
+/* Iterates over all replicas. Start with *position 0; returns NULL at the end. */
 struct cluster_replica *cluster_replicas_next(const struct cluster_replicas *replicas,
                                               size_t *position);
-/* The same for the replicas of a set. */
+/* Like cluster_replicas_next(), for the replicas in a dirty set. */
 struct cluster_replica *cluster_replicas_next_of(const struct cluster_replicas *replicas,
                                                  const struct cluster_dirty *dirty,
                                                  size_t *position);
-/* Nothing of the replica is under way any more: it goes if it must. */
+/* Call when I/O on the replica completes. Once it is idle, a deferred removal or takeover runs. */
 void cluster_replicas_rest(struct cluster_replica *replica);
-/* on_change is called again, soon, and the update after it looks at all replicas. */
+/* Schedules another on_change call soon; the following update processes all replicas. */
 void cluster_replicas_again(struct cluster_replicas *replicas);
-/* Who served the partition that this node led does not touch its log any more. */
+/* Returns the log of a partition that this node has led; the caller must not use it afterwards. */
 void cluster_replicas_return(struct cluster_replica *replica);
-/* The same when the reactor has stopped. */
+/* Like cluster_replicas_return(), after the reactor has stopped. */
 void cluster_replicas_drop(struct cluster_replica *replica);

@@ -1,4 +1,4 @@
-// The state of the membership and the cluster's metadata as JSON.
+// Reports this node's lifecycle state and the cluster's metadata as JSON.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/state.h"
 #include "cluster/stop.h"
@@ -75,7 +75,7 @@ static void add_config(const struct cluster_record *record, struct text *out)
     text_add_text(out, "}"); /* values may be secret */
 }
 
-/* Of a partition that this node leads: how far the others are. */
+/* Adds the follower positions of a partition that this node leads. */
 static void add_followers(const struct cluster_lead *lead, struct text *out)
 {
     text_add_format(out, ",\"high\":%lld,\"followers\":[", (long long)lead->high);
@@ -96,7 +96,7 @@ static void add_trouble(const struct cluster_replica *replica, struct text *out)
                         (long long)damage.next - 1);
 }
 
-/* What this node has on disk of the cluster's partitions. */
+/* Adds this node's replicas. */
 static void add_copies(const struct cluster_replicas *replicas, struct text *out)
 {
     const struct cluster_replica *replica;

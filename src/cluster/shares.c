@@ -1,4 +1,4 @@
-// Initialize-, Read-, Write-, DeleteShareGroupState and ReadShareGroupStateSummary to coordinators.
+// Sends the five share group state requests (initialize, read, write, delete, read summary).
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/shares.h"
 
@@ -147,14 +147,14 @@ static enum err err_of(int16_t code)
     case CLUSTER_CODE_AUTHORIZATION_FAILED:
         return ERR_ACCESS;
     default:
-        return ERR_AGAIN; /* it may not know the topic yet */
+        return ERR_AGAIN; /* the coordinator may not know the topic yet */
     }
 }
 
-/* --- both, in the same words for all APIs ----------------------------------------------------- */
+/* --- fill and take, generated for each API ---------------------------------------------------- */
 
-/* A request is about one group: the others wait for the next. What a share's done begins anew
- * waits, too. */
+/* A request covers one group; other groups wait for the next request, as do operations that a done
+ * callback submits. */
 #define SHARES(verb, api)                                                                          \
     static void verb##_fill(void *message, struct arena *arena, struct list *waiting,              \
                             struct list *under_way)                                                \
@@ -198,7 +198,7 @@ static enum err err_of(int16_t code)
         arena_deinit(&arena);                                                                      \
     }
 
-/* The first that asked for it, taken out. NULL: nobody did. */
+/* Unlinks and returns the first operation for the partition, or NULL if there is none. */
 static struct cluster_share *answer_find(struct list *under_way, const struct uuid *topic_id,
                                          int32_t partition)
 {
@@ -232,7 +232,7 @@ const struct cluster_mail_ops cluster_shares_ops[CLUSTER_SHARE_VERBS] = {
     [CLUSTER_SHARE_SUMMARY] = OPS(summary, read_share_group_state_summary),
 };
 
-/* --- whom to ask ------------------------------------------------------------------------------ */
+/* --- finding the coordinator ------------------------------------------------------------------ */
 
 struct slice cluster_shares_key(struct slice group_id, const struct uuid *topic_id,
                                 int32_t partition, struct arena *arena)
@@ -249,7 +249,7 @@ struct slice cluster_shares_key(struct slice group_id, const struct uuid *topic_
     return slice_make(key, group_id.size + (size_t)size);
 }
 
-/* -1: nobody is known. */
+/* Returns -1 if no remote coordinator is known. */
 static int32_t coordinator_of(struct cluster *cluster, const struct cluster_image *image,
                               const struct cluster_share *share, struct arena *arena)
 {

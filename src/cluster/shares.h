@@ -1,4 +1,4 @@
-// Questions to the coordinators of the state of share groups, which are other brokers (KIP-932).
+// Requests to share coordinators on other brokers, which store share group state (KIP-932).
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -17,7 +17,7 @@ enum cluster_share_verb {
     CLUSTER_SHARE_VERBS
 };
 
-/* Offsets first to last with one state; numbers as in Kafka's records. */
+/* Offsets first to last with the same delivery state, numbered as in Kafka's records. */
 struct cluster_share_run {
     int64_t first;
     int64_t last;
@@ -27,32 +27,32 @@ struct cluster_share_run {
 
 /* The state of one partition for one share group. Slices stay valid until done. */
 struct cluster_share {
-    /* Once, on core 0, never inside the call. */
+    /* Called once on core 0, never synchronously. */
     void (*done)(struct cluster_share *share);
     enum cluster_share_verb verb;
     struct slice group_id;
     struct uuid topic_id;
     int32_t partition;
-    int32_t leader_epoch; /* READ, WRITE, SUMMARY; out: SUMMARY */
-    /* INITIALIZE, WRITE; out: READ, SUMMARY */
+    int32_t leader_epoch; /* in: READ, WRITE, SUMMARY; out: SUMMARY */
+    /* in: INITIALIZE, WRITE; out: READ, SUMMARY */
     int32_t state_epoch;
-    int64_t start; /* -1: none */
-    int32_t over;  /* offsets from start on that are over; -1: not known */
-    /* WRITE; out: READ, valid during done */
+    int64_t start; /* start offset; -1 if unset */
+    int32_t over;  /* completed deliveries from start on; -1 if unknown */
+    /* in: WRITE; out: READ, valid during done */
     const struct cluster_share_run *runs;
     size_t run_count;
-    /* out: AGAIN (the coordinator is another one, is not ready, or nobody answers), FENCED (by a
-     * newer leader), EPOCH_FENCED (by a newer state), INVALID (the state was never begun) */
+    /* Result: AGAIN (the coordinator has moved, is not ready or does not respond), FENCED (by a
+     * newer leader epoch), EPOCH_FENCED (by a newer state epoch), INVALID (never initialized). */
     enum err err;
     /* private */
     struct cluster *cluster;
     struct core_message message;
     struct list node;
 };
-/* On core 0. */
+/* Core 0 only. */
 void cluster_shares_ask(struct cluster *cluster, struct cluster_share *share);
 
-/* The name by which a state finds its partition of __share_group_state: "group:topic id:partition".
- * SLICE_NULL: no memory. */
+/* Returns the key that selects the partition of __share_group_state: "group:topic id:partition".
+ * Returns SLICE_NULL if out of memory. */
 struct slice cluster_shares_key(struct slice group_id, const struct uuid *topic_id,
                                 int32_t partition, struct arena *arena);

@@ -1,4 +1,4 @@
-// DescribeLogDirs to the leaders of partitions.
+// Sends DescribeLogDirs to partition leaders.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/sizes.h"
 
@@ -33,7 +33,7 @@ static void size_fail(struct list *node)
     size_finish(size_of(node), -1);
 }
 
-/* Questions about one topic follow each other: they are one topic of the request. */
+/* Consecutive lookups for the same topic share one topic entry in the request. */
 static void sizes_fill(void *message, struct arena *arena, struct list *waiting,
                        struct list *under_way)
 {
@@ -73,7 +73,7 @@ static void partition_take(struct list *under_way, struct slice topic,
     }
 }
 
-/* A broker that moves a partition between its disks has it twice: the one that is whole counts. */
+/* A partition that is moving between a broker's disks is listed twice; skip the future replica. */
 static void sizes_take(const void *message, struct list *under_way)
 {
     const struct kafka_describe_log_dirs_response *response = message;

@@ -1,4 +1,4 @@
-// How large partitions are that other brokers lead.
+// Looks up the sizes of partitions that other brokers lead.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,12 +6,12 @@
 
 struct cluster;
 
-/* Its memory is the caller's until done. */
+/* The caller owns the memory until done. */
 struct cluster_size {
-    void (*done)(struct cluster_size *size); /* once, never inside the call */
+    void (*done)(struct cluster_size *size); /* called once, never synchronously */
     struct uuid topic;
     int32_t partition;
-    int64_t size_bytes; /* out; -1: not known, since its leader does not say */
+    int64_t size_bytes; /* out; -1 if the leader did not report it */
     /* private */
     struct cluster *cluster;
     struct core_message message;
@@ -19,7 +19,7 @@ struct cluster_size {
     struct slice name;
     uint8_t name_bytes[249];
 };
-/* On core 0. Questions to one broker go in one request. */
+/* Core 0 only. Lookups for the same broker share one request. */
 void cluster_sizes_ask(struct cluster *cluster, struct cluster_size *size);
 
 extern const struct cluster_mail_ops cluster_sizes_ops;

@@ -1,4 +1,4 @@
-// What the files of the room's face share.
+// The state of struct cluster; private to this room.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -28,48 +28,48 @@ struct cluster {
     struct core *core;
     struct cluster_identity identity;
     struct cluster_quorum quorum;
-    struct cluster_observer *observer; /* these five: NULL after a leave */
+    struct cluster_observer *observer; /* every component is NULL after leaving */
     struct cluster_membership *membership;
     struct cluster_errands *errands;
-    struct cluster_channel *channel; /* to learn the cluster's id; NULL: it is known */
+    struct cluster_channel *channel; /* for discovering the cluster id; then NULL */
     struct cluster_followers *followers;
     struct cluster_repairs *repairs;
     struct cluster_strays *strays;
-    struct cluster_leads *leads;                       /* NULL: this node does not lead */
-    struct cluster_folders *folders;                   /* likewise */
-    struct cluster_mails *coordinators;                /* cluster/coordinators.c; likewise */
-    struct cluster_mails *markers;                     /* cluster/markers.c; likewise */
-    struct cluster_mails *shares[CLUSTER_SHARE_VERBS]; /* cluster/shares.c; likewise */
-    struct cluster_mails *appends;                     /* cluster/appends.c; likewise */
-    struct cluster_mails *reads;                       /* cluster/reads.c; likewise */
-    struct cluster_mails *prompt_reads;                /* the same */
-    struct cluster_mails *read_ends;                   /* the same */
-    struct cluster_mails *sizes;                       /* cluster/sizes.c; likewise */
-    struct cluster_inquiries *inquiries;               /* likewise */
+    struct cluster_leads *leads; /* NULL if this node cannot lead, like the following */
+    struct cluster_folders *folders;
+    struct cluster_mails *coordinators;                /* cluster/coordinators.c */
+    struct cluster_mails *markers;                     /* cluster/markers.c */
+    struct cluster_mails *shares[CLUSTER_SHARE_VERBS]; /* cluster/shares.c */
+    struct cluster_mails *appends;                     /* cluster/appends.c */
+    struct cluster_mails *reads;                       /* cluster/reads.c */
+    struct cluster_mails *prompt_reads;                /* cluster/reads.c */
+    struct cluster_mails *read_ends;                   /* cluster/reads.c */
+    struct cluster_mails *sizes;                       /* cluster/sizes.c */
+    struct cluster_inquiries *inquiries;
     uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */
-    uint64_t topic_changes; /* likewise */
+    uint64_t topic_changes; /* cluster_image_topic_changes() at that update */
     const struct cluster_image *image_adopted; /* the image whose ACLs are applied */
-    uint64_t acl_changes;                      /* likewise */
+    uint64_t acl_changes;                      /* ACL change count of that image */
     uint64_t quota_changes;    /* cluster_image_quota_changes() of the applied quotas */
     struct list creations;     /* cluster/create.c: topic creations in progress */
-    struct diag creation_told; /* why the last one failed; empty: it did not */
+    struct diag creation_told; /* error of the last creation; empty on success */
     struct cluster_producer_ids producer_ids;
     struct kafka_describe_cluster_request request;
-    struct core_task task; /* begins */
+    struct core_task task; /* starts the cluster */
     struct core_timer timer;
-    struct writing *writing; /* the identity goes to the disk; NULL: not now */
+    struct writing *writing; /* the pending write of the identity, or NULL */
     struct core_task leaving;
     void (*done)(void *arg);
     void *done_arg;
     struct diag why;
-    unsigned refusals_told; /* enum refusal, or'ed */
+    unsigned refusals_told; /* bit set of the errors already logged */
     bool is_observing;
-    bool is_unconfirmed; /* no controller has accepted the cluster's id of the options yet */
+    bool is_unconfirmed; /* no controller has accepted the configured cluster id yet */
     bool is_cordon_told; /* the warning that the controllers ignore the cordon was logged */
     bool is_leaving;
-    bool has_stopped; /* the metadata cannot be followed any more */
+    bool has_stopped; /* the observer has stopped reading the metadata */
     bool lacks_acls;  /* the cluster's newest ACLs have not been applied */
-    bool has_failed;  /* a log that this node led */
+    bool has_failed;  /* a log that this node led has failed */
     bool is_assigned; /* replicas are assigned to this node */
     char name[16];
     char observer_name[32];

@@ -1,4 +1,4 @@
-// Counts, for each partition, who else is in sync.
+// Counts the other in-sync replicas of each partition.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/stop.h"
 
@@ -14,7 +14,7 @@ static void partition_judge(const struct cluster_image *image, int32_t node_id, 
         others -= partition->isr[i] == node_id;
     if (!cluster_image_topic_name(image, &partition->topic_id, &name) ||
         (others == partition->isr_count && partition->leader != node_id))
-        return; /* it goes on without this node already */
+        return; /* the partition does not depend on this node */
     int32_t in_sync_min = cluster_leads_in_sync_min(image, name, of_file);
     size_t wanted = MIN((size_t)in_sync_min, partition->replicas_count);
     if (others > 0 && others >= wanted)
@@ -22,9 +22,9 @@ static void partition_judge(const struct cluster_image *image, int32_t node_id, 
     out->unread += others == 0;
     out->unwritten += others > 0;
     if (out->why.text[0] && (others > 0 || out->unread > 1))
-        return; /* the first of the worse kind is named */
+        return; /* report the first partition of the more severe kind */
     if (others == 0)
-        diag_set(&out->why, "no other broker has all of %.*s-%d%s", (int)name.size,
+        diag_set(&out->why, "no other broker has all records of %.*s-%d%s", (int)name.size,
                  (const char *)name.data, partition->partition_id,
                  partition->replicas_count > 1 ? " yet" : ": its only replica is here");
     else
@@ -40,7 +40,7 @@ void cluster_stop_judge(const struct cluster_image *image, int32_t node_id, int3
     const struct kafka_partition_record *partition;
     *out = (struct cluster_stop){0};
     if (!image) {
-        diag_set(&out->why, "the cluster's metadata is not known yet");
+        diag_set(&out->why, "the cluster's metadata is not loaded yet");
         return;
     }
     cluster_image_walk_begin(image, &walk);

@@ -1,4 +1,4 @@
-// What a stop of this node would mean for the partitions that have a replica here.
+// Checks how stopping this node would affect the partitions that have a replica here.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,8 +7,8 @@
 
 struct cluster_stop {
     size_t unread;    /* partitions that would have no leader */
-    size_t unwritten; /* others that would lack replicas for acks=all */
-    struct diag why;  /* names one of them; empty: a stop is safe */
+    size_t unwritten; /* other partitions that would have too few replicas for acks=all */
+    struct diag why;  /* names one affected partition; empty if stopping is safe */
 };
 
 void cluster_stop_judge(const struct cluster_image *image, int32_t node_id, int32_t in_sync_min,

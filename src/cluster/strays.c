@@ -1,8 +1,8 @@
-// Lists the folders of stray replicas on a helper thread, and removes them, the oldest first.
+// Lists the stray replica directories on a worker thread and deletes them, oldest first.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A folder's name ends in the time at which it was set aside, so nothing else needs to be stored.
-// Entries with other names are left alone.
+// A directory's name ends in the time at which it was set aside, so nothing else needs to be
+// stored. Entries with other names are left alone.
 #include "cluster/strays.h"
 
 #include <errno.h>
@@ -14,7 +14,7 @@
 #define PATH_SIZE_MAX 4800
 #define KEEP_MS       INT64_C(86400000)
 #define CHECK_NS      UINT64_C(1000000000)
-#define REMOVALS_MAX  256 /* per job, because client reads use the same helper threads */
+#define REMOVALS_MAX  256 /* per job, because client reads use the same worker threads */
 /* Strays are deleted while free space is below both 5% and 8 GiB, which is before appends stop. */
 #define FREE_SHARE     20
 #define FREE_BYTES_MAX (UINT64_C(8) << 30)
@@ -25,11 +25,11 @@ struct cluster_strays {
     struct core_timer timer;
     struct core_work work;
     bool is_working;
-    bool is_freed; /* freed while the helper thread was working */
-    /* The helper thread owns these fields while it works. */
+    bool is_freed; /* freed while the worker thread was running */
+    /* The worker thread owns these fields while it runs. */
     bool is_full;
     int64_t now_ms;
-    int64_t due_ms; /* no folder expires earlier */
+    int64_t due_ms; /* no directory expires earlier */
     unsigned removed;
     int error;
     char dir[];

@@ -1,4 +1,4 @@
-// Copies batches, with ids of producers and a leader epoch that the cluster can have.
+// Copies batches, rewriting their producer ids and leader epoch for the cluster.
 // SPDX-License-Identifier: Apache-2.0
 #include "join/copy.h"
 
@@ -31,7 +31,7 @@ static void go_on(struct join_copy *copy, uint64_t wait_ns)
     core_timer_set(copy->core, &copy->timer, core_now_ns(copy->core) + wait_ns);
 }
 
-/* Why the copy cannot go on; ERR_OK: it can. */
+/* Returns the reason why the copy must stop, or ERR_OK. */
 static enum err look(const struct join_copy *copy)
 {
     if (*copy->is_stopping)
@@ -39,14 +39,14 @@ static enum err look(const struct join_copy *copy)
     return copy->to->must_go || copy->to->lead ? ERR_MOVED : ERR_OK;
 }
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- finishing -------------------------------------------------------------------------------- */
 
 static void start_set(void *arg, enum err err)
 {
     end(arg, err);
 }
 
-/* What lay below the log's start in its first batch was deleted. */
+/* Applies the source's log start offset, which may be inside the first batch. */
 static void start_take(struct join_copy *copy)
 {
     if (copy->start > store_log_start(copy->to->log))
@@ -55,7 +55,7 @@ static void start_take(struct join_copy *copy)
         end(copy, ERR_OK);
 }
 
-/* An empty batch with the log's last offset: records there were lost or compacted. */
+/* Builds an empty batch at the log's last offset, whose record was lost or compacted. */
 static enum err filler_make(struct join_copy *copy)
 {
     struct batch_header header = {
@@ -76,14 +76,14 @@ static enum err filler_make(struct join_copy *copy)
     return ERR_OK;
 }
 
-/* All that is visible is in the replica. */
+/* Called when all visible records are in the replica. */
 static void records_end(struct join_copy *copy)
 {
     if (copy->step == JOIN_COPY_RECORDS) {
         end(copy, ERR_OK);
         return;
     }
-    if (copy->next < copy->end) { /* not durable yet */
+    if (copy->next < copy->end) { /* the rest is not durable yet */
         go_on(copy, RETRY_NS);
         return;
     }
@@ -164,18 +164,18 @@ static void begun(void *arg, enum err err)
     step_end(copy, err);
 }
 
-/* The replica may have what an earlier try left there. */
+/* Resets the replica, which may contain records from an earlier attempt. */
 static void begin_at(struct join_copy *copy, int64_t offset)
 {
     copy->under_way++;
     store_log_restart(copy->to->log, offset, begun, copy);
 }
 
-/* Whole batches from copy->at on, as far as it goes. */
+/* Appends as many whole batches as possible, starting at copy->at. */
 static void append_all(struct join_copy *copy)
 {
     enum err err = ERR_OK;
-    copy->under_way++; /* this call */
+    copy->under_way++; /* held by this function */
     copy->err = ERR_OK;
     while (!err && copy->size - copy->at >= BATCH_HEADER_SIZE) {
         uint8_t *bytes = copy->buf->data + copy->at;
@@ -205,7 +205,7 @@ static void append_all(struct join_copy *copy)
 
 /* --- reads ------------------------------------------------------------------------------------ */
 
-/* The pieces in one row, and in memory that nobody else reads. */
+/* Concatenates the chunks into a private buffer, where the batches can be modified. */
 static enum err chunks_take(struct join_copy *copy)
 {
     const struct store_read *read = &copy->read.store;
@@ -223,13 +223,13 @@ static enum err chunks_take(struct join_copy *copy)
     return ERR_OK;
 }
 
-/* ERR_AGAIN: read on. ERR_NOT_FOUND: that was all. ERR_OK: there are records. */
+/* Returns ERR_OK if there are records, ERR_AGAIN to read again, or ERR_NOT_FOUND at the end. */
 static enum err read_take(struct join_copy *copy)
 {
     struct broker_read *read = &copy->read;
     enum err err = read->call.err;
     if (err == ERR_OUT_OF_RANGE && copy->next < read->log_start) {
-        copy->next = copy->start = read->log_start; /* retention was quicker */
+        copy->next = copy->start = read->log_start; /* retention has deleted them */
         return ERR_AGAIN;
     }
     bool is_damaged = err == ERR_CORRUPT && read->store.offset_next > copy->next;
@@ -255,7 +255,7 @@ static void read_done(struct broker_call *call)
     else if (err == ERR_NOT_FOUND && !copy->has_begun) {
         copy->size = copy->at = 0;
         copy->err = ERR_OK;
-        begin_at(copy, copy->next); /* no record: and on to the next read */
+        begin_at(copy, copy->next); /* empty log: reset, then read again */
     } else if (err == ERR_NOT_FOUND)
         records_end(copy);
     else
@@ -290,7 +290,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
         read_next(copy);
 }
 
-/* --- its calls -------------------------------------------------------------------------------- */
+/* --- entry points ----------------------------------------------------------------------------- */
 
 static void state_known(struct broker_call *call)
 {

@@ -1,4 +1,4 @@
-// Copies the records of one partition of this node into its replica of the cluster's.
+// Copies the records of a local partition into this node's replica of the cluster partition.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,40 +6,40 @@
 #include "cluster/replicas.h"
 #include "join/ids.h"
 
-/* On core 0. The caller sets the first members, and owns the memory until done. Offsets and times
- * stay as they are. */
+/* Runs on core 0. The caller sets the leading members and owns the memory until done. Offsets and
+ * timestamps are preserved. */
 struct join_copy {
     struct core *core;
     struct broker_partition *from;
-    struct cluster_replica *to; /* nobody leads it, and its log is there */
+    struct cluster_replica *to; /* must have a log and must not be served yet */
     struct join_ids *ids;
-    const bool *is_stopping; /* ERR_CLOSED soon after it is set */
-    /* Called once for each of the calls below, later than the call. ERR_TXN_STATE: a transaction is
-     * open. ERR_MOVED: the cluster has taken the partition away. */
+    const bool *is_stopping; /* once set, the copy soon fails with ERR_CLOSED */
+    /* Called once for each start or finish call, never synchronously. ERR_TXN_STATE: a transaction
+     * is open. ERR_MOVED: the cluster has reassigned the partition. */
     void (*done)(struct join_copy *copy, enum err err);
     uint64_t bytes; /* copied so far */
     /* private */
     enum { JOIN_COPY_RECORDS, JOIN_COPY_END } step;
-    bool has_begun; /* the replica has the beginning */
-    int64_t start;  /* of the log */
-    int64_t next;   /* to be read */
-    int64_t end;    /* of the log, when nothing is appended any more */
+    bool has_begun; /* the replica has been reset to the first offset */
+    int64_t start;  /* the source's log start offset */
+    int64_t next;   /* next offset to read */
+    int64_t end;    /* the source's log end offset, final once sealed */
     struct broker_partition_state state;
     struct broker_read read;
     struct broker_producer_id id;
     int64_t old_id;
-    struct buf *buf; /* what was read */
+    struct buf *buf; /* the batches last read */
     size_t size;
-    size_t at;       /* the next batch in it */
-    size_t replaced; /* the ids of all before are new */
+    size_t at;       /* position of the next batch in buf */
+    size_t replaced; /* batches before this position have their new ids */
     unsigned under_way;
     enum err err;
     struct core_timer timer;
 };
 
-/* Begins anew, and copies what is visible. */
+/* Resets the replica and copies all visible records. */
 void join_copy_start(struct join_copy *copy);
-/* The partition is sealed: copies the rest, and makes the log end where the old one ends. */
+/* Call once the partition is sealed. Copies the rest, so that both logs end at the same offset. */
 void join_copy_finish(struct join_copy *copy);
-/* The reactor has stopped. */
+/* Frees the copy's resources after the reactor has stopped. */
 void join_copy_drop(struct join_copy *copy);

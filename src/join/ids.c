@@ -1,4 +1,4 @@
-// Replaces ids of producers in the headers of batches, or takes them out.
+// Replaces or removes the producer id in batch headers.
 // SPDX-License-Identifier: Apache-2.0
 #include "join/ids.h"
 

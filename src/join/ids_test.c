@@ -1,4 +1,4 @@
-// Tests of join/ids.c: what a batch says of its producer in a cluster.
+// Tests how join/ids.c rewrites the producer fields of a batch.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -28,7 +28,7 @@ static void test_ids(void **state)
     struct batch_header found, header;
     join_ids_init(&ids, 1);
 
-    /* An idempotent producer is forgotten. */
+    /* An idempotent producer's id is removed. */
     header = make(bytes, 0, 4);
     assert_int_equal(join_ids_replace(&ids, bytes, &header), ERR_OK);
     assert_int_equal(batch_check(slice_make(bytes, sizeof(bytes)), &found), ERR_OK);
@@ -38,7 +38,7 @@ static void test_ids(void **state)
     assert_int_equal(found.leader_epoch, 0);
     assert_int_equal(found.base_offset, 7);
 
-    /* A transactional one gets a new id, and keeps the rest. */
+    /* A transactional producer gets a new id; its other fields are kept. */
     header = make(bytes, BATCH_TRANSACTIONAL, 0);
     assert_int_equal(join_ids_replace(&ids, bytes, &header), ERR_NOT_FOUND);
     assert_int_equal(header.leader_epoch, 9);

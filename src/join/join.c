@@ -1,4 +1,4 @@
-// The pages by which topics join, and what a start has to end.
+// The HTTP endpoints for joining topics, and recovery of interrupted joins at startup.
 // SPDX-License-Identifier: Apache-2.0
 #include "join/join.h"
 
@@ -10,7 +10,7 @@
 #include "broker/tenant.h"
 #include "join/state.h"
 
-#define NAME_SIZE_MAX 1024 /* of a topic, as a query writes it */
+#define NAME_SIZE_MAX 1024 /* limit on a URL-encoded topic name */
 
 const struct cluster_image *join_image(const struct join *join)
 {
@@ -21,7 +21,7 @@ const char *join_obstacle(const struct broker_topic *topic)
 {
     return topic->note ? "it is a JetStream stream"
            : broker_topic_name_is_hidden(topic->name)
-               ? "it belongs to another account than $G, or to NATS alone"
+               ? "it belongs to an account other than $G, or is visible only to NATS"
            : topic->binding                            ? "it is bound to subjects (nats.subjects)"
            : slice_equal_text(topic->name, "_schemas") ? "this node's schema registry keeps its "
                                                          "schemas there"
@@ -62,9 +62,9 @@ bool join_may_fill(const struct join *join, const struct broker_topic *from)
     return is_fine && count == from->partition_count;
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- HTTP handlers ---------------------------------------------------------------------------- */
 
-/* As for those who assign replicas: Alter on the cluster. False: it has been answered. */
+/* Requires Alter on the cluster, like replica reassignment. On false, an error has been sent. */
 static bool is_admitted(const struct join *join, struct admin_call *call)
 {
     static const struct sockaddr_storage nowhere;
@@ -73,18 +73,17 @@ static bool is_admitted(const struct join *join, struct admin_call *call)
     broker_guard_caller(admin_principal(call), peer ? peer : &nowhere, &caller);
     if (caller.principal->permissions ||
         !broker_tenant_allows_server(join->core, &caller, SECURITY_ACL_ALTER)) {
-        admin_refuse(call, 403,
-                     "Your user may not let topics join the cluster: it needs Alter on it.");
+        admin_refuse(call, 403, "Your user needs Alter on the cluster to move topics into it.");
         return false;
     }
     if (!join_image(join)) {
-        admin_refuse(call, 503, "The node does not know the cluster's topics yet.");
+        admin_refuse(call, 503, "The node has not loaded the cluster's topics yet.");
         return false;
     }
     return true;
 }
 
-/* memory: NAME_SIZE_MAX bytes. Null: the query names none. */
+/* Decodes the topic parameter into memory (NAME_SIZE_MAX bytes). Returns null if it is missing. */
 static struct slice name_of(struct slice query, uint8_t *memory)
 {
     struct slice name = SLICE_NULL, written;
@@ -93,13 +92,13 @@ static struct slice name_of(struct slice query, uint8_t *memory)
     return is_there ? name : SLICE_NULL;
 }
 
-/* NULL: it has been answered. */
+/* Returns NULL after sending an error response. */
 static const struct broker_topic *find_topic(const struct join *join, struct slice name,
                                              struct admin_call *call)
 {
     const struct broker_topic *topic = broker_topic_find(join->core, name);
     if (!topic || topic->internal) {
-        admin_refuse(call, 404, "The node has no topic of its own with this name.");
+        admin_refuse(call, 404, "The node has no local topic with this name.");
         return NULL;
     }
     const char *obstacle = join_obstacle(topic);
@@ -118,7 +117,7 @@ static void plan(void *arg, struct slice query, struct admin_call *call)
         join_plan_start(join, call);
 }
 
-/* From now on nobody is served the cluster's topic of this name. */
+/* Stops serving the cluster topic of this name until its records have been copied. */
 static void announce(void *arg, struct slice query, struct admin_call *call)
 {
     struct join *join = arg;
@@ -172,7 +171,7 @@ static void move(void *arg, struct slice query, struct admin_call *call)
     text_deinit(&text);
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- opening and closing ---------------------------------------------------------------------- */
 
 static void task_run(struct core *core, struct core_task *task)
 {
@@ -220,7 +219,7 @@ enum err join_open(const struct join_options *options, struct join **out)
             broker_topic_seal(topic, true);
         else if (topic)
             log_warn(core_logger(join->core), "cluster",
-                     "topic %.*s was about to join the cluster: repeat \"leat cluster join\"",
+                     "topic %.*s did not finish joining the cluster: repeat \"leat cluster join\"",
                      (int)topic->name.size, (const char *)topic->name.data);
     }
     core_task_post(join->core, &join->task);

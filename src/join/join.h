@@ -1,4 +1,4 @@
-// Topics of this node become topics of the cluster that the node is in.
+// Converts this node's local topics into topics of the cluster that it belongs to.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,14 +11,14 @@ struct broker;
 struct join_options {
     struct reactor *reactor;
     struct broker *broker;
-    struct cluster *cluster; /* which leads partitions here; both live longer */
+    struct cluster *cluster; /* must lead partitions here; it and broker outlive the join */
 };
 
-/* Before the reactor runs and clients come. */
+/* Call before the reactor runs and clients connect. */
 NODISCARD enum err join_open(const struct join_options *options, struct join **out);
-/* The pages by which an administrator lets topics join. */
+/* Returns the HTTP endpoints with which an administrator moves topics into the cluster. */
 struct admin_pages *join_pages(struct join *join);
-/* The server stops: what is under way ends soon, and can be repeated. NULL is allowed. */
+/* Call at shutdown. Work in progress is aborted soon and can be repeated. Accepts NULL. */
 void join_stop(struct join *join);
-/* After the reactor has stopped. NULL is allowed. */
+/* Call after the reactor has stopped. Accepts NULL. */
 void join_close(struct join *join);

@@ -1,4 +1,4 @@
-// Reads the newest offset of each group and partition from the topic that the node had for them.
+// Reads each group's latest committed offsets from the node's local __consumer_offsets topic.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -7,7 +7,7 @@
 
 #define READ_SIZE      ((size_t)1 << 20)
 #define BATCH_SIZE_MAX ((size_t)64 << 20)
-#define VERSION_SIZE   2 /* of a key: 0 and 1 mean the same */
+#define VERSION_SIZE   2 /* key version; 0 and 1 are equivalent */
 
 static void read_next(struct join_offsets *offsets);
 
@@ -89,7 +89,7 @@ static enum err bytes_take(struct join_offsets *offsets, struct slice bytes)
 static enum err chunks_take(struct join_offsets *offsets)
 {
     const struct store_read *read = &offsets->read.store;
-    struct text whole; /* a batch may lie across two pieces */
+    struct text whole; /* a batch may span two chunks */
     text_init(&whole);
     for (unsigned i = 0; i < read->chunk_count; i++)
         text_add(&whole, buf_range_slice(read->chunks[i].bytes));
@@ -121,7 +121,7 @@ static void read_done(struct broker_call *call)
         if (has_records)
             broker_read_release(read);
     }
-    if (read->offset == before) { /* that was all */
+    if (read->offset == before) { /* end of the partition */
         offsets->partition++;
         read->offset = 0;
     }

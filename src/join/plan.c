@@ -1,4 +1,4 @@
-// Says which topics the node has for itself, what keeps them there, and what goes along.
+// Reports the node's local topics, why some cannot join, and the offsets that move with them.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdlib.h>
@@ -11,13 +11,13 @@ struct plan {
     struct join *join;
     struct admin_call *call;
     struct text text;
-    const struct broker_topic *topic; /* a reference: whose partitions are asked; NULL: none yet */
+    const struct broker_topic *topic; /* reference to the topic being measured, or NULL */
     uint32_t partition;
     uint64_t bytes;
     int64_t records;
     struct broker_partition_state state;
     struct join_offsets offsets;
-    bool has_offsets; /* to be freed */
+    bool has_offsets; /* offsets must be freed */
 };
 
 static void plan_free(struct plan *plan)
@@ -54,7 +54,7 @@ static void offsets_read(struct join_offsets *offsets, enum err err)
     text_add_text(&plan->text, "],\"offsets\":[");
     while ((offset = map_next(&offsets->found, &position))) {
         if (offset->group.size > 0 && offset->group.data[0] == BROKER_ACCOUNT_MARK)
-            continue; /* of another account */
+            continue; /* the group belongs to another account */
         text_add_format(&plan->text, "%s\n{\"group\":", before);
         text_add_json(&plan->text, offset->group);
         text_add_text(&plan->text, ",\"topic\":");
@@ -75,7 +75,7 @@ static void offsets_read(struct join_offsets *offsets, enum err err)
 struct settings {
     struct text *text;
     const char *before;
-    bool is_known; /* those that Kafka's controllers know, else the others */
+    bool is_known; /* list settings that Kafka knows; if false, Leat's own */
 };
 
 static void setting_add(void *arg, const struct config_entry *entry)
@@ -128,7 +128,7 @@ static void partition_ask(struct plan *plan);
 static void state_known(struct broker_call *call)
 {
     struct plan *plan = CONTAINER_OF(call, struct plan, state.call);
-    if (!call->err) { /* else the topic has just gone */
+    if (!call->err) { /* an error means the topic was just deleted */
         plan->bytes += plan->state.size_bytes;
         plan->records += plan->state.high_watermark - plan->state.log_start;
     }

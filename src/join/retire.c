@@ -1,4 +1,4 @@
-// Deletes the node's own topics whose records have gone into the cluster, one after another.
+// Deletes the local topics whose records have moved into the cluster, one at a time.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/retire.h"
 #include "join/state.h"
@@ -18,7 +18,7 @@ static void retired(struct broker_call *call)
         cluster_arrivals_end(join->arrivals, arrival, forgotten, join);
     else
         log_warn(core_logger(join->core), "cluster",
-                 "the old log of topic %.*s stays until the next start: %s",
+                 "cannot delete the old log of topic %.*s before the next start: %s",
                  (int)arrival->name.size, (const char *)arrival->name.data, err_text(call->err));
 }
 

@@ -1,4 +1,4 @@
-// What the files of the room share.
+// State shared by the files of this room.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -13,47 +13,46 @@ struct join {
     struct core *core;
     struct cluster_replicas *replicas;
     struct cluster_arrivals *arrivals;
-    struct join_topic *topic; /* whose records move; NULL: none */
-    struct list plans;        /* join/plan.c: under way */
+    struct join_topic *topic; /* the topic being moved, or NULL */
+    struct list plans;        /* join/plan.c: reports in progress */
     struct broker_topic_delete retire;
-    struct cluster_arrival *retiring; /* whose old topic goes; NULL: none */
-    struct core_task task;            /* looks for the next one */
+    struct cluster_arrival *retiring; /* the local topic being deleted, or NULL */
+    struct core_task task;            /* finds the next topic to delete */
     bool is_stopping;
     struct admin_pages pages;
     struct admin_page page[3];
 };
 
-/* NULL: not known yet. */
+/* Returns NULL if the metadata is not loaded yet. */
 const struct cluster_image *join_image(const struct join *join);
-/* The cluster's topic of this name has no records, and no replica but those that wait here for
- * them. */
+/* Whether the cluster topic of this name is absent, or is empty and in sync only on this node. */
 bool join_may_fill(const struct join *join, const struct broker_topic *from);
-/* Why a topic stays on the node; NULL: it can join. */
+/* Returns the reason why a topic must stay local, or NULL if it can join. */
 const char *join_obstacle(const struct broker_topic *topic);
 
-/* --- topic.c: one topic's records move --- */
+/* --- topic.c: moving one topic's records --- */
 
 struct join_progress {
     enum { JOIN_WAITS, JOIN_COPIES, JOIN_HAS_MOVED, JOIN_HAS_FAILED } state;
     uint64_t bytes;
-    const char *words; /* why it waits or has failed */
+    const char *words; /* why it is waiting or has failed */
 };
-/* How far the topic is that moves. False: nothing does, or another one was the last. What has ended
- * is told once. */
+/* Reports the progress of the move. Returns false if no move is running and the last one was not
+ * for this topic. A final result is reported only once. */
 bool join_topic_look(struct join *join, struct slice name, struct join_progress *out);
-/* Begins, when nothing is under way. */
+/* Starts moving a topic. No other move may be running. */
 void join_topic_move(struct join *join, const struct broker_topic *from, struct join_progress *out);
-/* Nothing is under way, or the reactor has stopped. */
+/* Frees the last move. It must have ended, or the reactor must have stopped. */
 void join_topic_close(struct join *join);
 
 /* --- retire.c --- */
 
-/* The next old topic whose records have moved goes, if none is going. */
+/* Deletes the next local topic whose records have moved, unless a deletion is in progress. */
 void join_retire_next(struct join *join);
 
 /* --- plan.c --- */
 
-/* Answers with all topics of the node, and the offsets that its groups had. */
+/* Responds with all local topics and the offsets that the node's groups had committed. */
 void join_plan_start(struct join *join, struct admin_call *call);
 void join_plan_close(struct join *join);
 
@@ -63,15 +62,15 @@ void join_plan_close(struct join *join);
 struct join_offsets {
     struct core *core;
     const bool *is_stopping;
-    void (*done)(struct join_offsets *offsets, enum err err); /* later */
+    void (*done)(struct join_offsets *offsets, enum err err); /* called with the result */
     struct map found;                                         /* of struct join_offset */
     /* private */
-    const struct broker_topic *topic; /* a reference; NULL: there were no groups */
+    const struct broker_topic *topic; /* a reference; NULL if there were no groups */
     uint32_t partition;
     struct broker_read read;
 };
 struct join_offset {
-    struct slice key; /* its bytes follow */
+    struct slice key; /* the bytes follow this struct */
     struct slice group;
     struct slice topic;
     struct slice metadata;

@@ -1,4 +1,4 @@
-// Moves the records of one topic: copies partition by partition, stops writers, copies the rest.
+// Moves one topic: copies each partition, stops the writers, then copies the remainder.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -11,7 +11,7 @@ struct join_topic {
     struct cluster_arrival *arrival;
     struct join_ids ids;
     struct join_copy *copies; /* one for each partition */
-    uint32_t at;              /* the one under way */
+    uint32_t at;              /* index of the partition being copied */
     bool is_sealed;
     bool is_over;
     enum err err;
@@ -29,12 +29,11 @@ static void topic_free(struct join_topic *topic)
 
 static const char *words_of(enum err err)
 {
-    return err == ERR_TXN_STATE
-               ? "a transaction of before the node was a member is open: start the node once "
-                 "without leat.cluster.member, which ends it"
-           : err == ERR_MOVED     ? "the cluster has given the topic to another broker"
-           : err == ERR_DISK_FULL ? "the disk has no room for a copy of the topic"
-           : err == ERR_CLOSED    ? "the server stops"
+    return err == ERR_TXN_STATE ? "a transaction from before the node was a member is open: start "
+                                  "the node once without leat.cluster.member to end it"
+           : err == ERR_MOVED   ? "the cluster has reassigned the topic to another broker"
+           : err == ERR_DISK_FULL ? "the disk has no space for a copy of the topic"
+           : err == ERR_CLOSED    ? "the server is stopping"
                                   : err_text(err);
 }
 
@@ -45,7 +44,7 @@ static void topic_end(struct join_topic *topic, enum err err)
     topic->is_over = true;
     if (err) {
         broker_topic_seal(topic->from, false);
-        log_warn(core_logger(join->core), "cluster", "topic %.*s does not join the cluster: %s",
+        log_warn(core_logger(join->core), "cluster", "topic %.*s cannot join the cluster: %s",
                  (int)topic->from->name.size, (const char *)topic->from->name.data, words_of(err));
     } else {
         log_info(core_logger(join->core), "cluster", "topic %.*s has joined the cluster",
@@ -55,7 +54,7 @@ static void topic_end(struct join_topic *topic, enum err err)
     broker_release(join->core);
 }
 
-/* The moment of the change: before, a start finds the old topic, from then on the cluster's. */
+/* The commit point: before it, a restart uses the local topic; after it, the cluster topic. */
 static void moved(void *arg, enum err err)
 {
     struct join_topic *topic = arg;
@@ -98,9 +97,9 @@ static void copy_done(struct join_copy *copy, enum err err)
         copy_next(topic);
 }
 
-/* --- its beginning ---------------------------------------------------------------------------- */
+/* --- starting a move -------------------------------------------------------------------------- */
 
-/* NULL: all replicas are here and wait. */
+/* Returns NULL if all replicas are here and idle, otherwise the reason to wait. */
 static const char *replicas_take(struct join_topic *topic)
 {
     struct join *join = topic->join;
@@ -108,13 +107,13 @@ static const char *replicas_take(struct join_topic *topic)
         struct store_log_key key = {topic->arrival->topic, i};
         struct cluster_replica *replica = cluster_replicas_find(join->replicas, &key);
         if (!replica || !replica->log || !replica->is_assigned || replica->leader < 0)
-            return "the node has not heard of all partitions yet";
+            return "the node's metadata does not have all partitions yet";
         if (replica->leader != broker_node_id(join->options.broker))
             return "another broker leads a partition of the cluster's topic";
         if (replica->lead || replica->under_way > 0)
             return "the node still serves the empty topic";
         if (!topic->arrival->is_empty && store_log_end(replica->log) > 0)
-            return "somebody has written to the cluster's topic already";
+            return "a client has already written to the cluster's topic";
         topic->copies[i] = (struct join_copy){
             .core = join->core,
             .from = topic->from->partitions[i],
@@ -159,7 +158,7 @@ static struct join_topic *topic_new(struct join *join, const struct broker_topic
 
 void join_topic_move(struct join *join, const struct broker_topic *from, struct join_progress *out)
 {
-    join_topic_close(join); /* the one before is over */
+    join_topic_close(join); /* the previous move has ended */
     struct cluster_arrival *arrival = cluster_arrivals_find(join->arrivals, &from->id);
     struct join_topic *topic = arrival ? topic_new(join, from, arrival) : NULL;
     *out = (struct join_progress){.state = JOIN_WAITS, .words = "it has not been announced"};
@@ -172,7 +171,7 @@ void join_topic_move(struct join *join, const struct broker_topic *from, struct 
     }
     out->state = JOIN_COPIES;
     join->topic = topic;
-    arrival->is_empty = true; /* what is there from now on are copies */
+    arrival->is_empty = true; /* from now on it contains only copied records */
     broker_hold(join->core);
     cluster_arrivals_keep(join->arrivals, arrival, remembered, topic);
 }
@@ -184,7 +183,7 @@ bool join_topic_look(struct join *join, struct slice name, struct join_progress 
     if (!topic)
         return false;
     if (!slice_equal(topic->from->name, name)) {
-        *out = (struct join_progress){.state = JOIN_WAITS, .words = "another topic joins now"};
+        *out = (struct join_progress){.state = JOIN_WAITS, .words = "another topic is joining"};
         return !topic->is_over;
     }
     for (uint32_t i = 0; i < topic->from->partition_count; i++)

@@ -1,4 +1,4 @@
-// Batches of a statelog: built by several writers, gathered until the journal takes them, reused.
+// Statelog batches: filled by several writers, sent with the journal's next commit, and reused.
 // SPDX-License-Identifier: Apache-2.0
 #include "statelog/batch.h"
 
@@ -7,14 +7,14 @@
 #include "base/poison.h"
 #include "broker/broker.h"
 
-/* What is kept to be used again. */
+/* Limits on the free lists. */
 #define BATCHES_KEEP   64
 #define ROOMS_KEEP     4
 #define ROOM_KEEP_SIZE ((size_t)64 << 10)
-/* A buffer for small batches; larger ones get one of their own. */
+/* Size of the buffer that small batches share; larger batches get their own. */
 #define BATCHES_SIZE (16u << 10)
 #define CACHE_LINE   64u
-/* A gathered batch is sent at this size at the latest. */
+/* A gathered batch is sent early once it reaches this size. */
 #define GATHER_SIZE_MAX ((size_t)64 << 10)
 
 static struct statelog_room *room_get(struct statelog_memory *memory)
@@ -56,7 +56,7 @@ static void room_put(struct statelog_memory *memory, struct statelog_room *take_
     memory->room_count++;
 }
 
-/* All but the words for a person, which are half of it and not written yet. */
+/* Zeroes the batch except for the error message buffer, which is half of its size. */
 static void batch_clear(struct statelog_batch *batch)
 {
     struct diag *words = &batch->append.call.diag;
@@ -112,8 +112,8 @@ void statelog_batch_free(struct statelog_batch *take_batch)
 
 /* --- sending --- */
 
-/* A place for a batch. Small ones lie in one buffer, one behind the other, each on cache lines of
- * its own: the log writes into their heads, on the partition's core. */
+/* Allocates space for an encoded batch. Small batches share one buffer, each on its own cache
+ * lines, because the log writes into their headers on the partition's core. */
 static bool place_get(struct statelog *log, size_t size, struct buf_range *out)
 {
     struct statelog_memory *memory = &log->memory;
@@ -138,7 +138,7 @@ static bool place_get(struct statelog *log, size_t size, struct buf_range *out)
     return true;
 }
 
-/* The batch in a buffer that the log may keep. */
+/* Encodes the batch into a buffer that the log may keep. */
 static enum err batch_make(struct statelog_batch *batch)
 {
     struct build *build = &batch->room->build;

@@ -17,31 +17,31 @@ struct statelog_batch {
     struct broker_append append;
     struct list node; /* in a list of its statelog_memory */
     struct statelog_partition *partition;
-    struct list writes;         /* the coordinator's: complete writes, in record order */
-    unsigned open;              /* the coordinator's: number of writes being filled */
-    struct statelog_room *room; /* NULL: sent */
+    struct list writes;         /* for the coordinator: complete writes, in record order */
+    unsigned open;              /* for the coordinator: number of writes being filled */
+    struct statelog_room *room; /* NULL once sent */
 };
 
-/* Makes an empty batch; NULL: out of memory. After sending, done gets batch->append.call, never
- * inside a call, and frees the batch. */
+/* Creates an empty batch, or returns NULL if out of memory. After sending, done is called with
+ * batch->append.call, never synchronously, and must free the batch. */
 struct statelog_batch *statelog_batch_new(struct statelog_partition *partition,
                                           void (*done)(struct broker_call *call));
-/* For a batch that is done or will not be sent. */
+/* Frees a batch that has completed or will not be sent. */
 void statelog_batch_free(struct statelog_batch *take_batch);
-/* Adds the record in room->key and room->value; a tombstone has no value. */
+/* Adds the record in the builder's key and value; a tombstone has no value. */
 NODISCARD enum err statelog_batch_add(struct statelog_batch *batch, bool is_tombstone);
 /* Sends the batch at once, after the partition's gathered batch. */
 void statelog_batch_send(struct statelog_batch *batch);
 
-/* The partition's shared batch of this turn; made if needed. NULL: out of memory, or the
- * partition's home is another core, whose journal has its own schedule. */
+/* Returns the partition's shared batch for this turn, creating it if needed. Returns NULL if out of
+ * memory, or if the partition's home is another core, whose journal has its own schedule. */
 struct statelog_batch *statelog_batch_gather(struct statelog_partition *partition,
                                              void (*done)(struct broker_call *call));
 /* Sends a gathered batch when the journal takes its next commit, or when the batch is full. A drain
  * waits for it. */
 void statelog_batch_send_gathered(struct statelog_batch *batch);
-/* After the reactor has stopped: removes an unsent gathered batch, which the caller frees; NULL:
- * none. */
+/* Unlinks an unsent gathered batch for the caller to free, or returns NULL. Call after the reactor
+ * has stopped. */
 struct statelog_batch *statelog_batch_take_gathered(struct statelog *log);
 
 /* For statelog.c. */

@@ -11,7 +11,7 @@
 
 /* --- parked calls --- */
 
-/* Finishes all with err, or serves them again. */
+/* Fails all parked calls with err, or serves them again if err is ERR_OK. */
 static void queue_end(struct core *core, struct statelog_queue *queue, enum err err)
 {
     struct list calls;
@@ -40,7 +40,7 @@ static void queue_init(struct statelog_queue *queue)
     core_timer_init(&queue->timer, queue_timer);
 }
 
-/* wait_ms 0: no limit. False: there are too many, the call has been finished. */
+/* wait_ms 0 means no limit. Returns false, after failing the call, if too many are parked. */
 static bool queue_park(struct core *core, struct statelog_queue *queue, struct broker_call *call,
                        unsigned wait_ms)
 {
@@ -74,7 +74,8 @@ static void partitions_free(struct statelog *log)
     log->partition_count = 0;
 }
 
-/* ERR_NOT_FOUND: there is none. ERR_LOADING: state of the topic that was there before is left. */
+/* Returns ERR_NOT_FOUND if there is no topic, or ERR_LOADING if a previous topic's state
+ * remains. */
 static enum err topic_take(struct statelog *log)
 {
     struct slice name = slice_text(log->ops->topic);
@@ -111,12 +112,12 @@ static void topic_created(struct broker_call *call)
     if (!err)
         err = topic_take(log);
     if (err)
-        log_error(core_logger(log->core), "broker", "cannot make %s: %s %s", log->ops->topic,
+        log_error(core_logger(log->core), "broker", "cannot create %s: %s %s", log->ops->topic,
                   err_text(err), call->diag.text);
     queue_end(log->core, &log->parked, err);
 }
 
-/* Retention deletes nothing: the newest record of each key counts, however old. */
+/* Retention is disabled: the newest record of each key stays valid, however old. */
 static void topic_create(struct statelog *log)
 {
     const struct broker_setting_pair settings[] = {
@@ -125,7 +126,7 @@ static void topic_create(struct statelog *log)
         {SLICE_LITERAL("retention.bytes"), SLICE_LITERAL("-1")},
         {SLICE_LITERAL("segment.bytes"), slice_text(log->ops->segment_bytes)},
     };
-    _Static_assert(sizeof(settings) == sizeof(log->settings), "one place for each");
+    _Static_assert(sizeof(settings) == sizeof(log->settings), "log->settings has the wrong size");
     memcpy(log->settings, settings, sizeof(settings));
     log->is_creating = true;
     log->create = (struct broker_topic_create){.call.done = topic_created,
@@ -203,7 +204,7 @@ static void load_done(struct statelog_partition *partition, enum err err)
         statelog_left(partition);
     if (!log->is_loading_all)
         return;
-    if (core_timer_is_set(timer)) /* the limit is for one partition */
+    if (core_timer_is_set(timer)) /* the timeout applies per partition */
         core_timer_set(log->core, timer, core_now_ns(log->core) + log->ops->wait_ms * NS_PER_MS);
     if (err)
         all_end(log, err);
@@ -223,7 +224,7 @@ void statelog_load_all(struct statelog *log)
         all_next(log);
 }
 
-/* --- partitions of a cluster: they come and go --- */
+/* --- leadership changes in a cluster --- */
 
 static bool is_led(const struct statelog_partition *partition)
 {
@@ -231,7 +232,8 @@ static bool is_led(const struct statelog_partition *partition)
     return topic && broker_partition_at(topic, (int32_t)partition->index);
 }
 
-/* Nothing is left of the time before: this node leads it anew, or does not. */
+/* Takes over a partition that has no leftover state, or fails its calls if another node leads
+ * it. */
 static void partition_begin(struct statelog_partition *partition)
 {
     struct statelog *log = partition->statelog;
@@ -270,13 +272,13 @@ static void partition_lose(struct statelog_partition *partition)
     }
 }
 
-/* The same object as before: this node has led it without a break. */
+/* An unchanged partition object means that this node has led it without interruption. */
 static void partition_follow(struct statelog_partition *partition)
 {
     const struct broker_topic *now = partition->statelog->topic;
     int32_t index = (int32_t)partition->index;
     if (partition->load == STATELOG_LEAVING || partition->is_lost)
-        return; /* what is now counts when it has left */
+        return; /* rechecked in statelog_left() */
     if (!partition->topic) {
         partition_begin(partition);
     } else if (now &&
@@ -288,8 +290,8 @@ static void partition_follow(struct statelog_partition *partition)
     }
 }
 
-/* A topic that was deleted, made anew or grown has other partitions: when those that were are quiet
- * they make room. */
+/* A topic that was deleted, recreated or expanded needs new partition structs. They replace the old
+ * ones once these are all unloaded. */
 static void renewal_run(struct core *core, struct core_task *task)
 {
     struct statelog *log = CONTAINER_OF(task, struct statelog, renewal);
@@ -297,7 +299,7 @@ static void renewal_run(struct core *core, struct core_task *task)
         if (log->topic || statelog_partition_at(log, i)->load != STATELOG_UNLOADED)
             return;
     partitions_free(log);
-    (void)!topic_take(log); /* else the next call does */
+    (void)!topic_take(log); /* on failure the next call retries */
 }
 
 static void topic_changed(struct broker_topic_listener *listener, const struct broker_topic *before,
@@ -321,7 +323,7 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
         core_task_post(log->core, &log->renewal);
 }
 
-/* --- the whole --- */
+/* --- initialization --- */
 
 void statelog_init(struct statelog *log, const struct statelog_ops *ops, struct core *core,
                    int32_t partition_count)

@@ -6,36 +6,37 @@
 #include "record/build.h"
 
 /* A statelog is an internal, compacted topic that holds the state of one coordinator. The newest
- * record of a key counts; the coordinator gives keys and values their meaning.
+ * record of each key is the current value; the coordinator defines what keys and values mean.
  *
  * 1. A coordinator embeds one struct statelog. All functions run on the core that was given to
  *    statelog_init, and calls are served there.
- * 2. A call asks statelog_enter or statelog_enter_all before it looks at state. STATELOG_GO: the
- *    state is in memory. STATELOG_WAIT: the call is parked and will be served again from its
+ * 2. A call must pass statelog_enter or statelog_enter_all before it accesses state. STATELOG_GO:
+ *    the state is in memory. STATELOG_WAIT: the call is parked and will be served again from its
  *    beginning (call->serve), or it was finished with an error; the caller returns at once.
  * 3. The first call that may create the topic does so. The first call that needs a partition loads
- *    it: ops.record gets each record in the order of the log, then ops.loaded is called once, then
- *    the parked calls are served. After an error ops.loaded forgets the partition's state, parked
- *    calls end with ERR_LOADING, and the next call loads the partition again.
- * 4. Limits: STATELOG_CALLS_MAX calls are parked for a partition, and as many for the topic; each
- *    for at most ops.wait_ms while partitions are loaded. Beyond a limit: ERR_LOADING.
- * 5. A record counts when it is durable: when the call of its append ends without an error.
- *    statelog_append takes one record; batch.h lets many writers share a batch.
- * 6. Once found, the topic stays, and the number of its partitions does not change.
+ *    it: ops.record gets each record in log order, then ops.loaded is called once, then the parked
+ *    calls are served. After an error ops.loaded discards the partition's state, parked calls end
+ *    with ERR_LOADING, and the next call loads the partition again.
+ * 4. Limits: at most STATELOG_CALLS_MAX calls are parked per partition, and as many for the topic,
+ *    each for at most ops.wait_ms while partitions load. Beyond a limit: ERR_LOADING.
+ * 5. A record takes effect when it is durable, that is, when its append completes without error.
+ *    statelog_append writes one record; batch.h lets many writers share a batch.
+ * 6. Once found, the topic stays, and its partition count does not change.
  *
- * At a member of a cluster the log is shared, if ops.lost is there: the topic is the cluster's, and
- * this node has the state of the partitions that it leads. Then:
- * 7. A call for a partition that another node leads ends with ERR_MOVED, and so do calls that are
- *    parked when the partition moves away. Nobody creates the topic here.
- * 8. ops.lost tells that a loaded partition has moved away: its state serves nobody any more. When
- *    nothing of it is under way the coordinator calls statelog_left, and the state may be loaded
- *    anew. A partition that moves away while it is loaded ends with ops.loaded and ERR_MOVED.
- * 9. A record counts when all replicas in sync have it. The log is cleaned by compaction alone. */
+ * On a cluster member the log is shared if ops.lost is set: the topic is a cluster topic, and this
+ * node holds the state of the partitions that it leads. In that case:
+ * 7. A call for a partition that another node leads ends with ERR_MOVED, as do calls that are
+ *    parked when leadership moves away. The statelog does not create the topic.
+ * 8. ops.lost reports that leadership of a loaded partition has moved away; its state must no
+ *    longer be served. Once no operation on it is pending, the coordinator calls statelog_left, and
+ *    the state may be loaded again. If leadership moves during loading, ops.loaded is called with
+ *    ERR_MOVED.
+ * 9. A record takes effect when all in-sync replicas have it. Only compaction cleans the log. */
 
 /* Limit on a batch, and so on a record. */
 #define STATELOG_BATCH_SIZE_MAX 8388608
 #define STATELOG_CALLS_MAX      65536
-/* How long a record waits for replicas in sync: one that is gone leaves them long before. */
+/* Timeout for replicating a record. A failed replica leaves the ISR long before it expires. */
 #define STATELOG_APPEND_NS UINT64_C(3600000000000)
 
 enum statelog_load {
@@ -57,13 +58,14 @@ struct statelog_partition {
     struct statelog *statelog;
     uint32_t index;
     enum statelog_load load;
-    bool is_lost; /* it moved away while it was loaded */
-    /* A reference, of a shared log: where this node leads the partition; NULL: it does not. */
+    bool is_lost; /* leadership moved away during loading */
+    /* For a shared log: a reference to the topic while this node leads the partition, else NULL. */
     const struct broker_topic *topic;
     struct statelog_queue parked;
-    struct broker_read read; /* while loading; then read.offset is the end of what was read */
-    uint64_t read_bytes;     /* of the batches read */
-    uint64_t damage; /* fingerprint of the offsets that the loading skipped; 0: it skipped none */
+    /* used for loading; afterwards read.offset is the end of the loaded log */
+    struct broker_read read;
+    uint64_t read_bytes; /* total size of the batches read */
+    uint64_t damage;     /* fingerprint of the offsets skipped while loading; 0 if none */
     void (*read_done)(struct statelog_partition *partition, enum err err);
     struct statelog_batch *gather; /* records of this turn (batch.h), or NULL */
 };
@@ -73,9 +75,9 @@ struct statelog_ops {
     const char *what;          /* the content, for messages: "group state" */
     const char *segment_bytes; /* segment.bytes of the topic */
     size_t partition_size;     /* size of the coordinator's partition struct */
-    unsigned wait_ms;          /* limit on parking a call for one partition; 0: none */
-    void (*init)(struct statelog_partition
-                     *partition); /* initialises the coordinator's part, which is zeroed */
+    unsigned wait_ms;          /* limit on parking a call for one partition; 0: no limit */
+    /* Initializes the coordinator's part, which is zeroed. */
+    void (*init)(struct statelog_partition *partition);
     /* Gets every record, also from open and aborted transactions and control batches. ERR_NO_MEMORY
      * ends the loading; other errors skip and log the record. */
     enum err (*record)(struct statelog_partition *partition, const struct batch_header *header,
@@ -83,7 +85,7 @@ struct statelog_ops {
     void (*loaded)(struct statelog_partition *partition, enum err err);
     /* May be NULL. All partitions are loaded, or one failed, or the topic does not exist. */
     void (*loaded_all)(struct statelog *log, enum err err);
-    /* NULL: the topic is this node's own, at a member of a cluster, too. */
+    /* If NULL, the topic is local even on a cluster member. */
     void (*lost)(struct statelog_partition *partition);
     bool is_eager; /* partitions of a shared log are loaded as soon as this node leads them */
 };
@@ -103,25 +105,25 @@ struct statelog_memory {
 struct statelog {
     const struct statelog_ops *ops;
     struct core *core;
-    const struct broker_topic *topic; /* a reference; NULL: not found or created yet */
-    uint32_t partition_count;         /* 0: no topic */
+    const struct broker_topic *topic; /* a reference; NULL until found or created */
+    uint32_t partition_count;         /* 0 if there is no topic */
     int32_t partition_count_new;      /* for creating the topic */
     uint8_t *partitions;              /* partition_count times ops->partition_size */
     struct statelog_queue parked;     /* calls that wait for the topic or for all partitions */
     bool is_creating;
     bool is_loading_all;
-    bool is_loaded; /* all partitions */
+    bool is_loaded; /* all partitions are loaded */
     struct broker_topic_create create;
     struct broker_setting_pair settings[4];
     struct statelog_memory memory;
-    struct broker_topic_listener listener; /* of a shared log */
-    struct core_task renewal;              /* the topic has become another one */
+    struct broker_topic_listener listener; /* used by a shared log */
+    struct core_task renewal;              /* runs when the topic has been replaced */
 };
 
-/* partition_count: for creating the topic. */
+/* partition_count is used when creating the topic. */
 void statelog_init(struct statelog *log, const struct statelog_ops *ops, struct core *core,
                    int32_t partition_count);
-/* After the reactor has stopped and the coordinator has freed its partitions' contents. */
+/* Call after the reactor has stopped and the coordinator has freed its partitions' contents. */
 void statelog_deinit(struct statelog *log);
 
 static inline struct statelog_partition *statelog_partition_at(const struct statelog *log,
@@ -135,17 +137,17 @@ static inline const struct broker_topic *statelog_topic(const struct statelog_pa
     return partition->topic ? partition->topic : partition->statelog->topic;
 }
 bool statelog_is_shared(const struct statelog *log);
-/* After ops.lost: nothing refers to the partition's state any more. */
+/* Call after ops.lost, once nothing refers to the partition's state. */
 void statelog_left(struct statelog_partition *partition);
 
 /* The partition in which Kafka stores this key. */
 uint32_t statelog_partition_of(struct slice key, uint32_t partition_count);
 
-/* Waits for the state of key. *out_partition NULL with STATELOG_GO: the topic does not exist and
- * create is false. */
+/* Waits for the state of key. With STATELOG_GO, *out_partition is NULL if the topic does not exist
+ * and create is false. */
 enum statelog_way statelog_enter(struct statelog *log, struct broker_call *call, struct slice key,
                                  bool create, struct statelog_partition **out_partition);
-/* Waits for the state of all keys; log->topic NULL: the topic does not exist. */
+/* Waits for the state of all keys. log->topic is NULL if the topic does not exist. */
 enum statelog_way statelog_enter_all(struct statelog *log, struct broker_call *call, bool create);
 /* Loads all partitions one by one, without a call; ends with ops.loaded_all. */
 void statelog_load_all(struct statelog *log);

@@ -6,7 +6,7 @@
 
 struct tiny {
     struct statelog log;
-    char value; /* 0: none */
+    char value; /* 0 if unset */
     unsigned loads;
 };
 
@@ -15,7 +15,7 @@ struct ask {
     struct tiny *tiny;
     struct broker_append append;
     sem_t over;
-    char value; /* in: 0, or what is to be written; out: what was found */
+    char value; /* in: the value to write, or 0; out: the value found */
 };
 
 static enum err tiny_record(struct statelog_partition *partition, const struct batch_header *header,
