@@ -10,7 +10,7 @@
 #define ADMIN_OUTPUT_SIZE_MAX ((size_t)16 << 20)
 #define ADMIN_CONNECTIONS_MAX 256
 
-#define BODY_TOO_LARGE "the body is larger than this page takes\n"
+#define BODY_TOO_LARGE "the request body exceeds the limit of this endpoint\n"
 
 /* --- which page ------------------------------------------------------------------------------- */
 
@@ -80,11 +80,11 @@ static int find_fault(const struct admin_call *call, const char **out_words)
     *out_words = "404 page not found\n";
     if (!page && call->method == ADMIN_GET)
         return 404;
-    *out_words = methods == ADMIN_GET ? "only GET and HEAD are served\n"
-                                      : "this page does not serve that method\n";
+    *out_words = methods == ADMIN_GET ? "only GET and HEAD are allowed\n"
+                                      : "this endpoint does not allow that method\n";
     if (!(methods & call->method))
         return 405;
-    *out_words = "a page of another server must not change anything here\n";
+    *out_words = "cross-origin requests may not make changes\n";
     if (call->method != ADMIN_GET && !admin_origin_is_own(&call->request))
         return 403;
     *out_words = BODY_TOO_LARGE;
@@ -110,7 +110,7 @@ static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
                                .request = *request,
                                .principal = &security_principal_anonymous,
                                .head_only = slice_equal_text(request->method, "HEAD")};
-    const char *words = "this method is not served\n";
+    const char *words = "unsupported HTTP method\n";
     asked.page = find_page(conn->admin, request->path, &asked.rest);
     int status = read_method(request->method, &asked.method) ? find_fault(&asked, &words) : 405;
     if (status > 0) {
@@ -169,7 +169,7 @@ static struct conn_taken admin_conn_input(struct conn *conn, struct buf_range ra
         admin_call_refuse(state, 431, SLICE_LITERAL("the request header is too large\n"));
     else if (err == ERR_UNSUPPORTED)
         admin_call_refuse(state, 501,
-                          SLICE_LITERAL("only the transfer coding chunked is supported\n"));
+                          SLICE_LITERAL("only chunked transfer encoding is supported\n"));
     else
         admin_call_refuse(state, 400, SLICE_LITERAL("malformed HTTP request\n"));
     return (struct conn_taken){.consumed = range.size};

@@ -1,4 +1,4 @@
-// Requests to pages that answer at once, in pieces, later, or only to those who may ask.
+// Tests pages that respond immediately, in chunks, later, or only to authorized clients.
 // SPDX-License-Identifier: Apache-2.0
 #include "admin/admin.h"
 
@@ -24,7 +24,7 @@ struct world {
     struct admin *admin;
     struct admin_page list[5];
     struct admin_pages pages;
-    struct admin_call *waiting; /* nobody has answered it yet */
+    struct admin_call *waiting; /* a call that has no response yet */
     struct sockaddr_storage address;
     int client;
     unsigned gone;
@@ -127,7 +127,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Turns until the client has read something that ends so. */
+/* Sends the request and runs the reactor until the client's input ends with end. */
 static const char *ask(struct world *world, const char *request, const char *end)
 {
     size_t size = 0, end_size = strlen(end);
@@ -182,7 +182,8 @@ static void test_pieces(void **state)
     ask(world, "GET /pieces HTTP/1.1\r\n" HEAD, "\r\n\r\n4\r\na,b\n\r\n4\r\n1,2\n\r\n0\r\n\r\n");
     ask(world, "GET /echo/deep HTTP/1.1\r\n" HEAD, "\r\n0\r\n\r\n");
     ask(world, "HEAD /pieces HTTP/1.1\r\n" HEAD, "no-store\r\n\r\n");
-    ask(world, "GET /pieces?broken HTTP/1.1\r\n" HEAD, "1,2\n\r\n"); /* without the last chunk */
+    /* the final chunk is missing */
+    ask(world, "GET /pieces?broken HTTP/1.1\r\n" HEAD, "1,2\n\r\n");
 }
 
 static void test_a_page_without_a_rule_is_refused(void **state)

@@ -1,11 +1,11 @@
-// Tells the audit log what requests over HTTP have changed, and what was refused to them.
+// Writes audit events for HTTP requests that changed something or were denied.
 // SPDX-License-Identifier: Apache-2.0
 #include <arpa/inet.h>
 
 #include "admin/state.h"
 #include "audit/audit.h"
 
-#define MESSAGE "\"message\":" /* in the body of a refusal, before its reason */
+#define MESSAGE "\"message\":" /* precedes the reason in the body of an error response */
 
 static void add(struct text *out, const char *key, struct slice value)
 {
@@ -34,7 +34,7 @@ static void add_caller(const struct admin_call *call, struct text *out)
     add(out, "address", slice_text(address));
 }
 
-/* A value of the query, as it is meant. */
+/* Adds the URL-decoded value of a query parameter. */
 static void add_value(const struct admin_call *call, const char *name, const char *key,
                       struct text *out)
 {
@@ -45,7 +45,7 @@ static void add_value(const struct admin_call *call, const char *name, const cha
         add(out, key, value);
 }
 
-/* The text behind "message", as it stands in the answer's JSON. */
+/* Copies the "message" string from the JSON response body, still escaped. */
 static void add_reason(struct slice body, struct text *out)
 {
     const size_t size = sizeof(MESSAGE) - 1;

@@ -1,4 +1,4 @@
-// One request: who asks, whether they may, and its answer, whole or in pieces.
+// One HTTP request: authentication, access rules, and its response, whole or streamed.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,7 +47,7 @@ enum err admin_certified_user(const struct admin_call *call, struct text *out)
     return security_tls_user(call->conn->tls, admin_certified(call), out);
 }
 
-/* --- who may ask ------------------------------------------------------------------------------ */
+/* --- access control --------------------------------------------------------------------------- */
 
 void admin_admit(struct admin_call *call, const struct security_principal *take_principal)
 {
@@ -59,9 +59,8 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
     if (!take_principal) {
         admin_answer_with(
             call, &login,
-            SLICE_LITERAL(
-                "a login is needed: name and password, or the token or client certificate "
-                "that docs/security.md describes under HTTPS\n"));
+            SLICE_LITERAL("authentication required: send a user name and password, or a token or "
+                          "client certificate (see HTTPS in docs/security.md)\n"));
         return;
     }
     security_principal_unref(call->principal);
@@ -69,10 +68,11 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
     if ((call->page->rules & ADMIN_LOCAL) && take_principal->login == SECURITY_LOGIN_NONE &&
         !admin_origin_is_trusted(&call->request, &call->peer,
                                  call->admin->options.trusted_networks)) {
-        admin_answer(call, 403,
-                     SLICE_LITERAL("without a login this page answers only on the machine itself, "
-                                   "at http://localhost and the port, and in the networks of "
-                                   "console { trusted_networks }\n"));
+        admin_answer(
+            call, 403,
+            SLICE_LITERAL(
+                "without a login, this page is available only from the local machine (use "
+                "http://localhost:PORT) and from the networks in console { trusted_networks }\n"));
         return;
     }
     struct slice query = call->request.query;
@@ -90,14 +90,14 @@ void admin_call_start(struct admin_call *call)
         admin_admit(call, security_principal_ref(call->principal));
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 static bool keeps_alive(const struct admin_call *call)
 {
     return call->request.keep_alive && !call->conn->is_leaving;
 }
 
-/* False: the connection is closing for want of memory. */
+/* Returns false if the connection is closing because it ran out of memory. */
 static bool write_head(struct conn *conn, const struct admin_http_head *head, size_t size,
                        bool keep_alive)
 {
@@ -128,7 +128,7 @@ static void call_free(struct admin_call *call)
         conn->call = NULL;
         conn_release(conn->conn);
         if (call->is_watched)
-            conn_pause(conn->conn); /* so that what came meanwhile is looked at again */
+            conn_pause(conn->conn); /* so that resuming parses the input that arrived meanwhile */
         conn_resume(conn->conn);
     }
     security_principal_unref(call->principal);
@@ -193,7 +193,7 @@ bool admin_is_full(const struct admin_call *call)
 void admin_end(struct admin_call *call, bool is_whole)
 {
     if (call->conn && !is_whole)
-        call->request.keep_alive = false; /* and without the last chunk */
+        call->request.keep_alive = false; /* close without the final chunk */
     else if (call->conn && call->is_chunked && !call->head_only)
         (void)conn_write(call->conn->conn, SLICE_LITERAL("0\r\n\r\n"));
     call_free(call);
@@ -220,7 +220,8 @@ void admin_watch(struct admin_call *call, const struct admin_watch *watch)
     if (!call->conn || call->is_watched)
         return;
     call->is_watched = true;
-    conn_resume(call->conn->conn); /* who does not read does not see the end either */
+    /* a paused connection would not notice that the client closed it */
+    conn_resume(call->conn->conn);
 }
 
 void admin_call_gone(struct admin_call *call)
@@ -230,7 +231,7 @@ void admin_call_gone(struct admin_call *call)
         call->watch.gone(call->watch.arg);
 }
 
-/* --- questions without a connection ----------------------------------------------------------- */
+/* --- internal requests, without a connection -------------------------------------------------- */
 
 void admin_ask(const struct admin_page *pages, size_t page_count,
                const struct admin_question *question)

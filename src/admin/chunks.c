@@ -1,4 +1,4 @@
-// Chunks of requests have the framing of chunks of answers, whose parser reads them.
+// Parses chunked request bodies with the HTTP response parser, since the framing is the same.
 // SPDX-License-Identifier: Apache-2.0
 #include "admin/chunks.h"
 

@@ -1,4 +1,4 @@
-// Who sent the browser: pages of other servers must neither change nor read anything here.
+// Checks Origin and Host, so that pages of other sites cannot read or change anything.
 // SPDX-License-Identifier: Apache-2.0
 #include <arpa/inet.h>
 #include <strings.h>
@@ -26,7 +26,7 @@ bool admin_origin_is_own(const struct admin_http_request *request)
            strncasecmp((const char *)origin.data + scheme, (const char *)host.data, host.size) == 0;
 }
 
-/* Cuts ":8222" off. */
+/* Strips a port suffix such as ":8222". */
 static struct slice without_port(struct slice host)
 {
     size_t size = host.size;

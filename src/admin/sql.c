@@ -1,4 +1,4 @@
-// Takes {"sql": "..."} and streams the rows of the query, at the pace of the client.
+// Accepts {"sql": "..."} and streams the rows of the query, with backpressure from the client.
 // SPDX-License-Identifier: Apache-2.0
 #include "admin/sql.h"
 
@@ -9,16 +9,16 @@
 
 #define BODY_SIZE_MAX ((size_t)1 << 20)
 
-/* A query for a client. */
+/* A running query and the HTTP call that receives its rows. */
 struct asked {
     struct admin_call *call;
-    struct query_call *query; /* NULL: not started, or over */
+    struct query_call *query; /* NULL before the start and after the end */
     const char *content_type;
-    bool has_begun;  /* the answer */
-    bool is_waiting; /* for the client to read */
+    bool has_begun;  /* the response head has been sent */
+    bool is_waiting; /* paused until the client reads */
 };
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 static int status_of(enum err err)
 {
@@ -73,7 +73,7 @@ static void rows_are_there(void *arg, struct slice bytes)
         query_continue(asked->query);
 }
 
-/* For a query that has not written its error, because it was cancelled. */
+/* Writes the final error line for a cancelled query, which does not write one itself. */
 static void end_with_error_line(struct admin_call *call, const char *message)
 {
     struct text text;
@@ -91,12 +91,12 @@ static void query_is_over(void *arg, const struct query_end *end)
     if (end->err && !asked->has_begun) {
         refuse(asked->call, status_of(end->err), end->message, end->offset);
     } else if (end->err && asked->content_type[0] != 'a') {
-        admin_end_failed(asked->call, end->message); /* CSV has no place for an error */
+        admin_end_failed(asked->call, end->message); /* CSV cannot represent an error */
     } else if (end->err && !end->has_begun) {
         end_with_error_line(asked->call, end->message);
     } else {
         begin(asked);
-        admin_end(asked->call, true); /* an error is the last line */
+        admin_end(asked->call, true); /* the query wrote any error as its last line */
     }
     free(asked);
 }
@@ -124,11 +124,11 @@ struct wish {
     struct text scratch;
 };
 
-/* {"rows": N, "bytes": N}. */
+/* Parses {"rows": N, "bytes": N}. Returns an error message, or NULL. */
 static const char *read_limits(struct query_limits *limits, struct slice object)
 {
     static const char fault[] =
-        "limits is an object with the members rows and bytes, whole numbers from 1 on.";
+        "limits must be an object whose members rows and bytes are positive integers.";
     struct query_json_member member;
     int64_t number;
     if (!query_json_begin(&object))
@@ -144,7 +144,7 @@ static const char *read_limits(struct query_limits *limits, struct slice object)
     return query_json_is_end(object) ? NULL : fault;
 }
 
-/* Why the body is no request; NULL: it is one. */
+/* Parses one member of the request body. Returns an error message, or NULL. */
 static const char *read_member(struct wish *wish, const struct query_json_member *member)
 {
     enum query_json_kind kind = query_json_kind(member->value);
@@ -153,7 +153,7 @@ static const char *read_member(struct wish *wish, const struct query_json_member
         text_clear(&wish->sql);
         text_add(&wish->sql, slice_or_empty(sql));
         wish->request.sql = text_slice(&wish->sql);
-        return sql.data ? NULL : "The member sql is not a valid text.";
+        return sql.data ? NULL : "The member sql is not a valid string.";
     }
     if (slice_equal_text(member->name, "params") && kind == QUERY_JSON_NESTED) {
         wish->request.parameters = member->value;
@@ -173,7 +173,7 @@ static const char *read_member(struct wish *wish, const struct query_json_member
         return NULL;
     if (kind == QUERY_JSON_NULL)
         return NULL;
-    return "The body has members sql (a text), params (an object), limits (an object), format "
+    return "The body accepts only sql (a string), params (an object), limits (an object), format "
            "(\"json\" or \"csv\") and stats (true or false).";
 }
 
@@ -182,7 +182,7 @@ static const char *read_wish(struct wish *wish, struct slice body)
     struct query_json_member member;
     const char *fault = NULL;
     if (!body.data || !query_json_begin(&body))
-        return "The body is a JSON object: {\"sql\": \"SELECT ...\"}.";
+        return "The body must be a JSON object: {\"sql\": \"SELECT ...\"}.";
     while (!fault && query_json_next(&body, &member))
         fault = read_member(wish, &member);
     if (!fault && !query_json_is_end(body))

@@ -1,4 +1,4 @@
-// The page api/v1/sql: queries, and their rows as they come.
+// The /api/v1/sql endpoint: runs a query and streams its rows.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,5 +11,5 @@ struct admin_sql {
     struct admin_pages pages;
 };
 
-/* The page for admin_add(); both live as long as the room. */
+/* Sets up the page for admin_add(). Both sql and query must live as long as the admin server. */
 void admin_sql_init(struct admin_sql *sql, struct query *query);

@@ -1,4 +1,4 @@
-// What the files of this room share: its connections and the requests under way.
+// State shared by the files of this room: connections and requests in flight.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,52 +9,52 @@ struct admin {
     struct admin_options options;
     struct admin_pages *pages;
     struct list conns;
-    struct security_tls *tls; /* NULL: bytes are plain */
+    struct security_tls *tls; /* NULL without TLS */
 };
 
 struct admin_conn {
-    struct list node; /* of the admin's */
+    struct list node; /* in admin->conns */
     struct conn *conn;
     struct admin *admin;
-    struct security_tls *tls;   /* NULL: bytes are plain */
-    struct admin_call *call;    /* waits for its answer, or NULL */
-    struct admin_chunks chunks; /* of the request that is arriving */
+    struct security_tls *tls;   /* NULL without TLS */
+    struct admin_call *call;    /* the request in flight, or NULL */
+    struct admin_chunks chunks; /* chunked body being received */
     bool is_leaving;
-    bool has_promised; /* to read the body that the client holds back */
+    bool has_promised; /* "100 Continue" was sent */
 };
 
 struct admin_call {
-    struct admin_conn *conn;        /* NULL: it is gone, or there was none */
-    struct admin *admin;            /* NULL: there was no connection */
-    struct sockaddr_storage peer;   /* also when the connection is gone */
-    struct admin_question question; /* done NULL: a connection asks */
+    struct admin_conn *conn;        /* NULL if closed, or for an internal request */
+    struct admin *admin;            /* NULL for an internal request */
+    struct sockaddr_storage peer;   /* stays valid after the connection closes */
+    struct admin_question question; /* done is NULL unless the request is internal */
     const struct admin_page *page;
-    const struct admin_act *act; /* NULL: the page's */
+    const struct admin_act *act; /* overrides the page's audit action, or NULL */
     const struct security_principal *principal;
     struct admin_http_request request;
     enum admin_method method;
     struct slice rest;
     struct slice body;
-    struct buf *bytes; /* where the request lies; NULL: behind this struct */
+    struct buf *bytes; /* holds the request; NULL if it is in query_bytes */
     struct admin_watch watch;
     bool is_watched;
     bool is_chunked;
     bool head_only;
-    uint8_t query_bytes[]; /* of a question; with a connection, the body that came in chunks */
+    uint8_t query_bytes[]; /* query of an internal request, or a decoded chunked body */
 };
 
-/* Answers a request that never became a call; the connection is closed behind it. */
+/* Rejects a request before a call is created for it, then closes the connection. */
 void admin_call_refuse(struct admin_conn *conn, int status, struct slice words);
-/* Hands the call to its page, once it is known who asks and that they may. */
+/* Authenticates and authorizes the client, then passes the call to its page. */
 void admin_call_start(struct admin_call *call);
-/* The audit log hears of it. */
+/* Writes an audit event if the response reports a change or a denial. */
 void admin_audit_answer(const struct admin_call *call, int status, struct slice body);
-/* The client has left. */
+/* Notifies the call that its client has disconnected. */
 void admin_call_gone(struct admin_call *call);
 
-/* Whether a browser may send this: a page of another server must not change anything here. */
+/* Returns false for a browser's cross-origin request, which must not change anything. */
 bool admin_origin_is_own(const struct admin_http_request *request);
-/* Whether the client is on this machine or in one of the networks, and has requested a host name
- * that a page from another server cannot have. */
+/* Returns true if the client is on this machine or in one of the networks, and the Host header is
+ * one that DNS rebinding cannot produce. */
 bool admin_origin_is_trusted(const struct admin_http_request *request,
                              const struct sockaddr_storage *peer, struct slice networks);

@@ -21,7 +21,7 @@
     FAMILY(TOPIC_REPLICAS, "", "", "redpanda_kafka_replicas",                                      \
            "Replicas of each partition of the topic.")                                             \
     FAMILY(START, "leat_partition_log_start_offset", "kafka_topic_partition_oldest_offset", "",    \
-           "First offset kept.")                                                                   \
+           "Earliest retained offset.")                                                            \
     FAMILY(END, "leat_partition_high_watermark", "kafka_topic_partition_current_offset",           \
            "redpanda_kafka_max_offset", "Offset of the next record.")                              \
     FAMILY(SIZE, "leat_partition_size_bytes", "kafka_log_log_size", "",                            \
@@ -37,17 +37,17 @@
     FAMILY(IN_SYNC, "", "kafka_topic_partition_in_sync_replica", "",                               \
            "Replicas of the partition that are in sync.")                                          \
     FAMILY(AT_MIN, "", "kafka_cluster_partition_atminisr", "",                                     \
-           "Whether one replica less would refuse producers: 1 or 0.")                             \
+           "Whether the number of in-sync replicas is at the minimum: 1 or 0.")                    \
     FAMILY(UNDER_MIN, "", "kafka_cluster_partition_underminisr", "",                               \
-           "Whether too few replicas are in sync for producers: 1 or 0.")                          \
+           "Whether the number of in-sync replicas is below the minimum: 1 or 0.")                 \
     FAMILY(PREFERRED, "", "kafka_topic_partition_leader_is_preferred", "",                         \
-           "Whether the first replica leads the partition: 1 or 0.")                               \
+           "Whether the preferred replica leads the partition: 1 or 0.")                           \
     FAMILY(UNDER, "", "kafka_topic_partition_under_replicated_partition",                          \
            "redpanda_kafka_under_replicated_replicas",                                             \
            "Whether replicas of the partition are not in sync: 1 or 0.")                           \
     FAMILY(MESSAGES, "", "kafka_server_brokertopicmetrics_messagesin_total",                       \
            "redpanda_kafka_records_produced_total",                                                \
-           "Records written to the topic since it exists.")                                        \
+           "Records written to the topic since its creation.")                                     \
     FAMILY(RECORDS_OUT, "", "", "redpanda_kafka_records_fetched_total",                            \
            "Records read from the topic since startup.")                                           \
     FAMILY(BYTES_IN, "", "kafka_server_brokertopicmetrics_bytesin_total",                          \
@@ -56,17 +56,17 @@
     FAMILY(BYTES_OUT, "", "kafka_server_brokertopicmetrics_bytesout_total",                        \
            "redpanda_kafka_request_bytes_total", "Bytes read from the topic since startup.")       \
     FAMILY(APPENDS, "", "kafka_server_brokertopicmetrics_totalproducerequests_total", "",          \
-           "Batches written to the topic since startup, and those refused.")                       \
+           "Batches produced to the topic since startup, including rejected batches.")             \
     FAMILY(READS, "", "kafka_server_brokertopicmetrics_totalfetchrequests_total", "",              \
            "Reads of the topic's partitions since startup.")                                       \
     FAMILY(APPENDS_FAILED, "", "kafka_server_brokertopicmetrics_failedproducerequests_total", "",  \
-           "Batches that the topic refused since startup.")                                        \
+           "Batches that the topic rejected since startup.")                                       \
     FAMILY(READS_FAILED, "", "kafka_server_brokertopicmetrics_failedfetchrequests_total", "",      \
            "Reads of the topic's partitions that failed since startup.")                           \
     FAMILY(MEMBERS, "leat_group_members", "kafka_consumergroup_members",                           \
            "redpanda_kafka_consumer_group_consumers", "Members of the consumer group.")            \
     FAMILY(GROUP_TOPICS, "", "", "redpanda_kafka_consumer_group_topics",                           \
-           "Topics in which the consumer group committed offsets.")                                \
+           "Topics for which the consumer group has committed offsets.")                           \
     FAMILY(COMMITTED, "leat_group_committed_offset", "kafka_consumergroup_current_offset",         \
            "redpanda_kafka_consumer_group_committed_offset",                                       \
            "Offset that the consumer group committed.")                                            \
@@ -77,9 +77,9 @@
     FAMILY(LAG_SUM, "", "kafka_consumergroup_lag_sum", "",                                         \
            "Records of the topic that the consumer group has not committed.")                      \
     FAMILY(LAG_ALL, "", "", "redpanda_kafka_consumer_group_lag_sum",                               \
-           "Records of all its topics that the consumer group has not committed.")                 \
+           "Lag of the consumer group over all its topics, in records.")                           \
     FAMILY(LAG_MAX, "", "", "redpanda_kafka_consumer_group_lag_max",                               \
-           "Records of the partition in which the consumer group is furthest behind.")
+           "Largest lag of the consumer group in any partition, in records.")
 
 enum family {
 #define FAMILY(name, ...) FAMILY_##name,
@@ -256,7 +256,7 @@ static void add_totals(const struct report *report, struct text *out)
     exposition_gauge(out, "kafka_controller_kafkacontroller_offlinepartitionscount",
                      "Partitions without a leader.", offline);
     exposition_counter(out, "kafka_controller_controllerstats_uncleanleaderelections_total",
-                       "Leaders that lacked records when they were elected.", 0);
+                       "Unclean leader elections.", 0);
 }
 
 static bool is_counter(const char *name)

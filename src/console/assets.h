@@ -1,4 +1,4 @@
-// The files of the web console, as tools/console.py made them.
+// The static files of the web console, embedded by tools/console.py.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,11 +8,11 @@
 struct console_asset {
     const char *path;
     const char *content_type;
-    const char *tag; /* with its quotes */
+    const char *tag; /* ETag, including its quotes */
     const uint8_t *data;
     const uint8_t *end;
-    bool is_packed; /* with gzip; then the name changes with the content */
+    bool is_packed; /* gzipped; the path then changes with the content */
 };
 
-/* Up to the one without a path; none where the build had no npm. */
+/* Terminated by an entry whose path is NULL. Empty if the build had no npm. */
 extern const struct console_asset console_assets[];

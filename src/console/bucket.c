@@ -1,13 +1,11 @@
-// Makes buckets, and stores objects in them, as clients of NATS do.
+// Creates key-value and object buckets and stores objects, as NATS clients do.
 // SPDX-License-Identifier: Apache-2.0
 //
 // /api/v1/buckets/create?bucket=B&holds=keys|objects[&history=N]
-// /api/v1/objects?bucket=B and one of these:
-//   part=ID     contents of the object, as body, of which the bucket gets pieces: {"pieces":8};
-//   what
-//               comes next follows them
-//   about=NAME  what there is to know of it (JSON), as body; NAME is its name in Base64 for
-//   addresses purge=ID    removes its pieces
+// /api/v1/objects?bucket=B, with one of:
+//   part=ID     The body is object data, which is appended in chunks. Response: {"pieces":8}.
+//   about=NAME  The body is the object's metadata (JSON). NAME is its name in base64url.
+//   purge=ID    Removes the object's chunks.
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,10 +15,10 @@
 #include "console/state.h"
 #include "wire/nats_json.h"
 
-#define HISTORY_MAX 64                  /* NATS clients ask for no more */
-#define PIECE_SIZE  ((size_t)512 << 10) /* of an object */
+#define HISTORY_MAX 64                  /* the limit that NATS clients apply */
+#define PIECE_SIZE  ((size_t)512 << 10) /* chunk size of an object */
 
-/* Replaces what was known of the object before. */
+/* Header that replaces the object's previous metadata. */
 #define ROLLUP "NATS/1.0\r\nNats-Rollup: sub\r\n\r\n"
 
 struct deed {
@@ -28,11 +26,11 @@ struct deed {
     struct admin_call *call;
     uint8_t *memory[2];
     struct slice bucket;
-    struct slice name; /* of an object, or its id */
+    struct slice name; /* object name or id */
     struct text topic;
     struct text subject;
-    struct text body;  /* empty: that of the call */
-    struct slice rest; /* of what is sent */
+    struct text body;  /* if empty, the HTTP request body is sent */
+    struct slice rest; /* payload not yet sent */
     size_t piece_count;
     enum security_acl_operation operation;
     uint32_t account;
@@ -50,7 +48,7 @@ static void deed_free(struct deed *deed)
     free(deed);
 }
 
-/* The description of an error; NULL: the reply has none. */
+/* Returns the error description in a JetStream reply, or NULL if the reply has no error. */
 static const char *fault_in(struct slice reply, struct arena *arena)
 {
     struct wire_nats_json json;
@@ -62,7 +60,7 @@ static const char *fault_in(struct slice reply, struct arena *arena)
         if (is_next) {
             enum err err = wire_nats_json_unescape(&token, arena, &words);
             words = err ? SLICE_NULL : arena_copy(arena, words);
-            return words.data ? (const char *)words.data : "JetStream refuses it.";
+            return words.data ? (const char *)words.data : "JetStream rejected the request.";
         }
         is_next = token.is_key && slice_equal_text(token.raw, "description");
     }
@@ -71,7 +69,7 @@ static const char *fault_in(struct slice reply, struct arena *arena)
 
 static void deed_done(struct console_request *request, enum err err);
 
-/* The next piece, or all there is. */
+/* Sends the next chunk, or the whole payload if it is not chunked. */
 static void piece_send(struct deed *deed)
 {
     size_t size = deed->has_pieces ? MIN(deed->rest.size, PIECE_SIZE) : deed->rest.size;
@@ -101,7 +99,7 @@ static void deed_done(struct console_request *request, enum err err)
     arena_init(&arena, 0);
     const char *fault = err ? NULL : fault_in(text_slice(&request->reply), &arena);
     if (err == ERR_NOT_FOUND)
-        admin_refuse(deed->call, 404, "There is no such bucket, or JetStream is off.");
+        admin_refuse(deed->call, 404, "The bucket does not exist, or JetStream is disabled.");
     else if (err)
         console_fail(deed->call, err, "");
     else if (fault)
@@ -117,7 +115,7 @@ static void deed_done(struct console_request *request, enum err err)
         deed_free(deed);
 }
 
-/* As for clients of NATS: what they may publish, and what they may do with the topic behind it. */
+/* Applies the same checks as for NATS clients: publish permissions and the ACLs of the topic. */
 static bool is_allowed(const struct console *console, struct deed *deed)
 {
     const struct security_principal *principal = admin_principal(deed->call);
@@ -146,7 +144,7 @@ static void deed_send(const struct console *console, struct deed *deed)
         return;
     }
     if (!is_allowed(console, deed)) {
-        admin_refuse(deed->call, 403, "Your user may not do this with the bucket.");
+        admin_refuse(deed->call, 403, "You are not authorized for this operation on the bucket.");
         deed_free(deed);
         return;
     }
@@ -156,7 +154,7 @@ static void deed_send(const struct console *console, struct deed *deed)
     piece_send(deed);
 }
 
-/* What clients of NATS take for the name of a bucket; with '=' also Base64 for addresses. */
+/* Accepts the characters that NATS clients allow in bucket names, plus '=' for base64url. */
 static bool is_name(struct slice name)
 {
     for (size_t i = 0; i < name.size; i++)
@@ -165,7 +163,7 @@ static bool is_name(struct slice name)
     return name.size > 0;
 }
 
-/* NULL: it has been answered. */
+/* Returns NULL after sending an error response. */
 static struct deed *deed_new(struct slice query, struct admin_call *call)
 {
     struct deed *deed = calloc(1, sizeof(*deed));
@@ -181,7 +179,7 @@ static struct deed *deed_new(struct slice query, struct admin_call *call)
     if (!err && is_name(deed->bucket) && !memchr(deed->bucket.data, '=', deed->bucket.size))
         return deed;
     console_fail(call, err ? err : ERR_INVALID,
-                 err ? "" : "The name of a bucket has letters, digits, - and _ alone.");
+                 err ? "" : "A bucket name may contain only letters, digits, - and _.");
     deed_free(deed);
     return NULL;
 }
@@ -219,7 +217,7 @@ void console_bucket_create(void *arg, struct slice query, struct admin_call *cal
                     (!admin_http_query(query, "history", &history) ||
                      (text_parse_i64(history, &kept) && kept > 0 && kept <= HISTORY_MAX));
     if (!is_right) {
-        admin_refuse(call, 400, "A bucket holds keys or objects, and 1 to 64 values of a key.");
+        admin_refuse(call, 400, "holds must be keys or objects, and history must be from 1 to 64.");
         deed_free(deed);
         return;
     }
@@ -234,7 +232,7 @@ void console_bucket_object(void *arg, struct slice query, struct admin_call *cal
 {
     static const struct {
         const char *word;
-        const char *kind; /* of the subject */
+        const char *kind; /* token in the subject */
         enum security_acl_operation operation;
     } all[] = {{"part", ".C.", SECURITY_ACL_WRITE},
                {"about", ".M.", SECURITY_ACL_WRITE},
@@ -249,7 +247,7 @@ void console_bucket_object(void *arg, struct slice query, struct admin_call *cal
     if (which == COUNT_OF(all) ||
         console_value(query, all[which].word, &deed->memory[1], &deed->name) ||
         !is_name(deed->name)) {
-        admin_refuse(call, 400, "Say which object, by one of part, about and purge.");
+        admin_refuse(call, 400, "Name the object with one of the parameters part, about or purge.");
         deed_free(deed);
         return;
     }

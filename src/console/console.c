@@ -1,4 +1,4 @@
-// Puts the pages together, and says where clients connect.
+// Registers the console's pages and serves /api/v1/console, which describes the server.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -99,7 +99,7 @@ static void add_answers(struct console *console)
     static const struct {
         const char *path;
         admin_fn fn;
-        const char *act[4]; /* as in struct admin_act, of what changes something */
+        const char *act[4]; /* fields of struct admin_act; set for endpoints that make changes */
     } all[CONSOLE_ANSWER_PAGES] = {
         {"/api/v1/console", console_about, {NULL}},
         {"/api/v1/acls/why", console_why, {NULL}},

@@ -1,4 +1,4 @@
-// The web console: its files, and the changes that its pages make.
+// The web console: its static files and the API endpoints that its pages call.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,31 +7,31 @@
 struct console;
 struct exchange;
 
-/* On core 0, perhaps at once. False: there is no such connection. */
+/* Called on core 0, possibly synchronously. is_found is false if there is no such connection. */
 typedef void (*console_left_fn)(void *arg, bool is_found);
-/* Ends a connection; id, as in sys.connections, is valid during the call. */
+/* Closes a client connection. id is as in sys.connections and is valid only during the call. */
 typedef void (*console_disconnect_fn)(void *arg, struct slice id, console_left_fn done,
                                       void *done_arg);
 
 struct console_options {
     struct reactor *reactor;
-    struct exchange *exchange; /* to publish as NATS clients do */
-    struct slice base_path;    /* before every page's */
-    struct slice view_prefix;  /* of the subjects of topics: "kafka" */
-    uint16_t kafka_port;       /* where clients connect; 0: nowhere */
+    struct exchange *exchange; /* for publishing NATS messages */
+    struct slice base_path;    /* prefix of every page's path */
+    struct slice view_prefix;  /* first token of topic subjects: "kafka" */
+    uint16_t kafka_port;       /* client port; 0 if disabled */
     uint16_t nats_port;
     console_disconnect_fn disconnect;
     void *disconnect_arg;
-    bool is_member;    /* of a cluster: topics are not made for this node alone */
-    bool has_cluster;  /* topics of the cluster are shown and made, too */
-    bool is_read_only; /* its pages change nothing */
+    bool is_member;    /* cluster member: node-local topics cannot be created */
+    bool has_cluster;  /* cluster topics are also shown and created */
+    bool is_read_only; /* endpoints that make changes are disabled */
 };
 
-/* Whether the build had what the console needs. */
+/* Returns true if the build includes the console's files. */
 bool console_is_there(void);
-/* Slices of the options live as long as the console. */
+/* The slices in options must live as long as the console. */
 NODISCARD enum err console_open(const struct console_options *options, struct console **out);
-/* For admin_add(). */
+/* Returns the pages to pass to admin_add(). */
 struct admin_pages *console_pages(struct console *console);
-/* After the reactor has stopped. NULL is allowed. */
+/* Call after the reactor has stopped. NULL is allowed. */
 void console_close(struct console *console);

@@ -1,4 +1,4 @@
-// Sends a client away: /api/v1/connections/disconnect?id=ID, as sys.connections names it.
+// Disconnects a client: /api/v1/connections/disconnect?id=ID, with an id from sys.connections.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -10,7 +10,7 @@ static void client_left(void *arg, bool is_found)
     if (is_found)
         admin_answer(call, 200, SLICE_LITERAL("{}\n"));
     else
-        admin_refuse(call, 404, "This connection is gone.");
+        admin_refuse(call, 404, "The connection does not exist.");
 }
 
 void console_disconnect(void *arg, struct slice query, struct admin_call *call)
@@ -27,7 +27,7 @@ void console_disconnect(void *arg, struct slice query, struct admin_call *call)
     else if (admin_principal(call)->permissions ||
              !broker_tenant_allows_server(reactor_core(options->reactor, 0), &caller,
                                           SECURITY_ACL_ALTER))
-        admin_refuse(call, 403, "You may not disconnect clients: that needs ALTER of the cluster.");
+        admin_refuse(call, 403, "Disconnecting clients requires ALTER on the cluster.");
     else
         options->disconnect(options->disconnect_arg, id, client_left, call);
     free(memory);

@@ -1,4 +1,4 @@
-// Asks for a group's members, what they have committed, and what the logs hold for them.
+// Collects a group's members, its committed offsets and the state of the logs it reads.
 // SPDX-License-Identifier: Apache-2.0
 #include "console/facts.h"
 
@@ -10,7 +10,7 @@
 #define ARENA_SIZE_MAX   ((size_t)64 << 20)
 #define READ_SIZE        ((size_t)64 << 10)
 #define READ_ROUNDS_MAX  16
-#define LOOKED_COUNT_MAX 64 /* partitions whose records are looked at */
+#define LOOKED_COUNT_MAX 64 /* maximum number of partitions whose records are read */
 
 struct topic {
     struct slice name;
@@ -21,7 +21,7 @@ struct topic {
 
 static void partition_next(struct console_facts *facts);
 
-/* --- partitions that concern the group -------------------------------------------------------- */
+/* --- the group's partitions ------------------------------------------------------------------- */
 
 static int32_t leader_of(struct console_facts *facts, const struct broker_topic *topic,
                          int32_t partition)
@@ -55,7 +55,7 @@ static struct topic *topic_add(struct console_facts *facts, struct slice name)
     return topic;
 }
 
-/* NULL: the caller may not see it, or memory is short. */
+/* Returns NULL if the caller may not describe the topic, or if out of memory. */
 static struct topic *topic_of(struct console_facts *facts, struct slice name)
 {
     struct topic *topic = map_get(&facts->topics, name);
@@ -67,7 +67,7 @@ static struct topic *topic_of(struct console_facts *facts, struct slice name)
     return topic;
 }
 
-/* Partition -1: the member subscribes to the topic. */
+/* Records an assigned partition, or only a subscription to the topic if partition is -1. */
 static void take_held(void *arg, struct slice name, int32_t partition)
 {
     struct console_facts *facts = arg;
@@ -261,7 +261,7 @@ static int by_place(const void *a, const void *b)
                  : (one->partition > other->partition) - (one->partition < other->partition);
 }
 
-/* Of topics that nobody subscribes to only what was once read counts. */
+/* Lists all partitions of subscribed topics, and other partitions that have a committed offset. */
 static void partitions_list(struct console_facts *facts)
 {
     struct group_why_facts *why = &facts->why;
@@ -312,7 +312,7 @@ static void offsets_end(struct console_facts *facts)
     partition_next(facts);
 }
 
-/* The list is valid in here only. */
+/* The list of offsets is valid only during this callback. */
 static void offsets_are_there(struct broker_call *call)
 {
     struct console_facts *facts = CONTAINER_OF(call, struct console_facts, offsets.fetch.call);
@@ -355,7 +355,7 @@ static void offsets_ask(struct console_facts *facts)
 
 /* --- logs ------------------------------------------------------------------------------------- */
 
-/* NULL: it is gone. */
+/* Returns the topic of the current partition, or NULL if it was deleted. */
 static const struct broker_topic *topic_find(const struct console_facts *facts)
 {
     const struct group_why_partition *p = &facts->why.partitions[facts->next];
@@ -386,7 +386,8 @@ static void producers_are_known(struct broker_call *call)
     partition_end(facts);
 }
 
-/* A transaction may hold readers back. Of partitions that other nodes lead it has no name. */
+/* Looks for an open transaction that blocks consumers. It can be identified only if this node leads
+ * the partition. */
 static void open_ask(struct console_facts *facts)
 {
     const struct group_why_partition *p = &facts->why.partitions[facts->next];
@@ -400,8 +401,8 @@ static void open_ask(struct console_facts *facts)
     broker_producers_describe(facts->core, partition, &facts->producers);
 }
 
-/* A batch that reaches into the next piece counts as a record: better to wait for nothing than to
- * say that nothing waits. */
+/* A batch that spans two chunks counts as a record: reporting lag by mistake is better than hiding
+ * it. */
 static bool has_record(const struct broker_read *read)
 {
     struct batch_header header;
@@ -540,7 +541,7 @@ static void partition_next(struct console_facts *facts)
     logs_end(facts);
 }
 
-/* --- the face --------------------------------------------------------------------------------- */
+/* --- public functions ------------------------------------------------------------------------- */
 
 void console_facts_gather(struct console_facts *facts)
 {

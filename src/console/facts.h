@@ -1,4 +1,4 @@
-// What the server knows of a group, gathered for membership/why.h.
+// Collects the state of a group as input for membership/why.h.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,18 +11,18 @@
 #include "queue/share.h"
 #include "transaction/transaction.h"
 
-/* On core 0. The caller sets the first members, and waits for done after each call. */
+/* Core 0 only. The caller sets the first four fields and waits for done after each call. */
 struct console_facts {
     struct core *core;
-    struct broker_caller caller; /* sees the topics that it may describe */
+    struct broker_caller caller; /* only topics that it may describe are included */
     struct slice group;
     void (*done)(struct console_facts *facts);
     /* out */
     struct group_why_facts why;
-    bool failed; /* memory was short */
+    bool failed; /* out of memory */
     /* private */
-    bool is_later;     /* the second look */
-    int member;        /* whose partitions are being taken */
+    bool is_later;     /* set when the offsets are polled again */
+    int member;        /* index of the member being processed */
     struct map topics; /* by name */
     struct arena arena;
     struct group_list list;
@@ -32,22 +32,22 @@ struct console_facts {
         struct share_describe share;
         struct streams_describe streams;
     } describe;
-    struct arena *described; /* has the names of members; NULL: none */
+    struct arena *described; /* holds the member names; may be NULL */
     union {
         struct group_fetch fetch;
         struct share_start_call starts;
     } offsets;
-    size_t next; /* the partition that is asked for */
+    size_t next; /* index of the partition being queried */
     size_t looked_count;
     unsigned round;
-    int64_t from; /* where the next read of it begins */
+    int64_t from; /* offset of the next read in that partition */
     struct broker_look look;
     struct broker_producers producers;
     struct transaction_list transactions;
 };
 
 void console_facts_gather(struct console_facts *facts);
-/* What was committed meanwhile. */
+/* Fetches the committed offsets again, to detect progress. */
 void console_facts_look_again(struct console_facts *facts);
-/* Not while a call is under way. */
+/* Must not be called while a call is in flight. */
 void console_facts_deinit(struct console_facts *facts);

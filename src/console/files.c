@@ -1,8 +1,8 @@
-// Serves the files of the console: compressed, kept by browsers, closed to other servers' pages.
+// Serves the console's static files, with compression, caching and security headers.
 // SPDX-License-Identifier: Apache-2.0
 #include "console/state.h"
 
-/* Scripts and styles come from this server alone, and no other page shows this one. */
+/* Scripts and styles load only from this server, and other sites cannot frame the page. */
 #define POLICY                                                                                     \
     "Content-Security-Policy: default-src 'self'; img-src 'self' data:; base-uri 'none'; "         \
     "form-action 'none'; frame-ancestors 'none'\r\n"                                               \
@@ -15,7 +15,7 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
     const struct console_asset *asset = file->asset;
     struct slice path = admin_request(call)->path;
     if (strcmp(asset->path, "/") == 0 && path.data[path.size - 1] != '/') {
-        /* The page names its scripts relative to its own address. */
+        /* The page loads its scripts by relative URL, so it needs the trailing slash. */
         const struct admin_http_head moved = {.status = 308, .fields = file->moved.data};
         admin_answer_with(call, &moved, SLICE_NULL);
         return;

@@ -1,8 +1,8 @@
 // Publishes a message as a NATS client does: /api/v1/publish/nats?subject=S, payload as body.
 // SPDX-License-Identifier: Apache-2.0
 //
-// With wait=1 the first reply is the answer. A subject that is bound to a topic stands for a record
-// of that topic, which reaches the subject's subscribers from there.
+// With wait=1 the response carries the first reply. For a subject that is bound to a topic, the
+// page produces a record instead, and the topic delivers it to the subject's subscribers.
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -30,7 +30,7 @@ static void letter_free(struct letter *letter)
     free(letter);
 }
 
-/* "name:value" lines become the block that goes before a payload. */
+/* Converts "name:value" lines into a NATS header block. */
 static enum err make_header(struct letter *letter, struct slice lines)
 {
     if (lines.size == 0)
@@ -60,9 +60,9 @@ static void request_done(struct console_request *request, enum err err)
     text_add_json(&text, text_slice(&request->reply));
     text_add_format(&text, ",\"milliseconds\":%" PRIu64 "}\n", request->time_ns / 1000000);
     if (err == ERR_TIMEOUT)
-        admin_refuse(letter->call, 504, "Nobody replied within 5 seconds.");
+        admin_refuse(letter->call, 504, "No reply arrived within 5 seconds.");
     else if (err == ERR_NOT_FOUND)
-        admin_refuse(letter->call, 404, "Nobody listens on this subject.");
+        admin_refuse(letter->call, 404, "The subject has no subscribers.");
     else if (err || text.failed)
         console_fail(letter->call, err ? err : ERR_NO_MEMORY, "");
     else
@@ -72,7 +72,7 @@ static void request_done(struct console_request *request, enum err err)
     letter_free(letter);
 }
 
-/* The topic whose records the subject's messages are; NULL: none. */
+/* Returns the topic that the subject is bound to, or NULL. */
 static const struct broker_topic *find_bound(const struct console *console, struct slice subject)
 {
     struct core *core = reactor_core(console->options.reactor, 0);
@@ -89,7 +89,8 @@ static const struct broker_topic *find_bound(const struct console *console, stru
     return NULL;
 }
 
-/* Why a subject with a topic behind it is not for messages; NULL: it is. Streams take messages. */
+/* Returns an error message if the subject maps to a topic that the caller may not write to, or that
+ * is not a stream. Otherwise returns NULL. */
 static const char *fault_of_topic(const struct letter *letter, int *status)
 {
     const struct console *console = letter->console;
@@ -99,15 +100,16 @@ static const char *fault_of_topic(const struct letter *letter, int *status)
     *status = 403;
     if (topic && !broker_guard_allows(reactor_core(console->options.reactor, 0), &caller,
                                       SECURITY_ACL_TOPIC, SECURITY_ACL_WRITE, topic->name))
-        return "You may not write to the topic of this subject.";
+        return "You are not authorized to write to the topic of this subject.";
     *status = 400;
     bool is_of_topic = broker_subject_is_view(console->options.view_prefix, letter->subject) ||
                        (topic && !topic->note);
-    return is_of_topic ? "This subject is a topic's: publish a record there." : NULL;
+    return is_of_topic ? "This subject maps to a topic: publish a record to the topic instead."
+                       : NULL;
 }
 
-/* Which streams of an account take the message is not known here, so where ACLs bind them it must
- * come from somebody who may change those. */
+/* The console cannot know which streams of an account will store the message. If the account has
+ * ACLs, the caller must therefore be allowed to alter those ACLs. */
 static bool may_reach_streams(const struct letter *letter)
 {
     const struct core *core = reactor_core(letter->console->options.reactor, 0);
@@ -118,23 +120,23 @@ static bool may_reach_streams(const struct letter *letter)
                                SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
 }
 
-/* Why the console does not send it; NULL: it does. */
+/* Returns the reason for rejecting the message, or NULL if it may be published. */
 static const char *fault_of(const struct letter *letter, int *status)
 {
     const struct security_principal *principal = admin_principal(letter->call);
     struct slice subject = letter->subject;
     *status = 400;
     if (!subject_is_literal(subject))
-        return "This is no subject to publish to.";
+        return "The subject is invalid or contains a wildcard.";
     if (subject.data[0] == '$')
-        return "Subjects that begin with $ are the server's.";
+        return "Subjects that begin with $ are reserved for the server.";
     *status = 403;
     if (principal->is_system)
-        return "Users of the system account publish with NATS clients alone.";
+        return "Users of the system account can publish only with a NATS client.";
     if (!may_reach_streams(letter))
         return "Your account has ACLs: publish to subjects with a NATS client.";
     if (!security_permissions_publish(principal->permissions, subject))
-        return "You may not publish to this subject.";
+        return "You are not authorized to publish to this subject.";
     return letter->account == 0 ? fault_of_topic(letter, status) : NULL;
 }
 
@@ -143,7 +145,7 @@ static void start(struct letter *letter, bool waits)
     int status = 403;
     const char *fault = console_account(letter->console, letter->call, &letter->account)
                             ? fault_of(letter, &status)
-                            : "Your account is gone.";
+                            : "Your account no longer exists.";
     if (fault) {
         admin_refuse(letter->call, status, fault);
         letter_free(letter);
@@ -190,7 +192,7 @@ void console_letter(void *arg, struct slice query, struct admin_call *call)
         err = make_header(letter, headers);
     if (err) {
         console_fail(call, err,
-                     err == ERR_INVALID ? "The headers are no lines of a name, a colon and a value."
+                     err == ERR_INVALID ? "Each header must be a line of the form name:value."
                                         : "");
         letter_free(letter);
         return;

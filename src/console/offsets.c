@@ -1,4 +1,4 @@
-// Moves a group: /api/v1/groups/offsets?group=G&topic=T, with lines of partition and offset.
+// Commits offsets: /api/v1/groups/offsets?group=G&topic=T, with "partition offset" lines as body.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -10,12 +10,12 @@
 struct commit {
     struct group_offset_commit commit;
     struct admin_call *call;
-    uint8_t *memory[2]; /* of the names */
-    struct slice topic; /* stored names, as that of the group */
+    uint8_t *memory[2]; /* decoded group and topic names */
+    struct slice topic; /* stored name, like the group id in commit */
     struct arena arena;
     struct group_offset *offsets;
     struct core *core;
-    struct cluster_commit far; /* of a group that another node coordinates */
+    struct cluster_commit far; /* used if another node is the coordinator */
 };
 
 static void commit_free(struct commit *commit)
@@ -29,9 +29,9 @@ static void commit_free(struct commit *commit)
 
 static void commit_end(struct commit *commit, enum err err, const char *words)
 {
-    /* Members know their own places: only a group without any follows new ones. */
+    /* Active members keep their own positions, so only an empty group can be reset. */
     if (err == ERR_MEMBER_UNKNOWN || err == ERR_GENERATION || err == ERR_FENCED)
-        admin_refuse(commit->call, 409, "The group has consumers. Stop them first.");
+        admin_refuse(commit->call, 409, "The group has active consumers. Stop them first.");
     else if (err)
         console_fail(commit->call, err, words);
     else
@@ -42,9 +42,10 @@ static void commit_end(struct commit *commit, enum err err, const char *words)
 static void far_done(struct cluster_commit *far)
 {
     commit_end(CONTAINER_OF(far, struct commit, far), far->err,
-               far->err == ERR_MOVED    ? "The broker that coordinates the group does not answer."
-               : far->err == ERR_ACCESS ? "The cluster does not let this node move the group."
-                                        : "");
+               far->err == ERR_MOVED ? "The group's coordinator did not respond."
+               : far->err == ERR_ACCESS
+                   ? "This node is not authorized to commit offsets for the group."
+                   : "");
 }
 
 static void far_ask(struct commit *commit)
@@ -79,7 +80,7 @@ static void commit_done(struct broker_call *broker_call)
         commit_end(commit, err, broker_call->diag.text);
 }
 
-/* "partition offset" */
+/* Parses "partition offset". */
 static bool read_line(struct slice line, int64_t *partition, int64_t *offset)
 {
     const uint8_t *blank = line.size > 0 ? memchr(line.data, ' ', line.size) : NULL;
@@ -141,11 +142,13 @@ static void start(struct core *core, struct commit *commit)
         return;
     }
     if (!may)
-        admin_refuse(commit->call, 403, "You may not move this group in this topic.");
+        admin_refuse(commit->call, 403,
+                     "You are not authorized to reset this group's offsets for this topic.");
     else if (!topic)
-        admin_refuse(commit->call, 404, "There is no such topic.");
+        admin_refuse(commit->call, 404, "The topic does not exist.");
     else
-        console_fail(commit->call, err, "The body is no list of partitions and offsets.");
+        console_fail(commit->call, err,
+                     "Each line of the body must contain a partition and an offset.");
     commit_free(commit);
 }
 

@@ -17,21 +17,21 @@
 #include "console/state.h"
 #include "record/build.h"
 
-#define BUCKET  "KV_"          /* before the name of a bucket: its stream */
-#define SUBJECT "Leat-Subject" /* the header with a record's subject */
+#define BUCKET  "KV_"          /* prefix of the stream name of a key-value bucket */
+#define SUBJECT "Leat-Subject" /* the header that holds a record's subject */
 
 enum publish_limit { HEADERS_MAX = 1000 };
 
-/* What the query says. */
+/* Parsed query parameters. */
 struct words {
     uint8_t *memory[4];
     struct slice topic;
-    struct slice key;     /* null: none */
-    struct slice headers; /* lines: name, colon, value */
+    struct slice key;     /* null for a record without a key */
+    struct slice headers; /* "name:value" lines */
     struct record_header list[HEADERS_MAX];
     size_t header_count;
     bool deletes;
-    int64_t partition; /* -1: by the key */
+    int64_t partition; /* -1 to choose by key */
 };
 
 struct publish {
@@ -62,7 +62,7 @@ static enum err read_headers(struct words *words)
     return ERR_OK;
 }
 
-/* Decodes the pairs of digits at *at in place, and steps over them. */
+/* Decodes the hexadecimal digit pairs at *at in place and advances *at past them. */
 static struct slice hex_take(uint8_t **at, const uint8_t *end)
 {
     uint8_t *out = *at;
@@ -89,18 +89,18 @@ static enum err read_hex_headers(struct words *words, uint8_t *at, const uint8_t
     return ERR_OK;
 }
 
-/* *fault is set for ERR_INVALID. */
+/* On ERR_INVALID, *error is the message. */
 static enum err read_words(struct slice query, struct words *words, const char **fault)
 {
     struct slice deletes = SLICE_NULL, partition, hex = SLICE_NULL;
     (void)admin_http_query(query, "delete", &deletes);
     words->deletes = slice_equal_text(deletes, "1");
     words->partition = -1;
-    *fault = "The partition is a whole number from 0 on.";
+    *fault = "The partition must be a non-negative integer.";
     if (admin_http_query(query, "partition", &partition) &&
         (!text_parse_i64(partition, &words->partition) || words->partition < 0))
         return ERR_INVALID;
-    *fault = "The headers are no lines of a name, a colon and a value.";
+    *fault = "Each header must be a line of the form name:value.";
     enum err err = console_value(query, "topic", &words->memory[0], &words->topic);
     if (!err)
         err = console_value(query, "key", &words->memory[1], &words->key);
@@ -110,7 +110,8 @@ static enum err read_words(struct slice query, struct words *words, const char *
         err = read_headers(words);
     if (err)
         return err;
-    *fault = "Each of hex_headers is NAME:VALUE or NAME in hexadecimal, followed by a comma.";
+    *fault =
+        "Each entry of hex_headers must be NAME:VALUE or NAME in hexadecimal, followed by a comma.";
     err = console_value(query, "hex_headers", &words->memory[3], &hex);
     return err || !hex.data
                ? err
@@ -201,7 +202,7 @@ static void append(struct console *console, const struct words *words,
         broker_cluster_append(core, topic, publish->partition, &publish->append);
 }
 
-/* --- who may ---------------------------------------------------------------------------------- */
+/* --- validation and authorization ------------------------------------------------------------- */
 
 static bool is_bucket(const struct words *words, const struct broker_topic *topic)
 {
@@ -209,7 +210,7 @@ static bool is_bucket(const struct words *words, const struct broker_topic *topi
     return topic->note && words->topic.size > size && memcmp(words->topic.data, BUCKET, size) == 0;
 }
 
-/* As clients of NATS check it. */
+/* Validates a key as NATS clients do. */
 static bool is_bucket_key(struct slice key)
 {
     for (size_t i = 0; i < key.size; i++)
@@ -218,7 +219,7 @@ static bool is_bucket_key(struct slice key)
     return subject_is_literal(key);
 }
 
-/* What a NATS client would publish to for the same record; in out. */
+/* Appends to out the subject that a NATS client would use to publish the same record. */
 static void subject_of(const struct console *console, const struct words *words,
                        const struct broker_topic *topic, struct text *out)
 {
@@ -244,14 +245,14 @@ static void subject_of(const struct console *console, const struct words *words,
         text_add(out, broker_subject_view(place.prefix, topic->name, -1, memory));
 }
 
-/* Users of the NATS configuration have its permissions here too. */
+/* Applies the publish permissions of a user from the NATS configuration. */
 static bool is_permitted(const struct console *console, const struct words *words,
                          const struct broker_topic *topic, const struct admin_call *call)
 {
     const struct security_principal *principal = admin_principal(call);
     struct text subject;
     if (broker_tenant_is(principal) && !is_bucket(words, topic))
-        return !principal->permissions; /* no subject of the account is this topic */
+        return !principal->permissions; /* no subject of the account maps to this topic */
     text_init(&subject);
     subject_of(console, words, topic, &subject);
     bool is_allowed = !subject.failed && !principal->is_system &&
@@ -260,17 +261,18 @@ static bool is_permitted(const struct console *console, const struct words *word
     return is_allowed;
 }
 
-/* Why the topic does not take it; NULL: it does. */
+/* Returns the reason why the topic cannot accept the record, or NULL. */
 static const char *fault_of(const struct words *words, const struct broker_topic *topic)
 {
     if (topic->internal)
-        return "The server alone writes to this topic.";
+        return "This topic is internal: only the server writes to it.";
     if (words->partition >= topic->partition_count)
         return "The topic has no such partition.";
     if (topic->note && !is_bucket(words, topic))
         return "This topic is a stream: publish to its subjects.";
     if (topic->note && !is_bucket_key(words->key))
-        return "A key has letters, digits and -/_=. alone, and no dot at its ends.";
+        return "A key may contain only letters, digits and -/_=. and must not start or end with a "
+               "dot.";
     return NULL;
 }
 
@@ -285,13 +287,13 @@ static void start(struct console *console, const struct words *words, struct adm
     const struct broker_topic *topic = name.data ? broker_look_topic(core, name) : NULL;
     const char *fault = topic ? fault_of(words, topic) : NULL;
     if (!broker_guard_allows(core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_WRITE, name))
-        admin_refuse(call, 403, "You may not write to this topic.");
+        admin_refuse(call, 403, "You are not authorized to write to this topic.");
     else if (!topic)
-        admin_refuse(call, 404, "There is no such topic.");
+        admin_refuse(call, 404, "The topic does not exist.");
     else if (fault)
         admin_refuse(call, 400, fault);
     else if (!is_permitted(console, words, topic, call))
-        admin_refuse(call, 403, "You may not publish to the subject of this topic.");
+        admin_refuse(call, 403, "You are not authorized to publish to the subject of this topic.");
     else
         append(console, words, topic, call);
     arena_deinit(&arena);

@@ -1,8 +1,8 @@
-// Says why a group does not move: /api/v1/groups/why?group=G, as leat group why does.
+// Explains why a group makes no progress, like leat group why: /api/v1/groups/why?group=G.
 // SPDX-License-Identifier: Apache-2.0
 //
-// It watches the offsets for watch=MILLISECONDS (3000 unless told otherwise) if that may change the
-// answer. With type=jetstream the group is STREAM/CONSUMER, and the answer is that of JetStream.
+// If progress could change the diagnosis, the offsets are polled for watch=MILLISECONDS (default
+// 3000). With type=jetstream the group is STREAM/CONSUMER, and JetStream's reply is returned.
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -22,7 +22,7 @@ struct reason {
     struct console_request request;
     struct core_timer timer;
     struct admin_call *call;
-    uint8_t *memory; /* of the name */
+    uint8_t *memory; /* decoded group name */
     struct arena arena;
     struct text subject;
     uint32_t account;
@@ -76,7 +76,7 @@ static void watch_step(struct core *core, struct core_timer *timer)
     console_facts_look_again(&reason->facts);
 }
 
-/* In words of the caller's account. */
+/* Diagnoses the group, using names as the caller's account sees them. */
 static enum err decide(const struct console_facts *facts, struct arena *arena,
                        struct group_why_answer *out)
 {
@@ -112,8 +112,8 @@ static void facts_are_there(struct console_facts *facts)
         return;
     }
     if (!err && why.reason == GROUP_WHY_NO_GROUP && broker_cluster_is_on(facts->core)) {
-        why.what = "This node does not coordinate a group of this name.";
-        why.fix = "leat group why asks the node that does, if there is such a group";
+        why.what = "This node is not the coordinator of a group with this name.";
+        why.fix = "run leat group why, which queries the group's coordinator";
     }
     if (err)
         console_fail(reason->call, err, "");
@@ -124,20 +124,20 @@ static void facts_are_there(struct console_facts *facts)
     reason_free(reason);
 }
 
-/* --- consumers of JetStream ------------------------------------------------------------------- */
+/* --- JetStream consumers ---------------------------------------------------------------------- */
 
 static void consumer_is_known(struct console_request *request, enum err err)
 {
     struct reason *reason = CONTAINER_OF(request, struct reason, request);
     if (err)
-        console_fail(reason->call, err, "JetStream does not answer.");
+        console_fail(reason->call, err, "JetStream did not respond.");
     else
         admin_answer(reason->call, 200, text_slice(&request->reply));
     text_deinit(&request->reply);
     reason_free(reason);
 }
 
-/* False: these are no names of a stream and its consumer. */
+/* Returns false if the name is not a valid STREAM/CONSUMER pair. */
 static bool consumer_ask(struct reason *reason, struct console *console)
 {
     struct slice name = reason->facts.group;
@@ -160,9 +160,10 @@ static bool consumer_ask(struct reason *reason, struct console *console)
     return true;
 }
 
-/* --- the page --------------------------------------------------------------------------------- */
+/* --- the endpoint ----------------------------------------------------------------------------- */
 
-/* What the caller lacks; NULL: nothing. The topic of a stream has its name. */
+/* Returns an error message if the caller is not authorized, or NULL. A consumer is authorized
+ * through its stream's topic, which has the name of the stream. */
 static const char *fault_of(struct reason *reason, const struct console *console, bool is_consumer)
 {
     struct console_facts *facts = &reason->facts;
@@ -180,7 +181,7 @@ static const char *fault_of(struct reason *reason, const struct console *console
                                        is_consumer ? SECURITY_ACL_TOPIC : SECURITY_ACL_GROUP,
                                        SECURITY_ACL_DESCRIBE, name)
                ? NULL
-               : "You may not see this group.";
+               : "You are not authorized to describe this group.";
 }
 
 void console_reason(void *arg, struct slice query, struct admin_call *call)

@@ -13,7 +13,7 @@ static void request_end(struct console_request *request, enum err err)
     request->done(request, request->reply.failed ? ERR_NO_MEMORY : err);
 }
 
-/* The reply is there, or nobody sends one. */
+/* Timer callback: the reply has arrived, or the request has timed out. */
 static void wait_end(struct core *core, struct core_timer *timer)
 {
     struct console_request *request = CONTAINER_OF(timer, struct console_request, timer);
@@ -30,7 +30,7 @@ static bool receive(struct exchange_service *service, struct exchange_message *m
     text_add(&request->reply,
              slice_make(payload.data + message->header_size, payload.size - message->header_size));
     request->time_ns = core_now_ns(request->core) - request->started_ns;
-    /* A service must not unsubscribe in here. */
+    /* A service must not unsubscribe inside this callback, so finish from the timer. */
     core_timer_set(request->core, &request->timer, core_now_ns(request->core));
     return true;
 }

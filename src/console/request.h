@@ -1,4 +1,4 @@
-// Requests to whoever answers on a subject of an account, as a NATS client sends them.
+// NATS request-reply on a subject of an account, from inside the server.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,14 +6,15 @@
 #include "interest/exchange.h"
 #include "reactor/reactor.h"
 
-/* The caller sets the first three members, and owns the memory until done. */
+/* The caller sets the first three fields and keeps the struct alive until done is called. */
 struct console_request {
-    struct core *core; /* 0 */
+    struct core *core; /* core 0 */
     struct exchange *exchange;
-    /* Perhaps at once. ERR_NOT_FOUND: nobody listens; ERR_TIMEOUT; ERR_NO_MEMORY. */
+    /* May be called synchronously. Errors: ERR_NOT_FOUND (no responders), ERR_TIMEOUT,
+     * ERR_NO_MEMORY. */
     void (*done)(struct console_request *request, enum err err);
     /* out */
-    struct text reply; /* the payload; done's, who deinits it */
+    struct text reply; /* the payload; the done callback must deinit it */
     uint64_t time_ns;
     /* private */
     struct exchange_service service;
@@ -23,5 +24,5 @@ struct console_request {
     char inbox[48];
 };
 
-/* The letter's texts are valid until done. */
+/* The message's slices must stay valid until done is called. */
 void console_request_send(struct console_request *request, const struct exchange_letter *letter);

@@ -1,4 +1,4 @@
-// What the files of the console share.
+// Declarations shared by the files of the console.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,14 +7,14 @@
 #include "console/console.h"
 
 enum console_limit {
-    CONSOLE_BODY_SIZE_MAX = 64 << 20, /* topics have limits of their own */
-    CONSOLE_ANSWER_PAGES = 11,        /* those that are no files */
+    CONSOLE_BODY_SIZE_MAX = 64 << 20, /* topics have their own limits */
+    CONSOLE_ANSWER_PAGES = 11,        /* API endpoints, as opposed to static files */
 };
 
 struct console_file {
     const struct console_asset *asset;
-    struct text fields; /* of the head */
-    struct text moved;  /* the same, for those who left out the last slash */
+    struct text fields; /* response headers */
+    struct text moved;  /* headers of the redirect that adds a trailing slash */
 };
 
 struct console {
@@ -24,13 +24,13 @@ struct console {
     struct admin_page pages[];
 };
 
-/* Makes the page of a file. The texts are the caller's, whatever happens. */
+/* Creates the page for a static file. The caller must close the file even after an error. */
 NODISCARD enum err console_files_open(struct console_file *file, const struct console_asset *asset,
                                       struct slice base_path, struct admin_page *out);
 
 void console_files_close(struct console_file *file);
 
-/* Pages; arg is the console. */
+/* Page handlers; arg is the console. */
 void console_about(void *arg, struct slice query, struct admin_call *call);
 void console_why(void *arg, struct slice query, struct admin_call *call);
 void console_reason(void *arg, struct slice query, struct admin_call *call);
@@ -43,13 +43,13 @@ void console_bucket_create(void *arg, struct slice query, struct admin_call *cal
 void console_bucket_object(void *arg, struct slice query, struct admin_call *call);
 void console_disconnect(void *arg, struct slice query, struct admin_call *call);
 
-/* The decoded value of a query, in memory that the caller frees with free(*out_memory); null: it is
- * not there. ERR_INVALID, ERR_NO_MEMORY. */
+/* URL-decodes a query parameter; *out is null if it is absent. The caller frees *out_memory.
+ * Errors: ERR_INVALID, ERR_NO_MEMORY. */
 NODISCARD enum err console_value(struct slice query, const char *name, uint8_t **out_memory,
                                  struct slice *out);
-/* Who asks, for the broker's guard. Valid until the answer. */
+/* Fills in the caller's identity for the broker's authorizer. Valid until the response is sent. */
 void console_caller(const struct admin_call *call, struct broker_caller *out);
-/* The number of the caller's account for letters. False: there is no such account any more. */
+/* Finds the caller's account number on the bus. Returns false if the account no longer exists. */
 bool console_account(const struct console *console, const struct admin_call *call, uint32_t *out);
-/* admin_refuse() for an error of the broker. */
+/* Calls admin_refuse() with the HTTP status that matches a broker error. */
 void console_fail(struct admin_call *call, enum err err, const char *words);

@@ -1,4 +1,4 @@
-// Makes and deletes topics: /api/v1/topics/create?topic=T[&partitions=N] and /api/v1/topics/delete.
+// Creates and deletes topics: /api/v1/topics/create?topic=T[&partitions=N], /api/v1/topics/delete.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -12,7 +12,7 @@ struct change {
         struct broker_topic_delete delete;
     };
     struct admin_call *call;
-    uint8_t *memory; /* of the name */
+    uint8_t *memory; /* decoded topic name */
     struct slice name;
     struct slice stored;
     struct arena arena;
@@ -33,7 +33,7 @@ static void change_end(struct change *change, const struct broker_call *done)
     if (!err)
         admin_answer(change->call, 200, SLICE_LITERAL("{}\n"));
     else if (err == ERR_EXISTS)
-        admin_refuse(change->call, 409, "There is a topic of this name.");
+        admin_refuse(change->call, 409, "A topic with this name already exists.");
     else if (err == ERR_LIMIT || err == ERR_UNSUPPORTED || err == ERR_ACCESS)
         admin_refuse(change->call, 400, words);
     else
@@ -53,7 +53,7 @@ static void topic_deleted(struct broker_call *call)
     change_end(CONTAINER_OF(call, struct change, delete.call), call);
 }
 
-/* As for Kafka clients: a right on the cluster, or on the topic. */
+/* As for Kafka clients, the operation must be allowed on the cluster or on the topic. */
 static bool is_allowed(const struct console *console, const struct change *change,
                        enum security_acl_operation operation)
 {
@@ -65,7 +65,7 @@ static bool is_allowed(const struct console *console, const struct change *chang
             broker_guard_allows(core, caller, SECURITY_ACL_TOPIC, operation, change->stored));
 }
 
-/* NULL: it has been answered. */
+/* Returns NULL after sending an error response. */
 static struct change *change_new(const struct console *console, struct slice query,
                                  struct admin_call *call, enum security_acl_operation operation)
 {
@@ -87,19 +87,21 @@ static struct change *change_new(const struct console *console, struct slice que
     if (err)
         console_fail(call, err, "");
     else
-        admin_refuse(call, 403, "Your user may not do this with the topic.");
+        admin_refuse(call, 403, "You are not authorized for this operation on the topic.");
     change_free(change);
     return NULL;
 }
 
-/* Why the cluster does not get the topic; NULL: it does, or there is none. */
+/* Returns the reason why the topic cannot be created in the cluster, or NULL (also if
+ * standalone). */
 static const char *fault_of(struct core *core, const struct change *change)
 {
     if (!broker_cluster_is_on(core))
         return NULL;
     if (broker_tenant_is(change->caller.principal))
-        return "Topics of accounts are not in the cluster.";
-    return broker_look_topic(core, change->stored) ? "There is a topic of this name." : NULL;
+        return "Topics of accounts cannot be created in a cluster.";
+    return broker_look_topic(core, change->stored) ? "A topic with this name already exists."
+                                                   : NULL;
 }
 
 void console_topic_create(void *arg, struct slice query, struct admin_call *call)
@@ -116,9 +118,9 @@ void console_topic_create(void *arg, struct slice query, struct admin_call *call
     if (!is_number || broker_topic_name_judge(change->name) != BROKER_TOPIC_NAME_OK ||
         change->stored.size > BROKER_TOPIC_NAME_SIZE_MAX) {
         admin_refuse(call, 400,
-                     is_number ? "A name has letters, digits, dots, - and _ alone, 249 at most, "
-                                 "and is none of the server's."
-                               : "A topic has at least one partition.");
+                     is_number ? "A topic name may contain only letters, digits, dots, - and _, at "
+                                 "most 249, and must not be reserved."
+                               : "A topic needs at least one partition.");
         change_free(change);
         return;
     }
@@ -144,7 +146,7 @@ void console_topic_delete(void *arg, struct slice query, struct admin_call *call
         return;
     const struct broker_topic *topic = broker_look_topic(core, change->stored);
     if (!topic || !broker_tenant_has_topic(admin_principal(call), change->stored)) {
-        admin_refuse(call, 404, "There is no such topic.");
+        admin_refuse(call, 404, "The topic does not exist.");
         change_free(change);
         return;
     }

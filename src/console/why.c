@@ -1,4 +1,4 @@
-// Says which ACLs decide a question, as leat acl why does.
+// Explains which ACLs allow or deny an operation, like leat acl why.
 // SPDX-License-Identifier: Apache-2.0
 //
 // /api/v1/acls/why?user=U&operation=read&kind=topic&name=orders[&host=ADDRESS]
@@ -8,7 +8,7 @@
 
 #include "console/state.h"
 
-/* What the query says. */
+/* Parsed query parameters. */
 struct question {
     uint8_t *memory[5];
     struct slice user, operation, kind, name, host;
@@ -31,7 +31,7 @@ static enum err read_words(struct slice query, struct question *question)
     return err;
 }
 
-/* What is wrong with it; NULL: nothing. */
+/* Builds the ACL query from the parameters. Returns an error message, or NULL. */
 static const char *understand(struct question *question)
 {
     struct security_acl_query *query = &question->query;
@@ -47,18 +47,19 @@ static const char *understand(struct question *question)
             query->operation = (enum security_acl_operation)i;
     }
     if (question->user.size == 0 || question->name.size == 0)
-        return "A question has a user and the name of what it is about.";
+        return "The parameters user and name are required.";
     if (!query->resource || !query->operation ||
         !(security_acl_operations(query->resource) >> query->operation & 1))
-        return "There is no such operation with this kind of resource.";
+        return "The operation is not valid for this resource type.";
     if (question->host.size == 0)
         return NULL;
     query->address = question->address;
-    return security_acl_address(question->host, question->address) ? NULL
-                                                                   : "The host is no IP address.";
+    return security_acl_address(question->host, question->address)
+               ? NULL
+               : "The host is not an IP address.";
 }
 
-/* By its whole name, by a prefix, or for all. */
+/* Returns true if the ACL matches the resource by literal name, by prefix or by wildcard. */
 static bool is_about(const struct security_acl *acl, const struct security_acl_query *query)
 {
     if (acl->resource != query->resource)
@@ -69,7 +70,7 @@ static bool is_about(const struct security_acl *acl, const struct security_acl_q
            memcmp(acl->name.data, query->name.data, acl->name.size) == 0;
 }
 
-/* The ACLs that hold for the resource; NULL: out of memory. */
+/* Returns the ACLs that apply to the resource, or NULL if out of memory. */
 static struct security_acl *collect(const struct core *core, struct slice account,
                                     const struct security_acl_query *query, size_t *out_count)
 {
@@ -145,7 +146,7 @@ void console_why(void *arg, struct slice query, struct admin_call *call)
     const char *fault = err ? "" : understand(&question);
     if (!broker_guard_allows(core, &caller, SECURITY_ACL_CLUSTER, SECURITY_ACL_DESCRIBE,
                              SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME)))
-        admin_refuse(call, 403, "You may not see ACLs: that needs DESCRIBE of the cluster.");
+        admin_refuse(call, 403, "Viewing ACLs requires DESCRIBE on the cluster.");
     else if (fault)
         console_fail(call, err ? err : ERR_INVALID, fault);
     else

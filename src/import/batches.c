@@ -1,4 +1,4 @@
-// A file of record batches, read one after the other.
+// Reads a file of record batches sequentially.
 // SPDX-License-Identifier: Apache-2.0
 #include "import/batches.h"
 
@@ -26,7 +26,7 @@ void import_batches_close(struct import_batches *batches)
     *batches = (struct import_batches){.fd = -1};
 }
 
-/* At least size bytes from the position on, or all that there are. */
+/* Buffers at least size bytes from the current position, or up to the end of the file. */
 static enum err fill(struct import_batches *batches, uint32_t size)
 {
     uint64_t before = batches->position - batches->at;

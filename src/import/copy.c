@@ -1,9 +1,9 @@
-// A partition's log of Apache Kafka, in the form in which the store keeps logs.
+// Copies the log of an Apache Kafka partition into the store's format.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Both keep the same batches in files that are named after their first offset. But a log of the
-// store has every offset: where Kafka's compaction left a gap an empty batch fills it. The first
-// file begins with the first batch that is wanted.
+// Kafka and the store keep the same batches in segments named after their base offset. However, a
+// log in the store covers every offset, so gaps left by Kafka's compaction are filled with empty
+// batches. The first segment starts with the first batch that is copied.
 #include "import/copy.h"
 
 #include <errno.h>
@@ -27,12 +27,12 @@ struct bases {
 
 struct out {
     struct import_copy *copy;
-    int fd; /* -1: no segment yet */
+    int fd; /* -1 before the first segment */
     uint64_t position;
     uint8_t *data;
     uint32_t size;
     int32_t epoch;
-    int64_t base; /* of the file that is read */
+    int64_t base; /* base offset of the source segment */
     uint64_t unreported;
 };
 
@@ -123,7 +123,7 @@ static enum err put(struct out *out, struct slice batch)
     return ERR_OK;
 }
 
-/* Empty batches for the offsets from the end to next; they are of the epoch before. */
+/* Fills the offsets from the current end up to next with empty batches of the previous epoch. */
 static enum err fill(struct out *out, int64_t next)
 {
     enum err err = ERR_OK;
@@ -161,7 +161,7 @@ static enum err take(struct out *out, const struct import_batches *in)
     if (batch_last_offset(header) < copy->start || header->base_offset < copy->end)
         return ERR_OK;
     enum err err = ERR_OK;
-    if (copy->first < 0) { /* what compaction removed in front of the first batch belongs to it */
+    if (copy->first < 0) { /* the log also covers offsets compacted away before the first batch */
         int64_t wanted = MIN(copy->start, header->base_offset);
         copy->first = copy->end = MAX(out->base, wanted);
         out->epoch = header->leader_epoch;
@@ -177,7 +177,7 @@ static enum err take(struct out *out, const struct import_batches *in)
     return err;
 }
 
-/* What is behind the last whole batch was never promised, or is damaged. */
+/* Counts the bytes after the last valid batch, which were never acknowledged or are damaged. */
 static void count_rest(struct out *out, const struct import_batches *in, bool is_old)
 {
     struct os_stat stat = {0};
@@ -209,7 +209,7 @@ static enum err segment_copy(struct out *out, int64_t base, bool is_last)
     return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? ERR_OK : err;
 }
 
-/* The next file begins where Kafka's does; a gap between the two is this one's. */
+/* Each new segment starts at the same offset as Kafka's; a gap is filled in the earlier segment. */
 static enum err segments_copy(struct out *out, const struct bases *bases)
 {
     enum err err = ERR_OK;
@@ -228,7 +228,7 @@ static enum err segments_copy(struct out *out, const struct bases *bases)
     return err;
 }
 
-/* A log whose records are all gone goes on where it was: one empty batch keeps its place. */
+/* Preserves the end offset of a log that has no records left, by writing one empty batch. */
 static enum err end_keep(struct out *out, int64_t next)
 {
     struct import_copy *copy = out->copy;

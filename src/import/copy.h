@@ -1,4 +1,4 @@
-// A partition's log of Apache Kafka, in the form in which the store keeps logs.
+// Copies the log of an Apache Kafka partition into the store's format.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,20 +6,20 @@
 
 struct import_copy {
     struct os *os;
-    const char *from; /* folder of the partition */
-    const char *to;   /* folder of the log: there and empty */
-    int64_t start;    /* first offset wanted; batches wholly below it are left out */
-    int32_t epoch;    /* last leader epoch, for a log that has no batch left */
-    /* Called for each MiB or so; may be NULL. */
+    const char *from; /* Kafka's partition directory */
+    const char *to;   /* target log directory; must exist and be empty */
+    int64_t start;    /* first offset to copy; batches entirely below it are skipped */
+    int32_t epoch;    /* last leader epoch, used if the log has no batches left */
+    /* Progress callback, called about once per MiB; may be NULL. */
     void (*on_bytes)(void *arg, uint64_t count);
     void *arg;
     /* out */
     int64_t first;       /* offset of the first batch */
-    int64_t end;         /* behind the last; first == end: there is nothing */
-    uint64_t lost_bytes; /* that were no whole batch */
-    bool is_damaged;     /* the lost bytes are not just a batch that a crash cut off at the end */
-    uint64_t old_bytes;  /* in formats before Kafka 0.11 */
+    int64_t end;         /* end offset (exclusive); equals first if the log is empty */
+    uint64_t lost_bytes; /* bytes that were not part of a valid batch */
+    bool is_damaged;     /* more was lost than a torn batch at the end of the log */
+    uint64_t old_bytes;  /* bytes in formats older than Kafka 0.11 */
 };
 
-/* Durable when it returns. ERR_DISK_FULL, ... */
+/* The copy is durable on return. Errors: ERR_DISK_FULL and other file system errors. */
 NODISCARD enum err import_copy_run(struct import_copy *copy);

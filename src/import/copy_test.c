@@ -1,4 +1,4 @@
-// Tests of logs that are copied from a Kafka broker: every offset is there, in one batch.
+// Tests copying logs from a Kafka broker: every offset must be covered by exactly one batch.
 // SPDX-License-Identifier: Apache-2.0
 // clang-format off
 #include <setjmp.h>
@@ -33,7 +33,7 @@ static void file_add(struct kafka *k, int64_t base, struct slice bytes)
     k->os->ops->close(k->os, fd);
 }
 
-/* Three records in the file of base. */
+/* Adds a batch of three records to the segment with the given base offset. */
 static void batch_add(struct kafka *k, int64_t base, int64_t offset, int32_t epoch)
 {
     struct build build;
@@ -61,7 +61,7 @@ static struct kafka kafka_new(int64_t start)
     return k;
 }
 
-/* How many batches the copied file has, each at the offset that follows. */
+/* Checks that the offsets in the copied segment are contiguous; returns the number of batches. */
 static unsigned check_file(struct kafka *k, int64_t base, int64_t end)
 {
     char path[64];
@@ -95,7 +95,8 @@ static void gaps_are_filled(void **state)
     os_fake_free(k.fake);
 }
 
-/* What lies below the start stays behind; a torn end and damage cost themselves. */
+/* Batches below the start offset are skipped; of a torn or damaged log, only the bad bytes are
+ * lost. */
 static void what_is_no_batch_is_counted(void **state)
 {
     struct kafka k = kafka_new(4);

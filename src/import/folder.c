@@ -1,9 +1,9 @@
-// What the data folders of an Apache Kafka broker hold.
+// Scans the log directories of an Apache Kafka broker.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A folder has meta.properties, a folder for each partition (topic-index) with partition.metadata,
-// which names the topic's id, and log-start-offset-checkpoint. Folders that Kafka is about to
-// delete or to replace have names that end otherwise.
+// A log directory contains meta.properties, log-start-offset-checkpoint, and one directory per
+// partition (topic-index), whose partition.metadata holds the topic id. Directories that Kafka is
+// about to delete or replace have a different suffix.
 #include "import/folder.h"
 
 #include <errno.h>
@@ -20,7 +20,7 @@
 
 /* --- small files --- */
 
-/* The whole file, in the arena; null when there is none. */
+/* Reads a whole file into the arena; *out is null if the file does not exist. */
 static enum err file_read(struct import_folder *folder, const char *dir, const char *name,
                           struct slice *out)
 {
@@ -53,7 +53,7 @@ static enum err file_read(struct import_folder *folder, const char *dir, const c
     return err;
 }
 
-/* The next line without its end; false: there is none. */
+/* Takes the next line, without its terminator. Returns false at the end of the input. */
 static bool line_next(struct slice *rest, struct slice *out)
 {
     if (!rest->data || rest->size == 0)
@@ -68,7 +68,7 @@ static bool line_next(struct slice *rest, struct slice *out)
     return true;
 }
 
-/* What stands behind the name in a line of its own. */
+/* Returns the rest of the first line that starts with name. */
 static struct slice value_of(struct slice text, const char *name)
 {
     struct slice line;
@@ -108,7 +108,7 @@ struct listing {
     bool has_metadata;
 };
 
-/* "orders-12"; other names are none of Kafka's logs, or on their way out. */
+/* Splits a name like "orders-12". Other names are not Kafka logs, or are marked for deletion. */
 static bool name_split(const char *name, struct slice *out_topic, uint32_t *out_index)
 {
     const char *dash = strrchr(name, '-');
@@ -121,7 +121,7 @@ static bool name_split(const char *name, struct slice *out_topic, uint32_t *out_
     return true;
 }
 
-/* leader-epoch-checkpoint has a version, a count, and lines "epoch offset" in rising order. */
+/* leader-epoch-checkpoint has a version, a count, and "epoch offset" lines in ascending order. */
 static enum err epoch_read(struct import_folder *folder, const char *dir, int32_t *out)
 {
     struct slice text, line;
@@ -172,7 +172,7 @@ static void entry_found(void *arg, const char *name, bool is_directory)
         listing->folder->err = partition_add(listing->folder, listing->dir, name);
 }
 
-/* Lines "topic partition offset" behind a version and a count. */
+/* The checkpoint file has a version, a count, and "topic partition offset" lines. */
 static enum err starts_read(struct import_folder *folder, const char *dir)
 {
     struct slice text, line;
@@ -198,7 +198,7 @@ static enum err starts_read(struct import_folder *folder, const char *dir)
     return err;
 }
 
-/* --- a folder --- */
+/* --- one log directory --- */
 
 /* The broker holds a lock on the file .lock while it runs. */
 static bool is_running(const struct import_folder *folder, const char *dir)
@@ -221,13 +221,13 @@ static enum err dir_read(struct import_folder *folder, const char *dir, struct d
     enum err err = file_read(folder, dir, "meta.properties", &text);
     if (err == ERR_OK && !text.data) {
         diag_set(diag,
-                 "%s is not the data folder of an Apache Kafka broker: it has no "
-                 "meta.properties. Name the folders of the broker's log.dirs",
+                 "%s is not an Apache Kafka log directory: it has no meta.properties. Specify the "
+                 "directories from the broker's log.dirs",
                  dir);
         return ERR_INVALID;
     }
     if (err == ERR_OK && is_running(folder, dir)) {
-        diag_set(diag, "the Kafka broker of %s is running: stop it first", dir);
+        diag_set(diag, "the Kafka broker that uses %s is running: stop it first", dir);
         return ERR_BUSY;
     }
     struct slice id = value_of(text, "cluster.id=");
@@ -249,8 +249,8 @@ static enum err dir_read(struct import_folder *folder, const char *dir, struct d
     return err;
 }
 
-/* Topics of Kafka before 2.8 have no id. Each gets one that is the same when it is asked for again:
- * an import may go on after a crash. */
+/* Topics from before Kafka 2.8 have no id. Derives one from the name, so that an import that
+ * resumes after a crash gets the same id. */
 static void ids_complete(struct import_folder *folder)
 {
     static const uint64_t keys[2][2] = {{1, 2}, {3, 4}};
@@ -265,7 +265,7 @@ static void ids_complete(struct import_folder *folder)
     }
 }
 
-/* What the controllers know of the topics that are there. */
+/* Attaches the settings from the metadata log to the topics found on disk. */
 static void settings_take(struct import_folder *folder)
 {
     size_t found_count = 0;

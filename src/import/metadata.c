@@ -1,4 +1,4 @@
-// Topics, their settings, ACLs and SCRAM users, from the log of a KRaft controller.
+// Reads topics, their settings, ACLs and SCRAM users from the log of a KRaft controller.
 // SPDX-License-Identifier: Apache-2.0
 //
 // The log begins with the newest snapshot (<offset>-<epoch>.checkpoint); segments follow. Each
@@ -35,10 +35,10 @@ enum metadata_type {
 
 struct metadata {
     struct import_folder *folder;
-    char (*names)[64]; /* of files */
+    char (*names)[64]; /* file names */
     size_t count;
     size_t capacity;
-    int64_t offset; /* records below are known */
+    int64_t offset; /* records below this offset are covered by the snapshot */
     enum err err;
 };
 
@@ -69,7 +69,7 @@ static struct import_topic *topic_named(const struct import_folder *folder, stru
     return NULL;
 }
 
-/* value null: the setting is the default again. */
+/* A null value resets the setting to its default. */
 static enum err setting_put(struct import_folder *folder, struct import_topic *topic,
                             struct slice name, struct slice value)
 {
@@ -102,7 +102,7 @@ static enum err config_take(struct import_folder *folder, struct wire_reader *r)
     return topic ? setting_put(folder, topic, name, value) : ERR_OK;
 }
 
-/* value null: the record is removed. */
+/* A null value removes the record. */
 static enum err record_put(struct import_folder *folder, struct map *map, struct slice key,
                            struct slice name, struct slice value)
 {
@@ -216,7 +216,7 @@ static enum err file_take(struct metadata *metadata, const char *dir, const char
     if (err == ERR_CORRUPT && in.os->ops->fstat(in.os, in.fd, &stat) == 0)
         metadata->folder->metadata_lost_bytes += stat.size_bytes - in.position;
     import_batches_close(&in);
-    return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? ERR_OK : err; /* its end may be torn */
+    return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? ERR_OK : err; /* the tail may be torn */
 }
 
 static void name_found(void *arg, const char *name, bool is_directory)

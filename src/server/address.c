@@ -125,7 +125,7 @@ enum err server_address_parse_name(struct slice text, struct arena *arena, struc
         slice_equal_text(host, "::"))
         return complain(diag, text,
                         "clients need a host name or address and a port (without "
-                        "advertised.listeners they get the address they connected to)");
+                        "advertised.listeners they receive the address they connected to)");
     *out_port = port;
     *out_host = SLICE_NULL;
     if (host.size == 0)

@@ -1,21 +1,21 @@
-// Speaks with leat backup: names the files to link, and keeps them until that is done.
+// Serves leat backup: lists the files to hard-link and retains them until they are linked.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A Unix socket, <data>/leatd.socket, that this user and root alone may connect to. Lines of text;
-// paths are those below the data folder.
+// The Unix socket <data>/leatd.socket is accessible only to this user and root. The protocol is
+// line-based, and paths are relative to the data directory.
 //   client  server
 //   backup
-//           links FOLDER     an empty folder there, for hard links to what follows
-//           folder PATH      is there, also when it is empty
-//           file SIZE PATH   of this file so many bytes count; one line a file
-//           tree PATH END    all files below, but those whose names end so
+//           links DIR        an empty directory in which to create the hard links
+//           folder PATH      a directory that must exist, even if it is empty
+//           file SIZE PATH   a file whose first SIZE bytes are valid; one line per file
+//           tree PATH END    all files below PATH, except names with the suffix END
 //           go
-//   linked                   there is a link to each: the server may remove and rename files again
+//   linked                   all links exist: the server may remove and rename files again
 //           ok
-//   alive                    at least every 30 s, at any time
-// A folder of a tree in which a name has got another file meanwhile is to be linked again. The
-// backup ends with the connection, and what is still in the folder for links is removed.
-// Instead of an answer there may be "error WORDS", after which the server closes.
+//   alive                    keepalive, sent at any time and at least every 30 s
+// If a file in a tree is replaced during linking, the client must link its directory again. The
+// backup ends when the connection closes, and any remaining contents of DIR are removed.
+// Instead of a response the server may send "error MESSAGE" and close the connection.
 #include "server/backup.h"
 
 #include <stdio.h>
@@ -90,7 +90,7 @@ static void line_take(struct server_backup *backup, struct conn *conn, struct sl
         store_backup_release(backup->store);
         (void)conn_write(conn, SLICE_LITERAL("ok\n"));
     } else if (!slice_equal_text(line, "alive")) {
-        refuse(conn, "this is not understood");
+        refuse(conn, "unknown command");
     }
 }
 
@@ -105,7 +105,7 @@ static struct conn_taken input(struct conn *conn, struct buf_range range)
     }
     if (bytes.size <= LINE_SIZE_MAX)
         return (struct conn_taken){0, 0};
-    refuse(conn, "this is not understood");
+    refuse(conn, "unknown command");
     return (struct conn_taken){.consumed = bytes.size};
 }
 
@@ -123,7 +123,7 @@ static void closed(struct conn *conn, enum conn_close_reason reason)
     store_backup_end(backup->store);
 }
 
-/* The path of a socket has 107 bytes at most, that of a folder many more. */
+/* A socket path is limited to 107 bytes, so a longer one is reached through /proc/self/fd. */
 static void address_make(struct sockaddr_un *out, const char *path, int folder_fd)
 {
     size_t size = sizeof(out->sun_path);
@@ -147,11 +147,11 @@ static enum err listen_at(struct server_backup *backup, struct core *core, int f
     };
     address_make(&address, backup->path, folder_fd);
     memcpy(&options.address, &address, sizeof(address));
-    (void)backup->os->ops->unlink(backup->os, backup->path); /* of a server that was killed */
+    (void)backup->os->ops->unlink(backup->os, backup->path); /* left by a killed server */
     enum err err = listener_open(core, &options, &backup->listener, diag);
-    /* who else may write to it has been kept out by the umask so far */
+    /* until this chmod, the umask has kept other users out */
     if (err == ERR_OK && chmod(backup->path, S_IRUSR | S_IWUSR) != 0) {
-        diag_set(diag, "cannot keep others out");
+        diag_set(diag, "cannot restrict the socket's permissions");
         server_backup_refuse(backup);
         err = ERR_ACCESS;
     }
@@ -189,7 +189,7 @@ void server_backup_refuse(struct server_backup *backup)
 void server_backup_close(struct server_backup *backup)
 {
     server_backup_refuse(backup);
-    backup->conn = NULL; /* the store ends what it was made for */
+    backup->conn = NULL; /* the store ends a running backup itself */
     free(backup->path);
     backup->path = NULL;
 }

@@ -1,4 +1,4 @@
-// The socket in the data folder at which leat backup asks for a copy of a running server.
+// The Unix socket in the data directory through which leat backup copies a running server.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,16 +8,16 @@
 struct server_backup {
     struct store *store;
     struct os *os;
-    struct listener *listener; /* NULL: nobody can ask */
-    struct conn *conn;         /* has a backup; NULL: none */
-    char *path;                /* of the socket */
+    struct listener *listener; /* NULL if the socket is closed */
+    struct conn *conn;         /* client of the running backup, or NULL */
+    char *path;                /* socket path */
 };
 
-/* On core 0, before the reactor runs. Without the socket the server works all the same: diag says
- * why there is none. data_dir: absolute, and locked by the store. */
+/* Call on core 0, before the reactor runs. On failure diag has the reason, and the server can run
+ * without the socket. data_dir must be absolute and locked by the store. */
 NODISCARD enum err server_backup_open(struct server_backup *backup, struct core *core,
                                       struct store *store, const char *data_dir, struct diag *diag);
-/* Nobody can ask any more; a backup goes on as long as its connection. */
+/* Closes the socket. A running backup continues until its connection closes. */
 void server_backup_refuse(struct server_backup *backup);
-/* After the reactor has stopped, before the store closes. */
+/* Call after the reactor has stopped and before the store closes. */
 void server_backup_close(struct server_backup *backup);

@@ -1,4 +1,4 @@
-// Hands the settings of a member to the room that knows the controllers.
+// Passes a cluster member's settings to the cluster room.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/cluster.h"
 
@@ -23,7 +23,7 @@ static int or_default(int number, int value)
     return number > 0 ? number : value;
 }
 
-/* Certificates are read once: a new one counts from the next start on. */
+/* Certificates are read once; replacing them requires a restart. */
 static enum err tls_open(const struct server_tls *tls, struct os *os, struct security_tls **out,
                          struct diag *diag)
 {
@@ -120,7 +120,7 @@ enum err server_cluster_mark(const struct server_options *options, bool is_open,
     struct text path;
     if (!is_open && (!is_member || os->ops->mkdir(os, options->data_dir) < 0 ||
                      os->ops->list(os, options->data_dir, entry_found, &is_empty) < 0 || !is_empty))
-        return ERR_OK; /* server_open() reports what is wrong with the folder */
+        return ERR_OK; /* server_open() reports any problem with the directory */
     text_init(&path);
     text_add_format(&path, "%s/" DATA_MEMBER_FILE, options->data_dir);
     int error = path.failed ? -ENOMEM : mark_set(os, options->data_dir, path.data, is_member);
@@ -139,10 +139,10 @@ const char *server_cluster_notice(const struct server_settings *settings)
     if (settings->cluster.is_on)
         return "process.roles=broker: this node joins the cluster as a broker and waits for its "
                "controllers; set leat.cluster.member=no for a standalone server";
-    return "the settings describe a broker of a cluster, but the data folder belongs to a "
-           "standalone "
-           "server: this node stays standalone, and the cluster does not see its records; set "
-           "leat.cluster.member=no to confirm that, or leat.cluster.member=broker to join";
+    return "the settings describe a broker of a cluster, but the data directory belongs to a "
+           "standalone server: this node stays standalone, and the cluster does not see its "
+           "records; set leat.cluster.member=no to confirm that, or leat.cluster.member=broker to "
+           "join";
 }
 
 void server_cluster_leave(struct cluster *cluster, void (*done)(void *arg), void *arg)

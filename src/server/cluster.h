@@ -1,4 +1,4 @@
-// Joins the cluster that the settings name.
+// Joins the cluster that the settings describe.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,22 +9,22 @@ struct cluster;
 struct cluster_replicas;
 struct kafka;
 
-/* What the cluster reaches. */
+/* The components that the cluster calls into. */
 struct server_cluster_parts {
     struct kafka *kafka;
     struct broker *broker;
     struct cluster_replicas *replicas;
 };
-/* Without such settings out stays as it is. */
+/* Leaves *out unchanged if the node is not configured as a cluster member. */
 NODISCARD enum err server_cluster_open(const struct server_options *options,
                                        const struct server_cluster_parts *parts,
                                        struct cluster **out, struct diag *diag);
-/* Records in the data folder whether this start is a member's, which decides what a later start
- * without leat.cluster.member is. Call before server_open() with is_open false, which changes only
- * an empty folder, and after it. */
+/* Records in the data directory whether this node starts as a cluster member; a later start without
+ * leat.cluster.member follows that record. Call it before server_open() with is_open false, which
+ * marks only an empty directory, and again afterwards. */
 NODISCARD enum err server_cluster_mark(const struct server_options *options, bool is_open,
                                        struct diag *diag);
 /* Returns a notice of how a file without leat.cluster.member was interpreted, or NULL. */
 const char *server_cluster_notice(const struct server_settings *settings);
-/* cluster NULL: done is called at once; else as cluster_leave(). */
+/* Calls cluster_leave(), or calls done immediately if cluster is NULL. */
 void server_cluster_leave(struct cluster *cluster, void (*done)(void *arg), void *arg);

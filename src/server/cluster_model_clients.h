@@ -1,27 +1,27 @@
-// Producers and consumers of the model's topic, and what their answers say about its logs.
+// Producers and consumers of the model's topic, and the log contents that their responses imply.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A record is a number: who wrote it, and the how manieth of its writer it is. What somebody was
-// told about an offset stays true: nobody may ever hear of another record there.
+// A record is a number that encodes its producer and its sequence. Once any client has seen a
+// record at an offset, no client may ever see a different record at that offset.
 #pragma once
 
 #include "server/cluster_model_controller.h"
 #include "wire/kafka_produce.h"
 
-#define WRITERS       6 /* who need all replicas in sync, and write each record once */
-#define LOOSE         2 /* who are content with the leader: their records may be lost */
+#define WRITERS       6 /* idempotent producers with acks=all */
+#define LOOSE         2 /* producers with acks=1, whose records may be lost */
 #define READERS       3
-#define RECORDS_MAX   4 /* of a batch */
+#define RECORDS_MAX   4 /* per batch */
 #define VALUE_MAX     3000
 #define BATCH_MAX     ((size_t)1 << 20)
 #define ANSWER_MS_MAX 4000
 #define PAUSE_MS_MAX  300
 
-/* What is known of a partition's log. */
+/* The known contents of a partition's log. */
 struct model_log {
-    uint64_t *records; /* by offset; 0: nothing is known */
+    uint64_t *records; /* indexed by offset; 0 if unknown */
     size_t count;
-    int64_t acked; /* the greatest offset that a writer was told */
+    int64_t acked; /* highest offset acknowledged to a producer */
 };
 
 struct clients;
@@ -31,20 +31,20 @@ struct client {
     unsigned number;
     int32_t partition;
     struct cluster_channel *channel;
-    struct cluster_address address; /* of the node that is asked */
-    int32_t leader;                 /* as far as it knows; 0: nobody yet */
+    struct cluster_address address; /* target node of the request */
+    int32_t leader;                 /* last known leader; 0 if unknown */
     int32_t leader_epoch;
-    int16_t code; /* of the last answer */
+    int16_t code; /* error code of the last response */
     struct core_timer timer;
-    /* of a writer */
-    struct codec_output batch; /* size 0: there is none */
-    uint32_t made;             /* records before it */
-    uint32_t count;            /* records in it */
-    int64_t floor;             /* offsets up to this one were told before it was made */
+    /* producers only */
+    struct codec_output batch; /* empty if no batch is pending */
+    uint32_t made;             /* records produced before the batch */
+    uint32_t count;            /* records in the batch */
+    int64_t floor;             /* highest acknowledged offset when the batch was built */
     struct kafka_produce_request produce;
     struct kafka_produce_request_topic produce_topic;
     struct kafka_produce_request_partition produce_partition;
-    /* of a reader */
+    /* consumers only */
     int64_t offset;
     struct kafka_fetch_request fetch;
     struct kafka_fetch_request_topic fetch_topic;
@@ -58,15 +58,15 @@ struct clients {
     struct client writers[WRITERS + LOOSE];
     struct client readers[READERS];
     struct model_log logs[PARTITIONS];
-    int64_t (*start_of)(void *arg, int32_t partition); /* the greatest of all replicas */
+    int64_t (*start_of)(void *arg, int32_t partition); /* highest log start of any replica */
     void *arg;
-    bool is_compacted; /* the topic: readers find gaps */
+    bool is_compacted; /* the topic is compacted, so consumers see gaps */
     bool is_over;      /* clients start no new operations */
     uint64_t acked_count;
     uint64_t read_count;
 };
 
-/* --- what is known ---------------------------------------------------------------------------- */
+/* --- known records ---------------------------------------------------------------------------- */
 
 static inline void record_known(struct clients *all, int32_t partition, int64_t offset,
                                 uint64_t record)
@@ -93,7 +93,7 @@ static inline uint64_t record_of(const struct client *writer, uint32_t index)
     return (uint64_t)(writer->number + 1) << 32 | (writer->made + index + 1);
 }
 
-/* Writers share keys, and each uses a key twice: a lost record is not hidden by many later ones. */
+/* Producers share keys and each uses a key twice, so that few later records can hide a lost one. */
 static inline uint64_t key_of(uint64_t record)
 {
     return (uint32_t)record / 2;
@@ -101,7 +101,7 @@ static inline uint64_t key_of(uint64_t record)
 
 typedef void (*record_fn)(void *arg, int64_t offset, uint64_t record);
 
-/* Whole batches; a part at the end is left out. Returns the offset behind them. */
+/* Visits all complete batches and ignores a partial one at the end. Returns the next offset. */
 static inline int64_t records_walk(struct world *world, struct slice bytes, int64_t from,
                                    record_fn fn, void *arg)
 {
@@ -124,7 +124,7 @@ static inline int64_t records_walk(struct world *world, struct slice bytes, int6
     return from;
 }
 
-/* --- whom to ask, and when -------------------------------------------------------------------- */
+/* --- leader selection and pacing -------------------------------------------------------------- */
 
 static inline bool is_loose(const struct client *client)
 {
@@ -138,7 +138,7 @@ static inline void client_rest(struct client *client, uint64_t ms_max)
                    core_now_ns(host->core) + dice(host->world, ms_max + 1) * MS);
 }
 
-/* Some have heard long ago who leads, but nobody goes back to an older leader. */
+/* A client may keep a stale leader for a while, but never returns to an older one. */
 static inline void leader_choose(struct client *client)
 {
     const struct clients *all = client->all;
@@ -162,7 +162,7 @@ static inline void client_ask(struct client *client, struct cluster_ask *ask)
     cluster_channel_ask(client->channel, &client->address, ask);
 }
 
-/* --- writers ---------------------------------------------------------------------------------- */
+/* --- producers -------------------------------------------------------------------------------- */
 
 static inline void batch_make(struct client *writer)
 {
@@ -192,7 +192,7 @@ static inline void batch_make(struct client *writer)
     writer->floor = writer->all->logs[writer->partition].acked;
 }
 
-/* What a client may try again after. */
+/* Returns true for retriable error codes. */
 static inline bool is_passing(int16_t code)
 {
     static const int16_t codes[] = {
@@ -200,12 +200,12 @@ static inline bool is_passing(int16_t code)
         5,   /* no leader */
         6,   /* not the leader */
         7,   /* timeout */
-        19,  /* too few in sync */
-        20,  /* the same, after the append */
-        32,  /* a time far from the node's, whose clock jumps */
-        56,  /* the disk */
-        74,  /* another one leads */
-        75,  /* the same, and this node does not know it yet */
+        19,  /* not enough replicas */
+        20,  /* not enough replicas after append */
+        32,  /* invalid timestamp, because the node's clock jumps */
+        56,  /* storage error */
+        74,  /* fenced leader epoch */
+        75,  /* unknown leader epoch */
         100, /* unknown topic id */
     };
     for (size_t i = 0; i < COUNT_OF(codes); i++)
@@ -283,7 +283,7 @@ static inline void writer_run(struct core *core, struct core_timer *timer)
     client_ask(writer, &ask);
 }
 
-/* --- readers ---------------------------------------------------------------------------------- */
+/* --- consumers -------------------------------------------------------------------------------- */
 
 static inline void record_read(void *arg, int64_t offset, uint64_t record)
 {
@@ -349,7 +349,7 @@ static inline void reader_run(struct core *core, struct core_timer *timer)
     client_ask(reader, &ask);
 }
 
-/* --- all of them ------------------------------------------------------------------------------ */
+/* --- all clients ------------------------------------------------------------------------------ */
 
 static inline void client_open(struct clients *all, struct client *client, unsigned number,
                                void (*run)(struct core *, struct core_timer *))
@@ -398,7 +398,7 @@ static inline void clients_close(struct clients *all)
         free(all->logs[i].records);
 }
 
-/* Nobody waits for an answer to a batch that has to be written. */
+/* Returns true if no acks=all producer has a pending batch. */
 static inline bool clients_are_done(const struct clients *all)
 {
     for (unsigned i = 0; i < WRITERS; i++)

@@ -1,8 +1,9 @@
-// A model of Kafka's active controller: registrations, sessions, elections, who is in sync.
+// A model of Kafka's active controller: registrations, sessions, elections and ISR changes.
 // SPDX-License-Identifier: Apache-2.0
 //
-// It speaks the protocol to real nodes, and forgets nothing: its log is in the test's memory. Each
-// change of a broker or of a partition is written as the one record that says all of it.
+// It speaks the Kafka protocol to real nodes and never loses state: its log is in the test's
+// memory. Each change to a broker or partition is written as one record with the complete new
+// state.
 #pragma once
 
 #include "cluster/channel.h"
@@ -34,7 +35,7 @@
 #define METADATA_SIZE_MAX   ((size_t)16 << 20)
 #define CODE_NOT_CONTROLLER 41
 #define CODE_NO_SNAPSHOT    98
-#define CONTROL_HEADER      3 /* of a snapshot */
+#define CONTROL_HEADER      3 /* control record type in a snapshot */
 #define CONTROL_FOOTER      4
 
 static const struct uuid topic_id = {{7, 7, 7}};
@@ -43,29 +44,29 @@ static const struct uuid folder_lost = {{[15] = 2}};
 struct model_broker {
     bool is_known;
     bool is_fenced;
-    bool is_leaving; /* in its orderly stop */
+    bool is_leaving; /* in controlled shutdown */
     bool has_session;
     uint64_t heard_ns;
     struct uuid incarnation;
     struct uuid folder;
     int64_t epoch;
-    int64_t seen;         /* metadata offset that it told last */
-    int64_t leave_offset; /* all others know by then that it leads nothing */
+    int64_t seen;         /* last metadata offset that it reported */
+    int64_t leave_offset; /* metadata offset at which it leads no partition */
     char host[16];
     uint16_t port;
 };
 
-/* Sets of brokers are bits: 1 << id. */
+/* Sets of brokers are bit masks: 1 << id. */
 struct model_partition {
-    int32_t replicas[BROKERS]; /* in the order of their preference */
+    int32_t replicas[BROKERS]; /* in order of preference */
     struct uuid folders[BROKERS];
-    unsigned members;  /* who has a replica, */
-    unsigned adding;   /* some of them not for long yet, */
-    unsigned removing; /* and some not for long any more */
+    unsigned members;  /* brokers that have a replica */
+    unsigned adding;   /* replicas being added by a reassignment */
+    unsigned removing; /* replicas being removed by a reassignment */
     unsigned in_sync;
-    unsigned eligible; /* KIP-966 */
+    unsigned eligible; /* eligible leader replicas (KIP-966) */
     int32_t leader;
-    int32_t leader_last; /* before there was none */
+    int32_t leader_last; /* last known leader, while there is no leader */
     int32_t leader_epoch;
     int32_t partition_epoch;
 };
@@ -77,15 +78,15 @@ struct controller {
     struct list links;
     int32_t epoch;
     struct codec_output log;
-    int64_t end;                  /* of the metadata log, */
-    struct codec_output snapshot; /* the newest one; empty: there is none */
+    int64_t end;                  /* end offset of the metadata log */
+    struct codec_output snapshot; /* latest snapshot; may be empty */
     int64_t snapshot_end;
     int32_t snapshot_epoch;
     void (*on_grown)(struct controller *c);
     struct build build;
     struct model_broker brokers[BROKERS + 1]; /* by id */
     struct model_partition partitions[PARTITIONS];
-    unsigned unclean_count; /* elections */
+    unsigned unclean_count; /* unclean elections */
     unsigned election_count;
 };
 
@@ -101,7 +102,7 @@ static inline void record_add(struct controller *c, const struct cluster_record 
     wire_writer_deinit(&w);
 }
 
-/* What has been added becomes one batch, which is committed at once. */
+/* Writes the added records as one batch, which is committed immediately. */
 static inline void records_write(struct controller *c)
 {
     struct batch_header header;
@@ -136,7 +137,7 @@ static inline void feature_add(struct controller *c, const char *name, int16_t l
     record_add(c, &record);
 }
 
-/* A default of all brokers; NULL deletes it. */
+/* Sets a cluster-wide broker default; NULL deletes it. */
 static inline void default_add(struct controller *c, const char *name, const char *value)
 {
     struct cluster_record record = {.type = CLUSTER_RECORD_CONFIG};
@@ -157,7 +158,8 @@ static inline void snapshot_mark_add(struct controller *c, uint8_t type)
     build_reset(&c->build);
 }
 
-/* Nodes that start, or are behind, read it in place of the log so far. It repeats all records. */
+/* Creates a snapshot that repeats all records so far. Starting or lagging nodes read it instead of
+ * the log. */
 static inline void snapshot_make(struct controller *c)
 {
     c->snapshot.size = 0;
@@ -256,8 +258,8 @@ static inline bool can_lead(const struct controller *c, struct model_partition *
     return id > 0 && is_active(c, id) && !uuid_equal(folder_at(partition, id), &folder_lost);
 }
 
-/* -1: nobody. Who is in sync, else who was when the high watermark stood still, else who led last.
- */
+/* Elects from the ISR, else from the eligible replicas, else the last leader. Returns -1 on
+ * failure. */
 static inline int32_t leader_find(struct controller *c, struct model_partition *partition,
                                   unsigned in_sync, unsigned eligible)
 {
@@ -276,7 +278,7 @@ static inline int32_t leader_find(struct controller *c, struct model_partition *
     return -1;
 }
 
-/* A reassignment ends when all that came are in sync. */
+/* A reassignment completes when all added replicas are in sync. */
 static inline bool reassignment_ends(struct model_partition *partition, unsigned in_sync)
 {
     if ((partition->adding | partition->removing) == 0 ||
@@ -287,8 +289,8 @@ static inline bool reassignment_ends(struct model_partition *partition, unsigned
     return true;
 }
 
-/* in_sync: who shall be, as far as nobody has to be elected. forgetful: brokers that may have lost
- * records. */
+/* in_sync is the new ISR, unless an election changes it. unclean is the set of brokers that may
+ * have lost records. */
 static inline void partition_change(struct controller *c, int32_t index, unsigned in_sync,
                                     unsigned forgetful)
 {
@@ -311,7 +313,8 @@ static inline void partition_change(struct controller *c, int32_t index, unsigne
         partition->leader_last = partition->leader;
     if (leader != partition->leader)
         c->election_count++;
-    /* A Fetch that a replica sent before it left must not count when it comes back. */
+    /* A Fetch that a replica sent before its removal must be ignored if the replica is added
+     * again. */
     if (leader != partition->leader || (before & ~partition->members))
         partition->leader_epoch++;
     partition->leader = leader;
@@ -321,7 +324,7 @@ static inline void partition_change(struct controller *c, int32_t index, unsigne
     partition_add(c, index);
 }
 
-/* These brokers shall have the replicas. */
+/* Starts a reassignment to the target set of brokers. */
 static inline void reassign(struct controller *c, int32_t index, unsigned target)
 {
     struct model_partition *partition = &c->partitions[index];
@@ -340,7 +343,7 @@ static inline void reassign(struct controller *c, int32_t index, unsigned target
     records_write(c);
 }
 
-/* The broker leaves every set of replicas in sync, and leads nothing any more. */
+/* Removes the broker from every ISR and from all leaderships. */
 static inline void broker_remove(struct controller *c, int32_t id, bool is_forgetful)
 {
     for (int32_t i = 0; i < PARTITIONS; i++)
@@ -374,7 +377,7 @@ static inline void sessions_look(struct controller *c)
     }
 }
 
-/* --- requests of brokers ---------------------------------------------------------------------- */
+/* --- requests from brokers -------------------------------------------------------------------- */
 
 static inline int16_t on_registration(struct controller *c,
                                       const struct kafka_broker_registration_request *request,
@@ -409,7 +412,7 @@ static inline int16_t on_registration(struct controller *c,
     return CLUSTER_CODE_NONE;
 }
 
-/* The broker may go when it leads nothing, and every live broker knows that. */
+/* A broker may shut down once it leads no partition and every active broker has seen that. */
 static inline bool may_go(struct controller *c, int32_t id)
 {
     struct model_broker *broker = &c->brokers[id];
@@ -463,7 +466,7 @@ static inline int16_t on_heartbeat(struct controller *c,
     return CLUSTER_CODE_NONE;
 }
 
-/* ReplicationControlManager.validateAlterPartitionData(), as far as one topic needs it. */
+/* The part of ReplicationControlManager.validateAlterPartitionData() that one topic needs. */
 static inline int16_t change_check(struct controller *c, int32_t broker,
                                    const struct kafka_alter_partition_request_partition *asked)
 {
@@ -526,7 +529,7 @@ static inline int16_t on_alter(struct controller *c,
     return CLUSTER_CODE_NONE;
 }
 
-/* A replica whose folder is lost neither leads nor is in sync. */
+/* A replica in a lost log directory cannot lead or be in sync. */
 static inline int16_t on_folders(struct controller *c,
                                  const struct kafka_assign_replicas_to_dirs_request *request)
 {

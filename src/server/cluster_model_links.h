@@ -1,4 +1,4 @@
-// The connections of the model controller: requests of nodes, and Fetches that wait for metadata.
+// Connections of the model controller: requests from nodes, and pending metadata Fetches.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,9 +11,9 @@ struct link {
     struct list node;
     struct controller *controller;
     struct conn *conn;
-    bool is_waiting; /* a Fetch of the metadata, */
+    bool is_waiting; /* a metadata Fetch is pending */
     struct wire_kafka_frame frame;
-    int64_t offset; /* from here on, */
+    int64_t offset; /* fetch offset of the pending request */
     uint64_t until_ns;
 };
 
@@ -89,7 +89,7 @@ static inline void on_metadata(struct link *link, const struct wire_kafka_frame 
     }
 }
 
-/* In pieces, so that a newer snapshot can interrupt it. */
+/* Serves the snapshot in chunks, so that a newer snapshot can interrupt the transfer. */
 static inline void on_snapshot(struct link *link, const struct wire_kafka_frame *frame,
                                struct arena *arena)
 {
@@ -168,7 +168,7 @@ static inline void on_describe(struct link *link, const struct wire_kafka_frame 
     link_answer(link, frame, &kafka_describe_cluster_response_codec, &response);
 }
 
-/* Only those who lack a leader ask. */
+/* Nodes request elections only for partitions without a leader. */
 static inline void on_elections(struct link *link, const struct wire_kafka_frame *frame)
 {
     struct kafka_elect_leaders_response response;
@@ -231,7 +231,7 @@ static inline void link_take(struct link *link, const struct wire_kafka_frame *f
         return;
     }
     default:
-        fail_msg("the controller is asked for %s", frame->api->name);
+        fail_msg("unexpected request to the controller: %s", frame->api->name);
     }
 }
 
@@ -283,7 +283,7 @@ static inline void controller_timer_run(struct core *core, struct core_timer *ti
     core_timer_set(core, timer, core_now_ns(core) + LOOK_MS * MS);
 }
 
-/* The first records: features, the rule for replicas in sync, and a topic that nobody leads yet. */
+/* Writes the initial records: features, min.insync.replicas, and a topic without leaders. */
 static inline void metadata_begin(struct controller *c)
 {
     struct cluster_record topic = {.type = CLUSTER_RECORD_TOPIC};
@@ -338,7 +338,7 @@ static inline void controller_close(struct controller *c)
     build_deinit(&c->build);
 }
 
-/* Another controller is active from now on, with the same metadata; it hears each broker anew. */
+/* Simulates a controller failover: the metadata stays, and all broker sessions restart. */
 static inline void controller_change(struct controller *c)
 {
     c->epoch++;

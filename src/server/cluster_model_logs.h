@@ -1,11 +1,11 @@
-// Flips bits in the logs of the model's nodes, and checks what compaction has left of them.
+// Flips bits in the logs of the model's nodes, and checks the logs after compaction.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "server/cluster_model_clients.h"
 #include "server/cluster_model_node.h"
 
-/* NULL: the node is down, or has no replica of the partition. */
+/* Returns NULL if the node is down or has no replica of the partition. */
 static inline const struct cluster_replica *replica_of(const struct node *node, int32_t partition)
 {
     const struct store_log_key key = {topic_id, (uint32_t)partition};
@@ -14,8 +14,8 @@ static inline const struct cluster_replica *replica_of(const struct node *node, 
     return replica && replica->log ? replica : NULL;
 }
 
-/* Flips one bit among the batches below high in the log's first segment. The node is down. False:
- * there is no such batch. */
+/* Flips one bit in the batches below offset high in the log's first segment. The node must be down.
+ * Returns false if there is no such batch. */
 static inline bool bit_flip(struct node *node, int32_t partition, int64_t high)
 {
     struct world *world = node->host.world;
@@ -34,11 +34,11 @@ static inline bool bit_flip(struct node *node, int32_t partition, int64_t high)
            os_fake_flip(node->host.fake, path, dice(world, size), (unsigned)dice(world, 8)) == 0;
 }
 
-/* Of one replica of a compacted partition. */
+/* The records that remain in one replica of a compacted partition. */
 struct survivors {
     struct clients *clients;
     int32_t partition;
-    struct map last; /* by key: the greatest offset with that key, plus 1 */
+    struct map last; /* by key: the highest offset with that key, plus 1 */
     uint64_t count;
 };
 

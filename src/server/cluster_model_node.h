@@ -20,9 +20,9 @@ struct node {
     struct host host;
     int32_t id;
     bool is_leaving;
-    bool has_left; /* an orderly stop is complete */
+    bool has_left; /* a graceful shutdown has completed */
     bool has_bad_disk;
-    size_t direct_bytes; /* of the store's options */
+    size_t direct_bytes; /* store options */
     size_t cache_bytes;
     struct broker_settings settings;
     struct cluster_address controller;
@@ -36,7 +36,8 @@ struct node {
     struct cluster *cluster;
 };
 
-/* Why a start fails: nothing but the power or the disk may be the reason. */
+/* Returns true on error, and fails the test unless a power loss or a bad disk explains the
+ * error. */
 static inline bool node_fails(const struct node *node, enum err err, const struct diag *diag)
 {
     if (err && !os_fake_power_is_off(node->host.fake) && !node->has_bad_disk)
@@ -132,8 +133,8 @@ static inline bool node_cluster_open(struct node *node)
     return true;
 }
 
-/* The process is gone: in the order of server_close(). Appends that wait for other replicas would
- * keep their memory, which a process that ends need not give back. */
+/* Tears the node down in the order of server_close(). It first ends appends that wait for replicas,
+ * whose memory a real process would simply abandon at exit. */
 static inline void node_close(struct node *node)
 {
     if (node->cluster && node->cluster->leads)
@@ -158,7 +159,7 @@ static inline void node_close(struct node *node)
     node->store = NULL;
 }
 
-/* False: the power went meanwhile, or the disk has failed. */
+/* Returns false if the power or the disk failed during startup. */
 static inline bool node_start(struct node *node)
 {
     os_fake_net_power(node->host.fake, true);
@@ -193,7 +194,7 @@ static inline void node_init(struct node *node, struct world *world, int32_t id,
     node->endpoint = (struct cluster_endpoint){ENDPOINT_NAME, node->address, NODE_PORT, 0};
 }
 
-/* --- an orderly stop, as server_stop() -------------------------------------------------------- */
+/* --- graceful shutdown, as in server_stop() --------------------------------------------------- */
 
 static inline void node_is_drained(void *arg)
 {

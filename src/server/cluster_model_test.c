@@ -1,10 +1,10 @@
 // Three nodes of a cluster on simulated machines, under a model of Kafka's controller.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Each seed is one history: producers and consumers work while machines lose their power, stand
-// still, fill their disks, flip bits, and links between them break. Some histories compact the
-// topic. The controller makes snapshots and changes the defaults of all brokers. LEAT_SEED=<n> runs
-// that one seed, LEAT_SEEDS=<n> so many from it; LEAT_TEST_LOG=1 shows what the nodes say.
+// Each seed is one history: producers and consumers run while machines lose power, pause, fill
+// their disks and flip bits, and the links between them fail. Some histories compact the topic. The
+// controller takes snapshots and changes cluster-wide defaults. LEAT_SEED=<n> runs only that seed,
+// LEAT_SEEDS=<n> runs n seeds starting from it; LEAT_TEST_LOG=1 shows the nodes' logs.
 #include <errno.h>
 
 #include "server/cluster_model_clients.h"
@@ -14,26 +14,26 @@
 #define SEED_COUNT  12
 #define BEGIN_MS    5000
 #define FAULTS_MS   60000
-#define GAP_MS_MAX  4000  /* between two */
-#define LAST_MS_MAX 15000 /* how long one lasts */
+#define GAP_MS_MAX  4000  /* between two faults */
+#define LAST_MS_MAX 15000 /* duration of a fault */
 #define HEAL_MS     60000
-#define BACK_MS     15000 /* with a session that ends first */
+#define BACK_MS     15000 /* includes the expiry of the old session */
 #define FOLLOWED_MS 2000
 #define HOUR_MS     3600000
 #define DISK_BYTES  ((uint64_t)1 << 30)
 
-/* What befalls a node, and whether it lasts. */
+/* Faults injected into a node. */
 enum fault {
-    FAULT_POWER,     /* gone at once */
-    FAULT_POWER_CUT, /* gone at one of the next writes */
-    FAULT_KILL,      /* of the process: its machine keeps what was written */
-    FAULT_STOP,      /* an orderly one */
+    FAULT_POWER,     /* immediate power loss */
+    FAULT_POWER_CUT, /* power loss at one of the next writes */
+    FAULT_KILL,      /* process killed; the page cache survives */
+    FAULT_STOP,      /* graceful shutdown */
     FAULT_PAUSE,
-    FAULT_SLOW, /* the processor */
+    FAULT_SLOW, /* slow CPU */
     FAULT_SLOW_DISK,
     FAULT_FULL_DISK,
-    FAULT_DISK_ERROR, /* of one write or sync */
-    FAULT_CLOCK,      /* it jumps */
+    FAULT_DISK_ERROR, /* one write or sync fails */
+    FAULT_CLOCK,      /* the clock jumps */
     FAULT_COUNT
 };
 
@@ -42,11 +42,11 @@ struct trial {
     struct controller controller;
     struct node nodes[BROKERS + 1]; /* by id */
     struct clients clients;
-    bool keeps_all; /* by a default of all brokers, whatever the nodes' files say */
+    bool keeps_all; /* a cluster-wide default overrides the nodes' retention */
     bool is_flipped[PARTITIONS];
-    uint64_t compacted; /* records that are gone from a replica in the end */
+    uint64_t compacted; /* records missing from a replica at the end */
     uint64_t until_ns[BROKERS + 1][FAULT_COUNT];
-    uint64_t cut_until_ns[HOSTS_MAX + 1][HOSTS_MAX + 1]; /* 0: the link is whole */
+    uint64_t cut_until_ns[HOSTS_MAX + 1][HOSTS_MAX + 1]; /* 0 if the link is up */
 };
 
 static uint64_t later_ns(struct trial *t, uint64_t ms_max)
@@ -61,7 +61,7 @@ static bool is_up(const struct node *node)
     return node->host.reactor != NULL;
 }
 
-/* What was written and not synced may be lost, unless the kernel lives on. */
+/* Unsynced writes may be lost after a power loss, but survive if only the process is killed. */
 static void node_kill(struct trial *t, struct node *node, bool is_power)
 {
     struct os_fake *fake = node->host.fake;
@@ -77,7 +77,7 @@ static void node_kill(struct trial *t, struct node *node, bool is_power)
     t->until_ns[node->id][FAULT_POWER] = later_ns(t, LAST_MS_MAX);
 }
 
-/* One that fails is tried again a little later. */
+/* Starts the node; a failed start is retried a little later. */
 static void node_try(struct trial *t, struct node *node)
 {
     struct os_fake *fake = node->host.fake;
@@ -104,7 +104,7 @@ static void node_look(struct trial *t, struct node *node)
 
 /* --- faults ----------------------------------------------------------------------------------- */
 
-/* So much is free from now on. */
+/* Resizes the disk so that free_bytes remain free. */
 static void disk_size_set(struct node *node, uint64_t free_bytes)
 {
     struct os *os = node->host.os;
@@ -196,7 +196,7 @@ static void fault_on_net(struct trial *t)
     }
 }
 
-/* A replica goes, and comes back later to begin anew. */
+/* Reassigns a partition, so that a replica is removed and later rebuilt from scratch. */
 static void replicas_move(struct trial *t)
 {
     unsigned all = (1u << (BROKERS + 1)) - 2;
@@ -208,7 +208,8 @@ static void replicas_move(struct trial *t)
                       (double)t->world.now_ns / 1e9, "controller", partition, target);
 }
 
-/* Once for each partition, in records that all nodes have: then a good copy always remains. */
+/* Corrupts each partition at most once, in fully replicated records, so that a good replica
+ * remains. */
 static void damage(struct trial *t)
 {
     struct node *node = &t->nodes[1 + dice(&t->world, BROKERS)];
@@ -247,7 +248,7 @@ static void fault(struct trial *t)
         replicas_move(t);
         return;
     }
-    if (dice(&t->world, 20) == 0) { /* the whole room is dark */
+    if (dice(&t->world, 20) == 0) { /* all nodes lose power */
         for (int32_t id = 1; id <= BROKERS; id++)
             if (is_up(&t->nodes[id]))
                 node_kill(t, &t->nodes[id], true);
@@ -260,11 +261,11 @@ static void fault(struct trial *t)
         fault_on_node(t, node);
 }
 
-/* Those whose time is over; or all. */
+/* Ends the faults that have expired, or all faults. */
 static void faults_end(struct trial *t, bool is_all)
 {
     uint64_t now_ns = is_all ? UINT64_MAX : t->world.now_ns;
-    struct os *os = t->clients.host.os; /* its clock is right */
+    struct os *os = t->clients.host.os; /* its clock is correct */
     for (int32_t id = 1; id <= BROKERS; id++) {
         struct node *node = &t->nodes[id];
         if (is_all) {
@@ -297,7 +298,7 @@ static void run(struct trial *t, uint64_t until_ns)
             node_look(t, &t->nodes[id]);
 }
 
-/* --- what must hold --------------------------------------------------------------------------- */
+/* --- invariants ------------------------------------------------------------------------------- */
 
 static bool is_healed(const struct trial *t)
 {
@@ -347,7 +348,7 @@ static bool is_whole(const struct trial *t)
     return is_healed(t);
 }
 
-/* Why a history has not healed. */
+/* Prints the cluster's state, to explain why it has not recovered. */
 static void state_print(const struct trial *t)
 {
     for (int32_t id = 1; id <= BROKERS; id++) {
@@ -385,12 +386,12 @@ static void run_until(struct trial *t, bool (*is_so)(const struct trial *t), uin
     }
 }
 
-/* What a disk has refused to write waits for a restart. */
+/* Restarts nodes that have offline partitions after a disk error. */
 static void offline_restart(struct trial *t)
 {
     for (int32_t id = 1; id <= BROKERS; id++) {
         struct node *node = &t->nodes[id];
-        bool is_offline = node->has_bad_disk && is_up(node); /* its catalogue may be */
+        bool is_offline = node->has_bad_disk && is_up(node); /* its catalogue may be offline */
         os_fake_fault_clear(node->host.fake);
         node->has_bad_disk = false;
         for (int32_t i = 0; i < PARTITIONS; i++) {
@@ -402,8 +403,8 @@ static void offline_restart(struct trial *t)
     }
 }
 
-/* All replicas are in sync, then all is written that somebody began, and then all have it. How long
- * that takes. */
+/* Waits until all replicas are in sync, all pending batches are written, and all replicas have
+ * them. Returns the time taken. */
 static uint64_t heal(struct trial *t)
 {
     uint64_t begun_ns = t->world.now_ns, until_ns = begun_ns + HEAL_MS * MS;
@@ -427,8 +428,8 @@ struct span {
     int64_t to;
 };
 
-/* What the replica on this node has there. False: some of it has been deleted meanwhile, or is
- * being repaired. */
+/* Reads the span from this node's replica. Returns false if part of it has been deleted or is being
+ * repaired. */
 static bool log_read(struct trial *t, const struct node *node, int32_t partition, struct span span,
                      struct codec_output *out)
 {
@@ -465,7 +466,8 @@ static bool log_read(struct trial *t, const struct node *node, int32_t partition
     return true;
 }
 
-/* Each writer's records are there once, in their order, and all that were acknowledged. */
+/* Checks that each producer's records appear once and in order, including all acknowledged
+ * records. */
 struct tally {
     struct trial *t;
     int32_t partition;
@@ -482,7 +484,7 @@ static void record_count(void *arg, int64_t offset, uint64_t record)
     *seen = (uint32_t)record;
 }
 
-/* The first batches that two logs do not share. */
+/* Prints the first batches in which two logs differ. */
 static void difference_print(struct slice one, struct slice other)
 {
     struct batch_header a = {0}, b = {0};
@@ -496,7 +498,7 @@ static void difference_print(struct slice one, struct slice other)
            (long long)b.base_offset, b.leader_epoch, b.size, (long long)b.producer_id);
 }
 
-/* The bytes of all replicas, by id, and from where to where. */
+/* Reads the logs of all replicas, indexed by id, and returns the offset range that was read. */
 static struct span logs_read(struct trial *t, int32_t partition, struct codec_output *logs)
 {
     for (;;) {
@@ -621,7 +623,7 @@ static void run_seed(uint64_t seed, struct totals *totals)
     trial_free(t);
 }
 
-/* Whether all others fetch the first partition from the broker that leads it. */
+/* Returns true if all followers are fetching the first partition from its leader. */
 static bool is_followed(const struct trial *t)
 {
     const struct node *node = &t->nodes[t->controller.partitions[0].leader];
@@ -634,8 +636,8 @@ static bool is_followed(const struct trial *t)
     return is_so;
 }
 
-/* Its followers wait for an answer that never comes, and hear of no end of their connections. It is
- * back, and leads again, before they would give up. */
+/* After a leader's power loss, its followers get neither a response nor a connection reset. The
+ * leader restarts and is re-elected before their requests time out. */
 static void leader_without_power(void **state)
 {
     struct trial *t = trial_new(1);

@@ -1,4 +1,4 @@
-// Hosts on the simulated network, whose turns a test takes one after another, in simulated time.
+// Hosts on a simulated network; the test runs their turns one at a time, in simulated time.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -19,7 +19,7 @@
 
 #define MS           UINT64_C(1000000)
 #define HOSTS_MAX    5
-#define TURN_NS      20000 /* that a turn takes on a healthy machine */
+#define TURN_NS      20000 /* duration of a turn on a healthy machine */
 #define HELPER_NS    (2 * MS)
 #define MEMORY_BYTES ((size_t)256 << 20)
 
@@ -33,7 +33,7 @@ struct world {
     uint64_t turns;
 };
 
-/* A machine with a kernel of its own, and one process on it. */
+/* A machine with its own fake kernel, running one process. */
 struct host {
     struct world *world;
     const char *name;
@@ -42,14 +42,14 @@ struct host {
     unsigned address; /* 10.0.0.<address> */
     struct logger logger;
     struct budget budget;
-    struct reactor *reactor; /* NULL: no process runs */
+    struct reactor *reactor; /* NULL if no process is running */
     struct core *core;
-    uint64_t rest_ns; /* it takes no turn before */
-    uint64_t turn_ns; /* that a turn takes */
-    bool was_full;    /* its disk, once */
-    /* The helper threads, in the shape of one: it takes up to helper_ns_max for each work. */
+    uint64_t rest_ns; /* earliest time of the next turn */
+    uint64_t turn_ns; /* duration of a turn */
+    bool was_full;    /* its disk has been full */
+    /* One simulated worker thread, which takes up to helper_ns_max per job. */
     struct core_queue works;
-    uint64_t work_until_ns; /* the first one is done then */
+    uint64_t work_until_ns; /* completion time of the first job */
     uint64_t helper_ns_max;
 };
 
@@ -65,7 +65,7 @@ static inline uint64_t dice(struct world *world, uint64_t below)
     return os_fake_random_below(&world->random, below);
 }
 
-/* --- log lines: LEAT_TEST_LOG shows them ------------------------------------------------------ */
+/* --- log lines, shown if LEAT_TEST_LOG is set ------------------------------------------------- */
 
 static inline void host_line(struct logger *logger, struct slice line)
 {
@@ -114,7 +114,7 @@ static inline void host_boot(struct host *host)
     host->rest_ns = 0;
 }
 
-/* --- blocking work: a reactor without threads would do it at the beginning of its next turn --- */
+/* --- blocking work, which a reactor without threads would run at the start of its next turn --- */
 
 static inline void works_move(struct core_queue *to, struct core_queue *from)
 {
@@ -146,7 +146,7 @@ static inline void host_work(struct host *host)
         host->work_until_ns = host->world->now_ns + dice(host->world, host->helper_ns_max + 1);
 }
 
-/* What was begun ends, as after reactor_run(). */
+/* Completes all work in flight, as reactor_run() does before it returns. */
 static inline void host_settle(struct host *host)
 {
     works_move(&host->works, &host->core->inline_work);
@@ -156,13 +156,13 @@ static inline void host_settle(struct host *host)
     reactor_run(host->reactor);
 }
 
-/* Everything that used the reactor has been closed. */
+/* Call after everything that used the reactor has been closed. */
 static inline void host_halt(struct host *host)
 {
     reactor_close(host->reactor);
     host->reactor = NULL;
     host->core = NULL;
-    /* Appends that waited for room in the journal keep their memory. */
+    /* Appends that waited for journal space do not release their memory. */
     size_t left = budget_used(&host->budget);
     ENSURE(host->world, left == 0 || host->was_full);
     budget_release(&host->budget, left);
@@ -180,7 +180,7 @@ static inline void host_address(const struct host *host, uint16_t port,
 
 /* --- time ------------------------------------------------------------------------------------- */
 
-/* NULL: nobody has anything to do before until_ns. */
+/* Returns the host that runs next, or NULL if all are idle until until_ns. */
 static inline struct host *world_next(struct world *world, uint64_t until_ns, uint64_t *out_ns)
 {
     struct host *found = NULL;
@@ -208,8 +208,8 @@ static inline void world_advance(struct world *world, uint64_t to_ns)
     world->now_ns = MAX(world->now_ns, to_ns);
 }
 
-/* One turn of whoever has something to do first. False: nobody has before until_ns, and it is that
- * time. */
+/* Runs one turn of the next runnable host. If all are idle until until_ns, advances the clock to
+ * that time and returns false. */
 static inline bool world_step(struct world *world, uint64_t until_ns)
 {
     uint64_t at_ns;

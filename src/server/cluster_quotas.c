@@ -1,4 +1,4 @@
-// Translates the metadata's quota records into rules of the room quota.
+// Translates the metadata's quota records into rules for the quota room.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/cluster_quotas.h"
 
@@ -7,7 +7,7 @@
 #include "cluster/image.h"
 #include "quota/quota.h"
 
-/* Java writes IPv6 addresses without "::", and rules are found by the short form. */
+/* Java writes IPv6 addresses without "::", but rules are keyed by the compressed form. */
 static struct slice address_shorten(struct slice name, struct arena *arena)
 {
     char text[INET6_ADDRSTRLEN] = "";
@@ -22,7 +22,7 @@ static struct slice address_shorten(struct slice name, struct arena *arena)
     return copy.data ? copy : name;
 }
 
-/* False: this node cannot enforce the quota. */
+/* Returns false if this node cannot enforce the quota. */
 static bool change_fill(const struct kafka_client_quota_record *record, struct arena *arena,
                         struct quota_op *op, struct quota_change *change)
 {
@@ -57,8 +57,8 @@ bool server_cluster_quotas_adopt(struct core *core, const struct cluster_image *
         err = quota_adopt(core, changes, count);
     if (!err && count < all)
         log_warn(core_logger(core), "cluster",
-                 "%zu client quotas of the cluster have no effect on this node: it does not accept "
-                 "their names or limits",
+                 "%zu client quotas of the cluster are ignored on this node: their names or limits "
+                 "are not supported",
                  all - count);
     arena_deinit(&arena);
     return !err;

@@ -7,5 +7,5 @@
 struct cluster_image;
 struct core;
 
-/* cluster_options.adopt_quotas. */
+/* Implements cluster_options.adopt_quotas. */
 bool server_cluster_quotas_adopt(struct core *core, const struct cluster_image *image);

@@ -182,7 +182,7 @@ static enum err complain_here(struct parser *parser, const char *words)
     struct server_conf_place place = server_conf_cursor_place(parser->cursor);
     int byte = server_conf_cursor_peek(parser->cursor);
     if (byte < 0)
-        return server_conf_complain(parser->diag, &place, "%s, but the text ends", words);
+        return server_conf_complain(parser->diag, &place, "%s, but the input ends", words);
     if (byte == '\n')
         return server_conf_complain(parser->diag, &place, "%s, but the line ends", words);
     if (isprint(byte))
@@ -305,11 +305,11 @@ static enum err skip_separator(struct parser *parser, const struct server_conf_p
     server_conf_cursor_skip_lines(cursor);
     byte = server_conf_cursor_peek(cursor);
     if (byte != '{' && byte != '[' && byte != '(')
-        return server_conf_complain(
-            parser->diag, &pair->place,
-            "the key '%.*s' has no value on its line (\"\" is an empty one; a ',' within a value "
-            "needs quotes around it)",
-            (int)MIN(pair->key.size, (size_t)KEY_SHOWN), (const char *)pair->key.data);
+        return server_conf_complain(parser->diag, &pair->place,
+                                    "the key '%.*s' has no value on its line (write \"\" for an "
+                                    "empty value; a ',' within a value needs quotes around it)",
+                                    (int)MIN(pair->key.size, (size_t)KEY_SHOWN),
+                                    (const char *)pair->key.data);
     return ERR_OK;
 }
 

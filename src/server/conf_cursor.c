@@ -139,8 +139,8 @@ static enum err copy_escaped(struct server_conf_cursor *cursor, size_t size, str
         struct server_conf_place place = server_conf_cursor_place(cursor);
         if (byte < 0)
             return server_conf_complain(diag, &place,
-                                        "unknown escape; valid ones: \\t \\n \\r \\\" \\\\ and \\x "
-                                        "with two hexadecimal digits");
+                                        "unknown escape; the valid escapes are \\t \\n \\r \\\" "
+                                        "\\\\ and \\x with two hexadecimal digits");
         bytes[written++] = (uint8_t)byte;
         server_conf_cursor_advance(cursor, 1 + escape_size);
     }

@@ -1,10 +1,10 @@
-// Turns what editors write into UTF-8, and names what cannot be turned.
+// Converts configuration files to UTF-8, and reports input that cannot be converted.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/conf_encoding.h"
 
 #include "base/text.h"
 
-#define PROBED 64 /* bytes that tell UTF-16 without a byte-order mark */
+#define PROBED 64 /* bytes examined to detect UTF-16 without a byte-order mark */
 
 enum encoding { ENCODING_BYTES, ENCODING_UTF16_LE, ENCODING_UTF16_BE, ENCODING_UTF32 };
 
@@ -13,7 +13,7 @@ static bool starts_with(struct slice bytes, const char *mark, size_t size)
     return bytes.size >= size && memcmp(bytes.data, mark, size) == 0;
 }
 
-/* Text of a configuration is mostly ASCII, of which every second byte is NUL in UTF-16. */
+/* A configuration is mostly ASCII, so in UTF-16 every second byte is NUL. */
 static enum encoding guess(struct slice bytes)
 {
     size_t size = MIN(bytes.size, (size_t)PROBED) & ~(size_t)1, nul[2] = {0};
@@ -26,7 +26,7 @@ static enum encoding guess(struct slice bytes)
     return nul[0] * 4 >= size && nul[0] > nul[1] * 4 ? ENCODING_UTF16_BE : ENCODING_BYTES;
 }
 
-/* Takes a byte-order mark off. */
+/* Detects the encoding and strips a byte-order mark. */
 static enum encoding detect(struct slice *bytes)
 {
     size_t mark = 2;
@@ -65,7 +65,7 @@ size_t server_conf_encoding_put(uint8_t *out, uint32_t code)
     return size;
 }
 
-/* ERR_INVALID: half a character. */
+/* Returns ERR_INVALID for an odd size or an unpaired surrogate. */
 static enum err from_utf16(struct arena *arena, enum encoding encoding, struct slice *bytes)
 {
     uint8_t *out = arena_alloc(arena, bytes->size / 2 * 3 + 1);
@@ -89,7 +89,7 @@ static enum err from_utf16(struct arena *arena, enum encoding encoding, struct s
     return ERR_OK;
 }
 
-/* Old editors end lines with CR alone. */
+/* Converts the CR-only line endings of old editors to LF. */
 static enum err end_lines(struct arena *arena, struct slice *bytes)
 {
     if (bytes->size == 0 || !memchr(bytes->data, '\r', bytes->size) ||
@@ -117,9 +117,9 @@ enum err server_conf_encoding_read(const struct server_conf_source *source, cons
     else if (encoding != ENCODING_BYTES)
         err = from_utf16(arena, encoding, &bytes);
     if (err == ERR_INVALID)
-        diag_set(diag, "%s: this is %s: save the file as UTF-8", path,
+        diag_set(diag, "%s: the encoding is %s: save the file as UTF-8", path,
                  encoding == ENCODING_UTF32 ? "UTF-32"
-                                            : "invalid UTF-16 (half of a character pair)");
+                                            : "invalid UTF-16 (an incomplete character)");
     if (!err)
         err = end_lines(arena, &bytes);
     if (!err)

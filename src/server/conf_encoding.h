@@ -1,17 +1,17 @@
-// Configuration files as editors save them: whatever the encoding, the parsers see UTF-8.
+// Converts configuration files to UTF-8 for the parsers, whatever encoding the editor used.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "server/conf.h"
 
-/* Reads path through source. UTF-16, with a byte-order mark or without, becomes UTF-8, a byte-order
- * mark goes, and lines that end in CR alone end in LF. ERR_INVALID with words for UTF-32 and broken
- * UTF-16; else the source's errors. */
+/* Reads path through source. Converts UTF-16 (with or without a byte-order mark) to UTF-8, strips a
+ * byte-order mark, and converts CR line endings to LF. Returns ERR_INVALID with a message in diag
+ * for UTF-32 and malformed UTF-16, or the source's error. */
 NODISCARD enum err server_conf_encoding_read(const struct server_conf_source *source,
                                              const char *path, struct arena *arena,
                                              struct slice *out, struct diag *diag);
-/* What a text has that nobody means and that looks like something else: bytes that are not UTF-8, a
- * typographic quote around it, a blank that is none. NULL: nothing. */
+/* Describes characters that were probably not intended: invalid UTF-8, a leading typographic quote,
+ * or an unusual space. Returns NULL if the string has no such character. */
 const char *server_conf_encoding_oddity(struct slice text);
-/* Writes a character as UTF-8, which takes 4 bytes at most; gives its size. */
+/* Encodes a code point as UTF-8 (at most 4 bytes) and returns its size. */
 size_t server_conf_encoding_put(uint8_t *out, uint32_t code);

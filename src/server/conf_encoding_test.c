@@ -1,4 +1,4 @@
-// Tests that files are read alike however an editor has saved them.
+// Tests that a file parses the same in every supported encoding.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/conf_encoding.h"
 
@@ -61,12 +61,12 @@ static void test_what_cannot_be_read_is_named(void **state)
         struct slice bytes;
         const char *words;
     } files[] = {
-        {BYTES("\xff\xfe\0\0a\0\0\0"), "f: this is UTF-32: save the file as UTF-8"},
-        {BYTES("\xff\xfe\x3d\xd8"), "f: this is invalid UTF-16 (half of a character pair)"},
-        {BYTES("\xff\xfe\x00\xde"), "f: this is invalid UTF-16 (half of a character pair)"},
+        {BYTES("\xff\xfe\0\0a\0\0\0"), "f: the encoding is UTF-32: save the file as UTF-8"},
+        {BYTES("\xff\xfe\x3d\xd8"), "f: the encoding is invalid UTF-16 (an incomplete character)"},
+        {BYTES("\xff\xfe\x00\xde"), "f: the encoding is invalid UTF-16 (an incomplete character)"},
         {BYTES("\xff\xfe"
                "a"),
-         "f: this is invalid UTF-16 (half of a character pair)"},
+         "f: the encoding is invalid UTF-16 (an incomplete character)"},
     };
     (void)state;
     for (size_t i = 0; i < COUNT_OF(files); i++) {

@@ -49,7 +49,7 @@ static enum err source_read(void *arg, const char *path, struct arena *arena, st
     enum err err = read_open(file->os, fd, arena, out);
     file->os->ops->close(file->os, fd);
     if (err == ERR_INVALID) {
-        diag_set(diag, "%s: is a folder, not a file", path);
+        diag_set(diag, "%s: is a directory, not a file", path);
         return err;
     }
     if (err == ERR_TOO_LARGE) {

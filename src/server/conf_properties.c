@@ -9,12 +9,12 @@
 
 #define SEED        UINT64_C(0x6c65617463666731)
 #define SUFFIX      ".properties"
-#define ESCAPE_SIZE 4 /* digits behind \u */
+#define ESCAPE_SIZE 4 /* digits after \u */
 #define KEY_SHOWN   ((size_t)64)
 
-/* A logical line: natural lines with the '\' and the blanks between them taken out. */
+/* A logical line: physical lines joined, without the continuation '\' and leading blanks. */
 struct line {
-    uint8_t *bytes; /* room for what is left of the text */
+    uint8_t *bytes; /* large enough for the rest of the input */
     size_t size;
     struct server_conf_place place;
 };
@@ -94,7 +94,7 @@ static int peek(const struct reader *reader)
     return reader->at < reader->text.size ? reader->text.data[reader->at] : -1;
 }
 
-/* Behind the end of the line; "\r\n" is one. */
+/* Skips a line terminator; "\r\n" counts as one. */
 static void skip_line_end(struct reader *reader)
 {
     int byte = peek(reader);
@@ -112,7 +112,7 @@ static void skip_blanks(struct reader *reader)
         reader->at++;
 }
 
-/* To the first byte of the next logical line; false at the end of the text. */
+/* Advances to the start of the next logical line. Returns false at the end of the input. */
 static bool find_line(struct reader *reader)
 {
     for (;;) {
@@ -129,7 +129,7 @@ static bool find_line(struct reader *reader)
     }
 }
 
-/* Escapes stay as they are, but for that of the line's end. */
+/* Reads a logical line. Escapes are kept, except for line continuations. */
 static void read_line(struct reader *reader, struct line *line)
 {
     line->size = 0;
@@ -155,7 +155,7 @@ static void read_line(struct reader *reader, struct line *line)
 
 /* --- keys and values -------------------------------------------------------------------------- */
 
-/* Where the key ends: before the first separator without a '\'. */
+/* Returns the position of the first unescaped separator. */
 static size_t key_end(struct slice line)
 {
     size_t at = 0;
@@ -176,7 +176,7 @@ static struct slice value_of(struct slice line, size_t at)
     return slice_make(line.data + at, line.size - at);
 }
 
-/* The four digits behind "\u", or -1. */
+/* Returns the value of the four digits after "\u", or -1. */
 static int32_t unit_at(struct slice text, size_t at)
 {
     int32_t unit = 0;
@@ -191,8 +191,8 @@ static int32_t unit_at(struct slice text, size_t at)
     return unit;
 }
 
-/* Two units of UTF-16 may be one character. *at stands behind "\u" and moves behind the digits.
- * -1: broken. */
+/* Decodes a code point, which may be a surrogate pair. *at points after "\u" and is advanced past
+ * the digits. Returns -1 if malformed. */
 static int32_t code_at(struct slice text, size_t *at)
 {
     int32_t unit = unit_at(text, *at);
@@ -207,7 +207,8 @@ static int32_t code_at(struct slice text, size_t *at)
     return 0x10000 + ((unit - 0xd800) << 10) + (low - 0xdc00);
 }
 
-/* Resolves escapes into arena, without the blanks at the end; never longer than the text. */
+/* Resolves escapes into arena and trims trailing blanks. The result is never longer than the
+ * input. */
 static enum err unescape(struct arena *arena, struct slice text,
                          const struct server_conf_place *place, struct slice *out,
                          struct diag *diag)
@@ -265,7 +266,7 @@ static enum err add_line(struct server_conf_properties *properties, const struct
     if (!oddity)
         oddity = server_conf_encoding_oddity(value);
     if (!oddity && is_quoted(value))
-        oddity = "quotes, which are part of the value in such a file: leave them out";
+        oddity = "quotes, which become part of the value in a properties file: remove them";
     if (oddity)
         return server_conf_complain(diag, &line->place, "%.*s has %s",
                                     (int)MIN(key.size, KEY_SHOWN), (const char *)key.data, oddity);
@@ -288,7 +289,7 @@ enum err server_conf_properties_parse(struct server_conf_properties *properties,
     return ERR_OK;
 }
 
-/* --- which language --------------------------------------------------------------------------- */
+/* --- syntax detection ------------------------------------------------------------------------- */
 
 static bool has_suffix(const char *name)
 {

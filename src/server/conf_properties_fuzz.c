@@ -1,4 +1,4 @@
-// Feeds arbitrary bytes to the parser of Java's Properties syntax, after the encodings.
+// Feeds arbitrary bytes through the encoding converter to the Properties parser.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/conf_encoding.h"
 #include "server/conf_properties.h"

@@ -49,7 +49,7 @@ static void test_comments_and_continued_lines(void **state)
         ERR_OK);
     assert_null(server_conf_properties_get(&fixture->properties, "a").data);
     assert_null(server_conf_properties_get(&fixture->properties, "b").data);
-    assert_value(fixture, "c", "3"); /* no comment goes on */
+    assert_value(fixture, "c", "3"); /* comments have no continuation lines */
     assert_value(fixture, "d", "x,y,z");
     assert_value(fixture, "e", "1");
     assert_value(fixture, "f", "#2#3");

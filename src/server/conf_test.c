@@ -270,11 +270,12 @@ static void test_includes_are_bounded(void **state)
 static void test_complaints(void **state)
 {
     struct fixture *fixture = *state;
-    assert_complains(fixture, "k", ":1:2: a value is expected here, but the text ends");
+    assert_complains(fixture, "k", ":1:2: a value is expected here, but the input ends");
     assert_complains(fixture, "debug\ntrace: 1", ":1:1: the key 'debug' has no value on its line");
     assert_complains(fixture, "k=A://:1,B://:2",
                      ":1:10: 'B://' is not a key (a ',' within a value needs quotes around it)");
-    assert_complains(fixture, "k:\nx: 1", ":1:1: the key 'k' has no value on its line (\"\" is an");
+    assert_complains(fixture, "k:\nx: 1",
+                     ":1:1: the key 'k' has no value on its line (write \"\" for");
     assert_complains(fixture, "k = \r\n\n1", ":1:1: the key 'k' has no value on its line");
     assert_complains(fixture,
                      "k: \xe2\x80\x9c"

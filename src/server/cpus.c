@@ -1,8 +1,8 @@
-// How many CPUs the process may use: its affinity mask and the quotas of its control groups.
+// Determines the usable CPUs from the affinity mask and the cgroup quotas.
 // SPDX-License-Identifier: Apache-2.0
 //
-// /proc/self/cgroup names the group ("0::/system.slice/leatd.service"); it and each group above it
-// may have a file cpu.max: microseconds of CPU time in a period, or max, and the period.
+// /proc/self/cgroup names the cgroup ("0::/system.slice/leatd.service"). It and each ancestor may
+// have a file cpu.max, with the CPU time per period in microseconds (or "max") and the period.
 #include "server/cpus.h"
 
 #include <sched.h>
@@ -14,7 +14,7 @@
 
 #define GROUP_SIZE_MAX 2048
 
-/* The beginning of a small file; false: it cannot be read. */
+/* Reads the start of a small file. Returns false on error. */
 static bool file_read(struct os *os, const char *path, char *out, size_t size)
 {
     int fd = os->ops->open(os, path, OS_OPEN_READ);
@@ -26,7 +26,7 @@ static bool file_read(struct os *os, const char *path, char *out, size_t size)
     return got > 0;
 }
 
-/* Of "150000 100000": 2. */
+/* Parses cpu.max and rounds up: "150000 100000" gives 2. */
 static unsigned quota_of(const char *text)
 {
     const char *space = strchr(text, ' ');

@@ -1,4 +1,4 @@
-// The quotas of control groups, as the kernel's files tell them.
+// Tests reading cgroup CPU quotas from the kernel's files.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/cpus.h"
 

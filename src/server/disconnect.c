@@ -1,4 +1,4 @@
-// Hands a client that is to go to the room that speaks with it.
+// Passes a disconnect request to the protocol front end that owns the connection.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/disconnect.h"
 
@@ -19,7 +19,7 @@ static void nats_left(void *arg, const char *reason)
     free(farewell);
 }
 
-/* "nats-7" is 7 behind "nats-". */
+/* Parses the number in an id such as "nats-7". */
 static bool read_id(struct slice id, const char *beginning, uint64_t *out)
 {
     size_t size = strlen(beginning);

@@ -1,4 +1,4 @@
-// Ends single connections of both protocols, by their ids in the table sys.connections.
+// Closes a Kafka or NATS connection, identified by its id in the table sys.connections.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

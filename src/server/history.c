@@ -1,4 +1,4 @@
-// Reads the tables of topics, groups and connections at each step, if anything has happened since.
+// Samples the tables of topics, groups and connections at each step, unless the server was idle.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/history.h"
 
@@ -14,9 +14,9 @@
 #define STEP_NS   (SERVER_SERIES_SECONDS * NS_PER_S)
 #define STEPS_MAX ((uint64_t)SERVER_SERIES_PART * SERVER_SERIES_COARSE) /* a day */
 #define TOPIC     "topic"
-#define PARTITION "partition" /* of a group; its name is group/topic/partition */
+#define PARTITION "partition" /* a group's partition, named group/topic/partition */
 
-/* Of the server itself. */
+/* Server-wide measures. */
 enum measure { WRITTEN, SENT, RECEIVED, COMMIT, CONNECTIONS, FREE, MEASURE_COUNT };
 
 /* Columns of the table of topics. */
@@ -29,11 +29,11 @@ enum {
     TOPIC_CLUSTER
 };
 
-/* Of a topic what is written, of a group and its partitions the lag. */
+/* The write rate of a topic, or the lag of a group or of one of its partitions. */
 struct entry {
     struct server_series series;
-    double value;       /* of the step under way; NAN: not known */
-    uint64_t busy_step; /* the last one in which the value was above 0 */
+    double value;       /* for the current step; NAN if unknown */
+    uint64_t busy_step; /* last step in which the value was above 0 */
     uint64_t key;
     bool is_partition;
     char type[12];
@@ -41,11 +41,11 @@ struct entry {
     uint8_t name[];
 };
 
-/* What a topic had when topics were looked at last. */
+/* A topic's counter at the previous sample. */
 struct total {
     uint64_t key;
-    uint64_t id;     /* a hash of the topic's id; 0: not known yet */
-    int64_t written; /* -1: not known yet */
+    uint64_t id;     /* hash of the topic id; 0 if unknown */
+    int64_t written; /* -1 if unknown */
     uint64_t step;
 };
 
@@ -58,24 +58,24 @@ struct server_history {
     struct map entries;
     struct map totals;
     uint64_t step;
-    uint64_t stepped_ns; /* when the last step ended */
-    uint64_t now_ns;     /* when this one was begun */
-    double seconds;      /* between them */
-    uint64_t counted_ns; /* when the totals were true */
-    uint64_t lost_step;  /* the last one in which an entry found no room or lost it */
-    uint64_t work;       /* bytes to and from clients */
+    uint64_t stepped_ns; /* time of the previous step */
+    uint64_t now_ns;     /* start of the current step */
+    double seconds;      /* time between the two */
+    uint64_t counted_ns; /* when the totals were sampled */
+    uint64_t lost_step;  /* last step in which an entry was dropped or evicted */
+    uint64_t work;       /* bytes sent to and received from clients */
     struct {
         struct server_series series;
         double value;
-        double total; /* of what only grows, at the last step */
+        double total; /* counter value at the previous step */
     } own[MEASURE_COUNT];
     uint64_t commit_count;
-    size_t counts[2]; /* of entries; [1]: partitions */
-    bool is_full[2];  /* in this step nothing makes room */
-    bool has_begun;   /* the first look only tells where numbers start */
+    size_t counts[2]; /* number of entries; [1] counts partitions */
+    bool is_full[2];  /* no entry can be evicted in this step */
+    bool has_begun;   /* the first sample, which only sets baselines, is done */
     bool has_lost;
-    bool knows_cluster; /* an earlier look had the topics of a cluster */
-    bool has_gaps;      /* this step lacks numbers, so the next one looks again */
+    bool knows_cluster; /* an earlier sample included cluster topics */
+    bool has_gaps;      /* values are missing, so the next step must sample */
     bool is_stopped;
 };
 
@@ -89,14 +89,14 @@ static void entry_drop(struct server_history *history, struct entry *entry)
     free(entry);
 }
 
-/* From now on zeros of the past could be false. */
+/* Records that an entry was lost, so new entries can no longer assume a past of zeros. */
 static void note_loss(struct server_history *history)
 {
     history->has_lost = true;
     history->lost_step = history->step;
 }
 
-/* The one that was idle for longest goes; none of those that are busy now. */
+/* Evicts the entry that has been idle longest, but never an active entry. */
 static bool make_room(struct server_history *history, bool is_partition)
 {
     struct entry *oldest = NULL, *entry;
@@ -155,7 +155,7 @@ static void entry_set(struct server_history *history, const char *type, struct s
         entry->value = value;
 }
 
-/* Memory was short: the numbers of all topics, or of all groups, are not known in this step. */
+/* Marks the values of all topics, or of all groups, as unknown after an allocation failure. */
 static void entries_lack(struct server_history *history, bool are_topics)
 {
     struct entry *entry;
@@ -227,7 +227,7 @@ static void set_partition(struct server_history *history, const struct query_row
     text_deinit(&name);
 }
 
-/* Partitions of a group follow each other. That of a group with a single one says nothing new. */
+/* The rows of a group are adjacent. A group with a single partition gets no partition entry. */
 static void lag_is_there(void *arg, const struct query_rows *rows)
 {
     struct server_history *history = arg;
@@ -251,7 +251,7 @@ static void lag_is_there(void *arg, const struct query_rows *rows)
                history);
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct total *total_add(struct server_history *history, struct slice name)
 {
     struct total *total = malloc(sizeof(*total));
@@ -264,9 +264,9 @@ static struct total *total_add(struct server_history *history, struct slice name
     return NULL;
 }
 
-/* Records that the topic got in each of the seconds since topics were looked at. All records of a
- * topic that was created meanwhile count; but the topics of a cluster appear only when its metadata
- * arrives, and are older. */
+/* Returns the topic's records per second since the previous sample. All records of a newly created
+ * topic count. Cluster topics are an exception at first: they appear when the metadata arrives, but
+ * are older. */
 static double written_of(struct server_history *history, const struct query_rows *rows, size_t row,
                          double seconds)
 {
@@ -284,7 +284,7 @@ static double written_of(struct server_history *history, const struct query_rows
     total->id = id;
     if (is_new) /* the offsets of a stream need not begin at 0 */
         total->written = written < 0 ? 0 : written - query_look_integer(rows, row, TOPIC_RECORDS);
-    if (written < 0) /* a partition does not answer: the next step knows more */
+    if (written < 0) /* a partition did not respond; retry at the next step */
         return NAN;
     int64_t count = total->written < 0 ? 0 : MAX(written - total->written, (int64_t)0);
     if (count > 0 && !history->has_begun) { /* the first step will count these records */
@@ -295,7 +295,7 @@ static double written_of(struct server_history *history, const struct query_rows
     return (double)count / seconds;
 }
 
-/* Forgets topics that are gone. */
+/* Removes the totals of deleted topics. */
 static void totals_clean(struct server_history *history)
 {
     struct total *total;
@@ -329,7 +329,7 @@ static void topics_are_there(void *arg, const struct query_rows *rows)
     query_look(history->options.behind, history->core, &history->caller, lag_is_there, history);
 }
 
-/* Returns how much a number has grown, and keeps it. */
+/* Returns the increase of a counter since the previous step, and stores its new value. */
 static double grown(struct server_history *history, enum measure measure, double total)
 {
     double before = history->own[measure].total;
@@ -397,7 +397,7 @@ struct row {
     const struct server_series *series;
 };
 
-/* Takes "/word" off the end: neither topics nor numbers have a slash. */
+/* Removes and returns the last path component. Topic names and numbers contain no slash. */
 static struct slice take_last(struct slice *name)
 {
     const uint8_t *slash = memrchr(name->data, '/', name->size);
@@ -407,7 +407,7 @@ static struct slice take_last(struct slice *name)
     return word;
 }
 
-/* In the name of a partition the group and the topic are as the caller knows them. */
+/* Adds the name column, with group and topic names as the caller's account sees them. */
 static void add_name(struct query_rows *rows, const struct row *row)
 {
     const struct security_principal *principal = query_rows_caller(rows)->principal;
@@ -460,7 +460,7 @@ static bool may_describe(const struct server_history *history, const struct quer
                                SECURITY_ACL_DESCRIBE, name);
 }
 
-/* A consumer of JetStream is seen by those who see the topic of its stream. */
+/* A JetStream consumer is visible to callers that may describe its stream's topic. */
 static bool may_see(const struct server_history *history, const struct query_rows *rows,
                     const struct entry *entry)
 {
@@ -478,7 +478,7 @@ static bool may_see(const struct server_history *history, const struct query_row
     if (slash)
         name.size = (size_t)(slash - name.data);
     if (slash && broker_tenant_is(query_rows_caller(rows)->principal))
-        return false; /* those are of $G */
+        return false; /* these consumers belong to $G */
     return (!is_topic || broker_tenant_has_topic(query_rows_caller(rows)->principal, name)) &&
            may_describe(history, rows, is_topic || slash ? SECURITY_ACL_TOPIC : SECURITY_ACL_GROUP,
                         name);
@@ -507,7 +507,7 @@ void server_history_rows(const struct server_history *history, struct query_rows
     query_rows_end(rows);
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 enum err server_history_open(const struct server_history_options *options,
                              struct server_history **out)

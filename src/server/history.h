@@ -1,4 +1,4 @@
-// What the server did: rates, connections and the lag of groups over the last day.
+// The last day of rates, connection counts and consumer lag, kept in memory for charts.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,7 +7,8 @@
 #include "store/store.h"
 
 enum server_history_limit {
-    /* Topics and groups, and as many partitions of groups: those that were busy last; 2 kB each. */
+    /* Limit on topics plus groups, and separately on group partitions. The most recently active are
+     * kept; each takes 2 kB. */
     SERVER_HISTORY_ENTRIES_MAX = 1000,
 };
 
@@ -15,17 +16,17 @@ struct server_history;
 struct server_history_options {
     struct reactor *reactor;
     const struct store *store;
-    const struct query_table *topics; /* where the numbers come from */
-    const struct query_table *behind; /* partitions that groups lag behind */
+    const struct query_table *topics; /* source of the topic counters */
+    const struct query_table *behind; /* partitions with consumer lag */
     const struct query_table *connections;
 };
 
-/* Takes a step each SERVER_SERIES_SECONDS, on core 0. What is idle is not asked. */
+/* Takes a sample every SERVER_SERIES_SECONDS, on core 0. An idle server's tables are not read. */
 NODISCARD enum err server_history_open(const struct server_history_options *options,
                                        struct server_history **out);
-/* Core 0: no more steps. NULL is allowed. */
+/* Stops sampling. Core 0 only. NULL is allowed. */
 void server_history_stop(struct server_history *history);
-/* After the reactor has stopped. NULL is allowed. */
+/* Call after the reactor has stopped. NULL is allowed. */
 void server_history_close(struct server_history *history);
-/* The rows of sys.history that the caller may see; ends them. NULL is allowed. */
+/* Adds the rows of sys.history that the caller may see, then ends rows. history may be NULL. */
 void server_history_rows(const struct server_history *history, struct query_rows *rows);

@@ -1,4 +1,4 @@
-// What stands behind the history in its test: a store without a journal.
+// Stub for the history test: a store without a journal.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

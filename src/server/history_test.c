@@ -1,21 +1,21 @@
-// A step without memory is a gap in the history, and partitions have a lag of their own.
+// Tests that an allocation failure leaves a gap, and that each partition has its own lag.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/history_fixture.h"
 
 #define STEP_NS ((uint64_t)SERVER_SERIES_SECONDS * 1000000000)
 
-/* What the history sees in place of the server. */
+/* The fake server that the history samples. */
 struct world {
     struct fixture *f;
     struct server_history *history;
     int64_t written;
-    bool is_short;       /* of memory */
-    const char *account; /* who looks; NULL: $G */
-    struct text text;    /* of the history's table */
+    bool is_short;       /* simulate out of memory */
+    const char *account; /* the caller's account; NULL for $G */
+    struct text text;    /* rendered rows of sys.history */
     sem_t stepped;
 };
 
-/* --- a clock that the test moves -------------------------------------------------------------- */
+/* --- a clock that the test advances ----------------------------------------------------------- */
 
 static _Atomic uint64_t now_ns = STEP_NS;
 
@@ -75,7 +75,7 @@ static void behind_fill(void *arg, struct core *core, struct query_rows *rows)
     query_rows_end(rows);
 }
 
-/* The last one that is looked at. */
+/* This table is sampled last. */
 static void connections_fill(void *arg, struct core *core, struct query_rows *rows)
 {
     struct world *world = arg;
@@ -129,7 +129,7 @@ static void expect(struct world *world, const char *line)
 
 /* --- the test --------------------------------------------------------------------------------- */
 
-/* A client has said something: the server is not idle. */
+/* Simulates client traffic, so that the server is not idle. */
 static void bytes_arrive(struct core *core, void *arg)
 {
     metric_add((struct metric_counter *)&core_metrics(core)->bytes_in, 1);
@@ -139,7 +139,7 @@ static void step(struct world *world)
 {
     fixture_on(world->f, 0, bytes_arrive, NULL);
     atomic_fetch_add(&now_ns, STEP_NS);
-    fixture_on(world->f, 0, bytes_arrive, NULL); /* wakes the core, which sees the time */
+    fixture_on(world->f, 0, bytes_arrive, NULL); /* wakes the core, so that its timer fires */
     while (sem_wait(&world->stepped) != 0) {
     }
 }
@@ -182,7 +182,7 @@ static void without_memory_there_is_a_gap(void **state)
     world.f = fixture_with(&os);
     assert_int_equal(fixture_create(world.f, 0, "orders", 1), ERR_OK);
     fixture_on(world.f, 0, open_fn, &world);
-    step(&world); /* tells where numbers begin */
+    step(&world); /* sets the baselines */
     world.written += 100;
     step(&world);
     expect(&world, "topic orders [10]");
@@ -199,7 +199,7 @@ static void without_memory_there_is_a_gap(void **state)
     expect(&world, "consumer single [9,9,9]");
     assert_null(strstr(world.text.data, "single/orders"));
     assert_null(strstr(world.text.data, "sales"));
-    world.account = "SHOP"; /* sees its own, under its names */
+    world.account = "SHOP"; /* sees only its own entries, without the prefix */
     expect(&world, "partition mail/sales/1 [3,3,3]\n");
     expect(&world, "consumer mail [3,3,3]\n");
     assert_null(strstr(world.text.data, "orders"));

@@ -1,4 +1,4 @@
-// Opens the HTTP port, and puts there what answers.
+// Opens the HTTP port and registers its endpoints.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/http.h"
 
@@ -6,7 +6,7 @@
 #include "server/address.h"
 #include "server/sasl.h"
 
-/* As at the ports of Kafka. */
+/* Uses the same delay as the Kafka listeners. */
 static uint32_t failure_delay_ms(const struct server_settings *settings)
 {
     for (size_t i = 0; i < settings->kafka_listener_count; i++)
@@ -58,7 +58,7 @@ static enum err listen_at(struct server_http *http, const struct server_settings
     server_address_complain("HTTP", &address, settings->is_nats_server, diag);
     if (!settings->http_is_default)
         return err;
-    log_warn(core_logger(core), "server", "%s; there is no console", diag->text);
+    log_warn(core_logger(core), "server", "%s; the console is disabled", diag->text);
     diag->text[0] = 0;
     return ERR_OK;
 }
@@ -171,7 +171,7 @@ static enum err open_query(struct server_http *http, const struct server_pages_o
     return ERR_OK;
 }
 
-/* Without HTTP, too: what has joined before may have to be ended. */
+/* Runs even without HTTP, because an earlier join may have to be completed. */
 static enum err open_join(struct server_http *http, const struct server_pages_options *pages,
                           struct diag *diag)
 {
@@ -234,7 +234,7 @@ void server_http_reload(struct server_http *http)
     if (!http->admin || http->is_reviewing)
         return;
     http->is_reviewing = true;
-    http->review.run = review_run; /* behind the message that brings the users */
+    http->review.run = review_run; /* queued after the message that delivers the new users */
     core_send(reactor_core(http->login.reactor, 0), 0, &http->review);
 }
 

@@ -1,4 +1,4 @@
-// The HTTP port: who may ask there, and all that answers.
+// The HTTP port: its authentication and all its endpoints.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -14,35 +14,35 @@
 #include "server/tables.h"
 
 struct server_http {
-    struct admin *admin;       /* NULL: no HTTP */
-    struct listener *listener; /* the same, and before server_http_listen() */
+    struct admin *admin;       /* NULL without HTTP */
+    struct listener *listener; /* NULL without HTTP, and before server_http_listen() */
     struct server_login login;
     struct core_message review;
-    bool is_reviewing;   /* the message is on its way */
-    struct query *query; /* NULL: no HTTP */
+    bool is_reviewing;   /* the review message is in flight */
+    struct query *query; /* NULL without HTTP */
     struct server_tables tables;
     struct admin_sql sql;
-    struct console *console; /* NULL: none */
-    struct join *join;       /* NULL: the node holds no partitions of a cluster */
+    struct console *console; /* may be NULL */
+    struct join *join;       /* NULL unless the node holds cluster partitions */
     struct server_disconnect disconnect;
     struct server_registry registry;
-    struct server_pages pages; /* there without HTTP too, for those who ask over NATS */
+    struct server_pages pages; /* also exists without HTTP, for requests over NATS */
 };
 
-/* Makes the port, if the settings have one. */
+/* Creates the HTTP server, if the settings enable it. */
 NODISCARD enum err server_http_open(struct server_http *http, struct reactor *reactor,
                                     struct nats *nats, const struct server_settings *settings,
                                     struct diag *diag);
-/* Adds what answers, and listens. http_port of the options is found out. */
+/* Registers the endpoints and starts listening. Sets pages->http_port. */
 NODISCARD enum err server_http_listen(struct server_http *http, struct server_pages_options *pages,
                                       const struct server_places *places,
                                       const struct server_settings *settings, struct diag *diag);
-/* New connections speak TLS; those to the schema registry's own port too. */
+/* Enables TLS for new connections, including those to the schema registry's port. */
 void server_http_secure(struct server_http *http, struct security_tls *tls);
-/* After nats_reload(), on core 0: what is under way for users who are gone ends. */
+/* Call on core 0 after nats_reload(). Ends the requests of users that were removed. */
 void server_http_reload(struct server_http *http);
-/* Nobody new, and no more queries: the server stops. */
+/* Stops accepting connections and queries, at shutdown. */
 void server_http_refuse(struct server_http *http);
-/* After the reactor has stopped. */
-/* False: nothing was closed, because an abandoned query may still be running. */
+/* Call after the reactor has stopped. */
+/* Returns false, and closes nothing, if an abandoned query may still be running. */
 bool server_http_close(struct server_http *http);

@@ -1,10 +1,10 @@
-// leatd import: takes over the data folders of a stopped Apache Kafka broker.
+// leatd import: imports the log directories of a stopped Apache Kafka broker.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The logs are copied first, partition by partition. The file incomplete-import in the new data
-// folder names those that are complete: after a crash the same command goes on behind them, and no
-// server starts on a part of the data. Then the catalogue is made from the logs and from what
-// Kafka's controllers knew, in one change; ACLs and users follow in a second one.
+// The logs are copied first, one partition at a time. The file incomplete-import in the new data
+// directory lists the completed logs: after a crash the same command resumes with the next one, and
+// no server starts on partial data. Then the catalogue is built from the logs and Kafka's metadata
+// in one change; ACLs and users follow in a second change.
 #include "server/import.h"
 
 #include <stdarg.h>
@@ -34,7 +34,7 @@ struct importer {
     struct import_folder folder;
     int marker_fd;
     uint64_t marker_size;
-    struct text done; /* names of logs that are complete, a line each */
+    struct text done; /* names of the completed logs, one per line */
     uint64_t bytes;
     uint64_t bytes_all;
     uint64_t told_ns;
@@ -42,7 +42,7 @@ struct importer {
     bool is_damaged;
 };
 
-/* --- progress and complaints --- */
+/* --- progress and warnings --- */
 
 PRINTF_LIKE(2, 3)
 static void tell(const struct importer *self, const char *format, ...)
@@ -75,7 +75,7 @@ static void setting_refused(void *arg, struct slice topic, struct slice setting,
 {
     struct importer *self = arg;
     if (self->refused_count++ < SHOWN_MAX)
-        tell(self, "topic %.*s loses its setting %.*s: %s", (int)topic.size,
+        tell(self, "topic %.*s: the setting %.*s is not imported: %s", (int)topic.size,
              (const char *)topic.data, (int)setting.size, (const char *)setting.data, why);
 }
 
@@ -85,7 +85,7 @@ static bool fail(const struct importer *self, const char *what, enum err err)
     return false;
 }
 
-/* --- what is complete --- */
+/* --- the marker file --- */
 
 static enum err marker_open(struct importer *self)
 {
@@ -147,7 +147,7 @@ static enum err partition_import(struct importer *self, const struct import_topi
     (void)snprintf(to, sizeof(to), "%s/logs/%s-%u", self->data, id, partition->index);
     int error = os->ops->mkdir(os, to);
     struct leftover leftover = {self, to};
-    if (error >= 0) /* of a run that was broken off */
+    if (error >= 0) /* remove files left by an interrupted run */
         error = os->ops->list(os, to, leftover_remove, &leftover);
     struct import_copy copy = {.os = os,
                                .from = partition->dir,
@@ -214,7 +214,7 @@ static void fact_make(const struct store_lost *lost, struct text *out_key, struc
     const struct import_topic *topic =
         lost->topic ? import_folder_find(&self->folder, lost->topic) : NULL;
     if (!topic) {
-        /* a producer may hold an id that no log has yet */
+        /* a producer may hold an id that appears in no log yet */
         struct store_lost all = *lost;
         all.producer_next = MAX(all.producer_next, self->folder.producer_next);
         broker_facts_lost(&all, out_key, out_value);
@@ -310,7 +310,7 @@ static void data_found(void *arg, const char *name, bool is_directory)
         look->has_else = true;
 }
 
-/* A new folder, or one in which an import was broken off. */
+/* Prepares the data directory, which must be new or hold an interrupted import. */
 static bool data_make(struct importer *self)
 {
     char path[PATH_SIZE];
@@ -329,7 +329,7 @@ static bool data_make(struct importer *self)
         return fail(self, self->data, err_from_errno(-error));
     if (look.has_else && !look.has_marker) {
         tell(self,
-             "%s is in use: an import needs a new folder (--data). To add topics to an existing "
+             "%s is in use: an import needs a new directory (--data). To add topics to an existing "
              "server, use MirrorMaker",
              self->data);
         return false;
@@ -355,15 +355,15 @@ static bool run(struct importer *self)
         tell(self,
              "the broker was not shut down cleanly: records not yet written to disk are missing");
     if (!self->folder.has_metadata)
-        tell(self, "topic settings are not in these folders, nor are ACLs and SCRAM users: add "
-                   "the folder of metadata.log.dir, or set them again (Kafka 3 with ZooKeeper)");
+        tell(self, "topic settings are not in these directories, nor are ACLs and SCRAM users: add "
+                   "metadata.log.dir, or set them again (Kafka 3 with ZooKeeper)");
     if (!data_make(self) || !logs_import(self) || !catalogue_make(self))
         return false;
     enum err err = marker_remove(self);
     if (err != ERR_OK)
         return fail(self, self->data, err);
     if (self->refused_count > SHOWN_MAX)
-        tell(self, "and %zu settings more", self->refused_count - SHOWN_MAX);
+        tell(self, "and %zu more settings", self->refused_count - SHOWN_MAX);
     server_import_access_omissions(self->options, &self->folder);
     list_for_each (node, &self->folder.topics) {
         const struct import_topic *topic = LIST_ENTRY(node, struct import_topic, node);
@@ -371,12 +371,13 @@ static bool run(struct importer *self)
         for (const struct import_partition *each = topic->partitions; each; each = each->next)
             partitions++;
     }
-    tell(self, "%zu topics with %zu partitions are in %s. Start the server: leatd --data %s",
+    tell(self, "imported %zu topics with %zu partitions into %s. Start the server: leatd --data %s",
          topics, partitions, self->data, self->data);
     if (!self->is_damaged && !is_complete(self, DAMAGE_LINE))
         return true;
-    tell(self, "records are missing, because segments of the broker are damaged. Import an intact "
-               "replica or backup into a new folder, or use this folder without these records");
+    tell(self,
+         "records are missing, because segments of the broker are damaged. Import an intact "
+         "replica or backup into a new directory, or use this directory without these records");
     return false;
 }
 

@@ -24,7 +24,7 @@ struct access {
     struct text line;
 };
 
-/* out_count: the number of ACLs that were added. */
+/* *out_count receives the number of ACLs added. */
 static enum err acls_add(struct access *access, const struct map *records, size_t *out_count)
 {
     const struct import_record *record;
@@ -105,7 +105,7 @@ enum err server_import_access_store(const struct server_import_options *options,
     return err;
 }
 
-/* --- what is left out --- */
+/* --- skipped metadata --- */
 
 /* Records that describe Kafka's nodes and replicas, which a single server does not have. */
 static bool is_about_nodes(uint32_t type)
@@ -144,7 +144,7 @@ void server_import_access_omissions(const struct server_import_options *options,
     line_say(options, &line);
     if (folder->absent_topic_count > 0)
         text_add_format(&line,
-                        "topics that have no partition in these folders are not imported: %zu",
+                        "topics that have no partition in these directories are not imported: %zu",
                         folder->absent_topic_count);
     line_say(options, &line);
     if (folder->metadata_lost_bytes > 0)

@@ -1,4 +1,4 @@
-// The part of leatd import that takes over ACLs and SCRAM users, and reports what is left out.
+// The part of leatd import that imports ACLs and SCRAM users, and reports skipped metadata.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,8 +7,8 @@
 
 struct store;
 
-/* Stores the folder's ACLs and SCRAM credentials, all or none. Reports how many there are, and
- * names each that Leat cannot use. Before the store's reactor runs. */
+/* Stores the ACLs and SCRAM credentials atomically. Reports their number, and each entry that Leat
+ * cannot use. Call before the store's reactor runs. */
 NODISCARD enum err server_import_access_store(const struct server_import_options *options,
                                               const struct import_folder *folder,
                                               struct store *store);

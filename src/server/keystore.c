@@ -1,7 +1,7 @@
-// Checks, keeps and applies the certificates that Kafka clients give to listeners.
+// Validates, stores and applies the listener certificates that Kafka admin clients set.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A fact of the catalogue: key "keystore/" listener in small letters "." setting, value the text.
+// Catalogue record: the key is "keystore/<lower-case listener>.<setting>", the value is the string.
 #include "server/keystore.h"
 
 #include <ctype.h>
@@ -19,7 +19,7 @@
 
 static const struct setting {
     const char *name;
-    bool is_shown; /* to clients; else it may be a secret */
+    bool is_shown; /* if false, the value is hidden as sensitive */
 } known[] = {
     {"ssl.keystore.type", true},
     {"ssl.keystore.location", true},
@@ -38,7 +38,7 @@ static const struct setting {
 struct entry {
     struct table_entry entry;
     struct slice value;
-    uint8_t bytes[]; /* ends with a NUL */
+    uint8_t bytes[]; /* NUL-terminated */
 };
 
 static struct table_entry *entry_new(struct core *core, struct slice key, struct slice value)
@@ -80,12 +80,12 @@ const struct broker_module server_keystore_module = {.table = &table};
 /* --- settings of a listener ------------------------------------------------------------------- */
 
 struct view {
-    const struct core *core;                   /* 0 */
-    const struct broker_settings_alter *alter; /* goes before the table; NULL: none */
+    const struct core *core;                   /* core 0 */
+    const struct broker_settings_alter *alter; /* overrides the table; may be NULL */
     const char *listener;
 };
 
-/* "outside.ssl.keystore.location": the key, and the end of the setting's whole name. */
+/* Builds a key such as "outside.ssl.keystore.location": the setting's name without PREFIX. */
 static struct slice key_of(const char *listener, const char *setting, char out[KEY_SIZE_MAX])
 {
     int size = snprintf(out, KEY_SIZE_MAX, "%s.%s", listener, setting);
@@ -94,7 +94,7 @@ static struct slice key_of(const char *listener, const char *setting, char out[K
     return slice_make(out, MIN((size_t)size, (size_t)KEY_SIZE_MAX - 1));
 }
 
-/* What stands behind "listener.name."; null: it is no setting of a single listener. */
+/* Returns the name after "listener.name.", or null if it is not a per-listener setting. */
 static struct slice key_in(struct slice name)
 {
     size_t size = strlen(PREFIX);
@@ -108,7 +108,7 @@ static bool is_key(struct slice a, struct slice b)
     return a.size == b.size && strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0;
 }
 
-/* NULL: clients have not set it, or the value is empty. */
+/* Returns NULL if the setting has no dynamic value or an empty one. */
 static const char *value_of(const struct view *view, const char *setting, struct arena *arena)
 {
     char room[KEY_SIZE_MAX];
@@ -123,7 +123,8 @@ static const char *value_of(const struct view *view, const char *setting, struct
     return value.size > 0 ? (const char *)arena_copy(arena, value).data : NULL;
 }
 
-/* A file goes before texts of the configuration, and texts before its file. */
+/* A dynamic file replaces configured inline PEM, and dynamic inline PEM replaces a configured
+ * file. */
 static bool change_key(const struct view *view, const char *kind, struct arena *arena,
                        struct server_tls_key *key)
 {
@@ -173,22 +174,22 @@ enum err server_keystore_adapt(const struct core *core, const struct server_tls 
 {
     const struct view view = {.core = core, .listener = from->name};
     *out = *from;
-    /* names of listeners are in capitals, those of other ports are not */
+    /* Kafka listener names are upper case; the names of other ports are lower case */
     return islower((unsigned char)from->name[0]) ? ERR_OK : adapt(&view, from, arena, out);
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
 struct change {
-    struct broker_call call; /* to core 0 and back */
+    struct broker_call call; /* sent to core 0 and back */
     struct broker_settings_alter *alter;
     struct server_keystores *keystores;
     struct broker_call store;
     struct core_work work;
     struct os *os;
     struct arena arena;
-    struct server_tls tls[SERVER_SETTINGS_LISTENERS_MAX];    /* as they would be */
-    struct security_tls *now[SERVER_SETTINGS_LISTENERS_MAX]; /* what each of them has */
+    struct server_tls tls[SERVER_SETTINGS_LISTENERS_MAX];    /* proposed configurations */
+    struct security_tls *now[SERVER_SETTINGS_LISTENERS_MAX]; /* current TLS contexts */
     size_t tls_count;
     enum err err;
 };
@@ -229,20 +230,20 @@ static enum err check(struct change *change, const struct broker_setting_change 
     if (!key.data)
         return refuse(
             change, one->name,
-            "can be changed for single listeners only: write listener.name.<name>. before it");
+            "can be changed for single listeners only: prefix it with listener.name.<name>.");
     *out_listener = find_listener(change, key, &setting);
     if (!*out_listener)
-        return refuse(change, one->name, "names no listener with TLS");
+        return refuse(change, one->name, "does not name a TLS listener");
     if (!setting)
         return refuse(change, one->name, "cannot be changed while the server runs");
     if (one->op != BROKER_SETTING_SET && one->op != BROKER_SETTING_DELETE)
-        return refuse(change, one->name, "is no list");
+        return refuse(change, one->name, "is not a list");
     if (one->value.size > VALUE_SIZE_MAX)
-        return refuse(change, one->name, "has more than 65536 bytes");
+        return refuse(change, one->name, "exceeds 65536 bytes");
     return ERR_OK;
 }
 
-/* What the listener would have, if no change before has led here. */
+/* Computes the listener's proposed configuration, unless an earlier change already did. */
 static enum err try_listener(struct change *change, struct core *core, const char *listener)
 {
     const struct view view = {.core = core, .alter = change->alter, .listener = listener};
@@ -299,7 +300,7 @@ static void store_done(struct broker_call *call)
     change_end(core, change, call->err);
 }
 
-/* Only what can be used is kept. */
+/* Loads the proposed certificates on a worker thread, so that only usable settings are stored. */
 static void try_run(struct core_work *work)
 {
     struct change *change = CONTAINER_OF(work, struct change, work);
@@ -400,7 +401,7 @@ static void each(void *arg, struct core *core, config_entry_fn fn, void *fn_arg)
             .source = CONFIG_SOURCE_BROKER_DYNAMIC,
             .type = CONFIG_TYPE_TEXT,
             .sensitive = !is_shown(entry->entry.key),
-            .doc = "The certificate of a listener, or whom it trusts.",
+            .doc = "Key store or trust store setting of a listener.",
             .synonym_count = 1,
         };
         config.synonyms[0] = (struct config_synonym){config.name, config.value, config.source};

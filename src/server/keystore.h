@@ -1,20 +1,20 @@
-// Certificates that Kafka clients give to listeners while the server runs.
+// Listener certificates that Kafka admin clients set while the server runs.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "kafka/kafka.h"
 #include "server/secure.h"
 
-/* Keeps listener.name.<name>.ssl.keystore.* and the like in the data folder. */
+/* Stores listener.name.<name>.ssl.keystore.* and related settings in the data directory. */
 extern const struct broker_module server_keystore_module;
 
 struct server_keystores {
     struct server_secure *secure;
-    const struct server_settings *settings; /* for the names of the listeners */
+    const struct server_settings *settings; /* provides the listener names */
 };
 
-/* For struct kafka_options; keystores lives as long as the room. */
+/* Returns the callbacks for struct kafka_options. keystores must outlive the Kafka front end. */
 struct kafka_listener_settings server_keystore_settings(struct server_keystores *keystores);
-/* What a listener has instead of what the configuration says. */
+/* Copies a listener's TLS configuration to *out and applies the dynamic overrides. */
 NODISCARD enum err server_keystore_adapt(const struct core *core, const struct server_tls *from,
                                          struct arena *arena, struct server_tls *out);

@@ -1,4 +1,4 @@
-// One reading at a time; a wish that comes meanwhile is followed afterwards.
+// Runs one reload at a time; a request that arrives during a reload starts another afterwards.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/loading.h"
 

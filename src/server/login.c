@@ -1,4 +1,4 @@
-// Checks the name and the password of a request over HTTP.
+// Checks the credentials of an HTTP request.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/login.h"
 
@@ -13,24 +13,24 @@
 
 #define CREDENTIALS_SIZE_MAX 4096
 
-/* One login under way. */
+/* A login in flight. */
 struct attempt {
     struct core_work work;
     struct list node;        /* in server_login.waiting */
-    struct core_timer timer; /* of the answer that refuses it */
+    struct core_timer timer; /* delays the failure response */
     struct server_login *login;
     uint64_t began_ns;
     struct admin_call *call;
     struct nats_config *config;
     struct nats_credentials given;
-    struct security_sasl sasl; /* as with Kafka's PLAIN */
+    struct security_sasl sasl; /* checked like Kafka's SASL PLAIN */
     enum security_sasl_next next;
-    bool is_nats; /* a user of the NATS configuration, who has permissions there */
+    bool is_nats; /* the user is in the NATS configuration */
     const struct security_principal *principal;
     uint8_t text[CREDENTIALS_SIZE_MAX + 2]; /* NUL, name, NUL, password, NUL */
 };
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- completion ------------------------------------------------------------------------------- */
 
 static void attempt_end(struct attempt *attempt)
 {
@@ -56,7 +56,7 @@ static struct slice address_of(const struct admin_call *call, char out[INET6_ADD
     return text ? slice_text(text) : SLICE_LITERAL("unknown");
 }
 
-/* Never the password. */
+/* Logs and audits a failed login, without the password. */
 static void tell_failure(struct core *core, const struct attempt *attempt)
 {
     char memory[INET6_ADDRSTRLEN];
@@ -64,7 +64,7 @@ static void tell_failure(struct core *core, const struct attempt *attempt)
     struct slice name = attempt->given.user;
     struct text event;
     const char *why =
-        name.data ? "Invalid username or password" : "the request has no name and password";
+        name.data ? "Invalid username or password" : "the request has no user name and password";
     log_info(core_logger(core), "http", "login failed: %s user=%.*s peer=%.*s", why,
              (int)MIN(name.size, (size_t)256), name.data ? (const char *)name.data : "",
              (int)address.size, (const char *)address.data);
@@ -95,8 +95,8 @@ static void client_is_gone(void *arg)
     attempt_end(attempt);
 }
 
-/* The answer leaves a while after the request came, whatever the work has taken: the time says
- * nothing about the reason, and guessing is slow. */
+/* Sends the failure a fixed time after the request arrived, however long the check took. The timing
+ * thus does not reveal the reason, and guessing is slow. */
 static void fail(struct attempt *attempt)
 {
     struct core *core = reactor_core(attempt->login->reactor, 0);
@@ -123,7 +123,7 @@ static void finish(struct attempt *attempt)
         fail(attempt);
 }
 
-/* --- the work --------------------------------------------------------------------------------- */
+/* --- password check on a worker thread -------------------------------------------------------- */
 
 static void attempt_run(struct core_work *work)
 {
@@ -134,7 +134,7 @@ static void attempt_run(struct core_work *work)
         attempt->next = security_sasl_work(&attempt->sasl);
 }
 
-/* Hashes are slow, and reads need the other threads. */
+/* Runs one check at a time: hashing is slow, and disk reads need the other worker threads. */
 static void work_next(struct core *core, struct server_login *login)
 {
     struct list *node = login->is_working ? NULL : list_pop_front(&login->waiting);
@@ -153,9 +153,9 @@ static void attempt_done(struct core *core, struct core_work *work)
     finish(attempt);
 }
 
-/* --- the beginning ---------------------------------------------------------------------------- */
+/* --- credentials ------------------------------------------------------------------------------ */
 
-/* "Basic " and name:password in Base64. */
+/* Parses "Basic " followed by name:password in Base64. */
 static bool read_basic(struct slice authorization, struct attempt *attempt)
 {
     struct slice text = authorization;
@@ -175,7 +175,7 @@ static bool read_basic(struct slice authorization, struct attempt *attempt)
     return true;
 }
 
-/* The NATS token, as "Bearer TOKEN". */
+/* Parses "Bearer TOKEN", where TOKEN is the NATS token. */
 static bool read_bearer(struct slice authorization, struct attempt *attempt)
 {
     size_t size = authorization.size - 7;
@@ -187,7 +187,7 @@ static bool read_bearer(struct slice authorization, struct attempt *attempt)
     return true;
 }
 
-/* Where NATS clients need a certificate besides the token, the token alone is not enough here. */
+/* If NATS clients need a certificate in addition to the token, HTTP clients do too. */
 static bool takes_token(const struct attempt *attempt)
 {
     return attempt->config->token.data && attempt->login->has_nats &&
@@ -202,8 +202,8 @@ static void check_token(struct attempt *attempt, struct slice token)
     work_next(reactor_core(attempt->login->reactor, 0), attempt->login);
 }
 
-/* The user that the client's certificate would be at the NATS port or at a Kafka port; NULL: the
- * certificate alone is not a login there. */
+/* Returns the user that the client certificate maps to on the NATS or a Kafka port, or NULL if a
+ * certificate alone does not authenticate a client there. */
 static const struct security_principal *find_certified(const struct server_login *login,
                                                        struct nats_config *config,
                                                        const struct admin_call *call)
@@ -229,7 +229,7 @@ static const struct security_principal *find_certified(const struct server_login
     return principal;
 }
 
-/* Who has no name here. */
+/* Handles a request without an Authorization header. */
 static void admit_silent(const struct server_login *login, struct admin_call *call)
 {
     struct nats_config *config = nats_config_now(login->nats);
@@ -254,7 +254,7 @@ static void check(struct server_login *login, struct attempt *attempt)
         attempt->next = security_sasl_take(&attempt->sasl, message);
     if (attempt->next == SECURITY_SASL_ASK) {
         kafka_password_find(core, name, &credential);
-        /* Browsers send only names and passwords. */
+        /* Browsers send only names and passwords, so the user "token" passes the token. */
         if (slice_equal_text(name, "token") && !credential.password.data && !credential.keys &&
             takes_token(attempt)) {
             check_token(attempt, attempt->given.pass);
@@ -308,7 +308,7 @@ bool server_login_counts(void *arg, const struct security_principal *principal)
     if (principal == &security_principal_anonymous) {
         counts =
             login->kafka_is_open || (login->nats_asks_names && !nats_config_needs_login(config));
-    } else if (principal->owner) { /* the NATS configuration that names the user */
+    } else if (principal->owner) { /* the NATS configuration that defines the user */
         const struct security_principal *now =
             nats_login_renew(principal, principal->owner, config);
         counts = now && !now->permissions && !principal->permissions;

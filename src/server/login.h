@@ -1,4 +1,4 @@
-// Logins over HTTP: the same users and passwords as at the ports of Kafka and NATS.
+// HTTP authentication, with the same users and passwords as the Kafka and NATS ports.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,20 +10,20 @@
 struct server_login {
     struct reactor *reactor;
     struct nats *nats;
-    bool kafka_is_open;   /* clients need neither a name nor a certificate there */
-    bool nats_asks_names; /* so do those of NATS if its users allow it */
-    bool has_kafka_names; /* a client certificate names a user, as at a Kafka port */
+    bool kafka_is_open;   /* Kafka clients need neither a login nor a certificate */
+    bool nats_asks_names; /* NATS clients need no certificate, at most a login */
+    bool has_kafka_names; /* a client certificate identifies a Kafka user */
     bool has_nats;
     bool has_kafka;
-    uint32_t failure_delay_ms; /* from a request to the answer that refuses its login */
-    struct list waiting;       /* for the helper thread: one works at a time */
+    uint32_t failure_delay_ms; /* time from a request to its 401 response */
+    struct list waiting;       /* attempts queued for the worker thread, one at a time */
     bool is_working;
 };
 
-/* An admin_login_fn; arg is a struct server_login. Who names nobody is anonymous where clients of
- * NATS or of Kafka need no login either, and are served. Failures are logged and audited, and their
- * answer comes late. */
+/* An admin_login_fn; arg is a struct server_login. A request without credentials is anonymous if an
+ * enabled NATS or Kafka listener also accepts clients without a login. Failures are logged and
+ * audited, and their response is delayed. */
 void server_login(void *arg, struct slice authorization, struct admin_call *call);
-/* Whether somebody who has logged in so is still there, with the same rights: arg as above. Who has
- * permissions on subjects logs in again after each change, since they may be others. */
+/* Returns true if the principal still exists with the same rights; arg as above. A user with
+ * subject permissions must log in again after every reload, since they may have changed. */
 bool server_login_counts(void *arg, const struct security_principal *principal);

@@ -122,7 +122,7 @@ static void say_open(struct program *program, const struct server_settings *sett
     if (settings->has_nats && settings->nats->is_open)
         log_warn(&program->logger, "server",
                  "only the system account has users: NATS clients without credentials have all "
-                 "rights in the account $G; authorization { users: [...] } locks it");
+                 "rights in the account $G; add authorization { users: [...] } to require a login");
 }
 
 /* Certificates are no settings, but a server that cannot read them does not start. */
@@ -263,13 +263,14 @@ static bool find_data(const struct program *program, const struct server_setting
             make_parents(program, out);
             return true;
         }
-        fprintf(stderr, "leatd: the path of the data folder is too long: %s\n", settings->data);
+        fprintf(stderr, "leatd: the path of the data directory is too long: %s\n", settings->data);
         return false;
     }
     parent = parent && parent[0] == '/' ? parent : "/tmp";
     enum err err = server_private_folder_make(program->os, parent, out, PATH_SIZE_MAX);
     if (err != ERR_OK)
-        fprintf(stderr, "leatd: no temporary folder in %s: %s\n", parent, err_text(err));
+        fprintf(stderr, "leatd: cannot create a temporary directory in %s: %s\n", parent,
+                err_text(err));
     return err == ERR_OK;
 }
 
@@ -378,16 +379,12 @@ static int act(struct program *program, const struct server_settings *settings)
 /* --- leatd import --- */
 
 static const char import_help[] =
-    "usage: leatd import DIR... [--data DIR]\n"
-    "\n"
-    "Copies the topics of a stopped Apache Kafka broker into a new data folder of Leat: records "
-    "with\n"
-    "their offsets and times, committed offsets, settings. Kafka's files stay as they are.\n"
-    "\n"
-    "  DIR         the broker's log.dirs, and metadata.log.dir if it is another one\n"
-    "  --data DIR  the new data folder (./leat-data)\n"
-    "\n"
-    "Run the same command again if it was interrupted. Then start: leatd --data DIR\n";
+    "usage: leatd import DIR... [--data DIR]\n\nCopies the topics of a stopped Apache Kafka broker "
+    "into a new Leat data directory: records with\ntheir offsets and timestamps, committed "
+    "offsets, and settings. Kafka's files are not modified.\n\n  DIR         the broker's "
+    "log.dirs, and its metadata.log.dir if that is separate\n  --data DIR  the new data directory "
+    "(./leat-data)\n\nRun the same command again if it was interrupted. Then start: leatd --data "
+    "DIR\n";
 
 static void say_leatd(void *arg, const char *line)
 {

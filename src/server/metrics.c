@@ -1,4 +1,4 @@
-// Puts together what the rooms have counted, under the names that dashboards know.
+// Collects the counters of all rooms under the metric names that existing dashboards use.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/metrics.h"
 
@@ -11,11 +11,11 @@
 #include "nats/report.h"
 #include "telemetry/telemetry.h"
 
-/* A page under way: it waits for what topics say, and for what the kernel knows of the process. */
+/* A scrape in flight, waiting for the topic statistics and the kernel's process statistics. */
 struct metrics {
     struct core_work work;
     struct server_process process;
-    struct text pushed; /* by clients; from there sorted */
+    struct text pushed; /* client telemetry; sorted into the next field */
     struct text sorted;
     struct os *os;
     struct server_pages *pages;
@@ -23,7 +23,7 @@ struct metrics {
     enum admin_topics_names names;
 };
 
-/* Of all cores. */
+/* Sums over all cores. */
 struct totals {
     uint64_t accepted;
     uint64_t bytes_in;
@@ -62,11 +62,11 @@ void server_metrics_usage(struct server_pages *pages, struct nats_report_process
 
 /* --- histograms ------------------------------------------------------------------------------- */
 
-/* Lines of a histogram of nanoseconds. labels: empty, or such as "handler=\"fetch\"". */
+/* Writes a histogram of nanosecond values. labels is empty, or like "handler=\"fetch\"". */
 static void add_times(struct text *out, const char *name, const char *labels,
                       const struct histogram *times)
 {
-    /* About 2.5 times each other. */
+    /* Each bound is about 2.5 times the previous one. */
     static const uint64_t bounds_us[] = {50,    100,   250,   500,    1000,   2500,    5000,
                                          10000, 25000, 50000, 100000, 250000, 1000000, 10000000};
     const char *comma = labels[0] ? "," : "";
@@ -125,10 +125,10 @@ static void add_resources(const struct server_pages *pages, struct text *out)
     exposition_gauge(out, "leat_memory_limit_bytes",
                      "Memory limit for buffers, queues and caches, in bytes.", budget->size_max);
     broker_space(reactor_core(reactor, 0), &total, &left);
-    exposition_gauge(out, "leat_disk_bytes",
-                     "Size of the file system of the data folder, in bytes.", total);
+    exposition_gauge(out, "leat_disk_bytes", "Size of the data directory's file system, in bytes.",
+                     total);
     exposition_gauge(out, "leat_disk_free_bytes",
-                     "Free space on the file system of the data folder, in bytes.", left);
+                     "Free space on the data directory's file system, in bytes.", left);
     exposition_gauge(out, "leat_disk_full",
                      "Whether the disk is full, so that writes are refused: 1 or 0.",
                      store_lacks_space(pages->options.store));
@@ -140,7 +140,7 @@ static double age_of(const struct server_pages *pages)
     return (double)(core_now_ns(core) - pages->options.started_ns) / 1e9;
 }
 
-/* Under the names that all of Prometheus' client libraries use. */
+/* Uses the names that all Prometheus client libraries share. */
 static void add_process(const struct server_pages *pages, const struct server_process *process,
                         struct text *out)
 {
@@ -179,7 +179,7 @@ static void add_leat(const struct metrics *metrics, struct text *out)
 
 /* --- Kafka's names ---------------------------------------------------------------------------- */
 
-/* Kafka's threads wait for work; here the cores do. 1: they do nothing else. */
+/* Returns the cores' idle ratio (1: fully idle), reported in place of that of Kafka's threads. */
 static double idle_of(struct server_pages *pages)
 {
     struct nats_report_process process;
@@ -194,8 +194,8 @@ static void add_share(struct text *out, const char *name, const char *help, doub
     text_add_format(out, "%s %.4f\n", name, value);
 }
 
-/* Without a cluster, as DescribeQuorum says: this node alone has the metadata, whose log has no
- * offsets and which nobody sends. In a cluster the node reads what the controllers decide. */
+/* Reports the same as DescribeQuorum. A standalone node is the only voter, and its metadata has no
+ * offsets and no traffic. In a cluster the node is an observer of the controllers. */
 static void add_quorum(const struct server_pages *pages, struct text *out)
 {
     const struct cluster *cluster = pages->options.cluster;
@@ -208,14 +208,14 @@ static void add_quorum(const struct server_pages *pages, struct text *out)
         const char *help;
         int64_t value;
     } all[] = {
-        {"current_leader", "Id of the controller that leads.", state.leader_id},
+        {"current_leader", "Id of the active controller.", state.leader_id},
         {"current_vote", "Id of the controller that this node voted for.", cluster ? -1 : id},
         {"current_epoch", "Epoch of the leader.", state.epoch},
-        {"high_watermark", "Offset of the metadata that is committed.", state.offset},
-        {"log_end_offset", "Offset of the newest metadata.", state.offset},
+        {"high_watermark", "Committed offset of the metadata log.", state.offset},
+        {"log_end_offset", "End offset of the metadata log.", state.offset},
         {"commit_latency_avg", "Time until metadata is committed, in milliseconds.", 0},
-        {"append_records_rate", "Records of metadata written a second.", 0},
-        {"fetch_records_rate", "Records of metadata read a second.", 0},
+        {"append_records_rate", "Metadata records written per second.", 0},
+        {"fetch_records_rate", "Metadata records read per second.", 0},
     };
     for (size_t i = 0; i < COUNT_OF(all); i++)
         text_add_format(
@@ -228,13 +228,13 @@ static void add_quorum(const struct server_pages *pages, struct text *out)
     text_add_format(out, "kafka_server_raftmetrics_current_state{current_state=\"%s\"} 1\n",
                     cluster ? "observer" : "leader");
     exposition_counter(out, "kafka_server_raftchannelmetrics_request_total",
-                       "Requests to controllers for metadata.", state.traffic.requests);
+                       "Metadata requests sent to controllers.", state.traffic.requests);
     exposition_counter(out, "kafka_server_raftchannelmetrics_response_total",
-                       "Answers of controllers with metadata.", state.traffic.responses);
+                       "Metadata responses received from controllers.", state.traffic.responses);
     exposition_counter(out, "kafka_server_raftchannelmetrics_outgoing_byte_total",
-                       "Bytes sent to controllers for metadata.", state.traffic.bytes_out);
+                       "Bytes of metadata requests sent to controllers.", state.traffic.bytes_out);
     exposition_counter(out, "kafka_server_raftchannelmetrics_incoming_byte_total",
-                       "Bytes of metadata and answers from controllers.", state.traffic.bytes_in);
+                       "Bytes of metadata responses from controllers.", state.traffic.bytes_in);
 }
 
 static void add_kafka(const struct metrics *metrics, struct text *out)
@@ -248,9 +248,9 @@ static void add_kafka(const struct metrics *metrics, struct text *out)
     exposition_label(out, address);
     text_add_format(out, ",id=\"%d\"} 1\n", id);
     add_share(out, "kafka_network_socketserver_networkprocessoravgidle_percent",
-              "Share of the time in which the cores wait for work.", idle);
+              "Fraction of time that the cores are idle.", idle);
     add_share(out, "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
-              "Share of the time in which the cores wait for work.", idle);
+              "Fraction of time that the cores are idle.", idle);
     exposition_gauge(out, "kafka_server_socket_server_metrics_connection_count",
                      "Connections of Kafka clients.",
                      kafka_report_connections(pages->options.kafka));
@@ -271,13 +271,13 @@ static void add_latencies(const struct server_pages *pages, struct text *out)
         const char *labels[KAFKA_REPORT_TIMES];
     } families[] = {
         {"redpanda_kafka_request_latency_seconds",
-         "Time between requests and their answers, waiting for records included.",
+         "Request latency, including the wait for records.",
          {"redpanda_request=\"produce\"", "redpanda_request=\"consume\""}},
         {"redpanda_kafka_handler_latency_seconds",
-         "Time between requests and their answers, by API.",
+         "Request latency, by API.",
          {"handler=\"produce\"", "handler=\"fetch\""}},
         {"redpanda_rpc_request_latency_seconds",
-         "Time until a record of Kafka clients is acknowledged.",
+         "Time until a Kafka produce request is acknowledged.",
          {"redpanda_server=\"kafka\"", NULL}},
     };
     struct histogram *times = calloc(KAFKA_REPORT_TIMES, sizeof(*times));
@@ -311,18 +311,18 @@ static void add_redpanda_machine(const struct metrics *metrics, struct text *out
     exposition_gauge(out, "redpanda_memory_available_memory",
                      "Memory that is free or can be freed, in bytes.", budget->size_max - used);
     exposition_gauge(out, "redpanda_memory_available_memory_low_water_mark",
-                     "The least that was available when this page was asked for, in bytes.",
+                     "Lowest available memory seen at any scrape, in bytes.",
                      budget->size_max - pages->memory_used_max);
     exposition_gauge(out, "redpanda_storage_disk_total_bytes",
-                     "Size of the file system of the data folder, in bytes.", total);
+                     "Size of the data directory's file system, in bytes.", total);
     exposition_gauge(out, "redpanda_storage_disk_free_bytes",
-                     "Free space on the file system of the data folder, in bytes.", left);
+                     "Free space on the data directory's file system, in bytes.", left);
     exposition_gauge(out, "redpanda_storage_disk_free_space_alert",
-                     "0: there is space; 1: little; 2: none, so that writes are refused.",
+                     "0: enough space; 1: low space; 2: full, so writes are refused.",
                      store_lacks_space(pages->options.store) ? 2 : left < total / 10);
-    exposition_counter(out, "redpanda_io_queue_total_read_ops", "Reads of files.",
+    exposition_counter(out, "redpanda_io_queue_total_read_ops", "File read operations.",
                        metrics->process.reads);
-    exposition_counter(out, "redpanda_io_queue_total_write_ops", "Writes to files.",
+    exposition_counter(out, "redpanda_io_queue_total_write_ops", "File write operations.",
                        metrics->process.writes);
 }
 
@@ -332,11 +332,11 @@ static void add_registry(const struct server_registry *registry, struct text *ou
     if (!registry || !registry->schemas)
         return;
     exposition_family(out, "redpanda_schema_registry_request_latency_seconds", "histogram",
-                      "Time between requests to the schema registry and their answers.");
+                      "Latency of schema registry requests.");
     add_times(out, "redpanda_schema_registry_request_latency_seconds", "",
               &registry->metrics.times);
     exposition_family(out, "redpanda_schema_registry_request_errors_total", "counter",
-                      "Answers of the schema registry that are errors, by their status.");
+                      "Error responses of the schema registry, by status class.");
     for (size_t i = 0; i < COUNT_OF(statuses); i++)
         text_add_format(
             out,
@@ -351,7 +351,7 @@ static void add_redpanda(const struct metrics *metrics, struct text *out)
 {
     const struct server_pages *pages = metrics->pages;
     exposition_family(out, "redpanda_application_uptime_seconds_total", "gauge",
-                      "Time since the start, in seconds.");
+                      "Time since startup, in seconds.");
     text_add_format(out, "redpanda_application_uptime_seconds_total %.2f\n", age_of(pages));
     exposition_family(out, "redpanda_application_build", "gauge",
                       "Always 1; its label is the version.");
@@ -368,12 +368,12 @@ static void add_redpanda(const struct metrics *metrics, struct text *out)
     text_add_format(out, "redpanda_rpc_active_connections{redpanda_server=\"kafka\"} %" PRIu64 "\n",
                     kafka_report_connections(pages->options.kafka));
     exposition_family(out, "redpanda_rpc_request_errors_total", "counter",
-                      "Requests of Kafka clients that closed their connection.");
+                      "Kafka requests that caused their connection to be closed.");
     text_add_format(out,
                     "redpanda_rpc_request_errors_total{redpanda_server=\"kafka\"} %" PRIu64 "\n",
                     kafka_report_rejected(pages->options.kafka));
     exposition_counter(out, "redpanda_raft_leadership_changes",
-                       "Changes of leaders: a single node has none.", 0);
+                       "Leader changes; always 0 on a single node.", 0);
 }
 
 /* --- the pages -------------------------------------------------------------------------------- */
@@ -401,7 +401,7 @@ static void topics_are_there(void *arg, struct text *topics)
     free(metrics);
 }
 
-/* Many connections make a long list of descriptors, many clients many lines: not for the loop. */
+/* Runs on a worker thread: listing descriptors and sorting telemetry are slow with many clients. */
 static void beside_run(struct core_work *work)
 {
     struct metrics *metrics = CONTAINER_OF(work, struct metrics, work);

@@ -1,4 +1,4 @@
-// The pages for Prometheus: /metrics, /metrics/kafka and /public_metrics.
+// The Prometheus endpoints: /metrics, /metrics/kafka and /public_metrics.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,8 +6,8 @@
 #include "nats/report.h"
 #include "server/pages.h"
 
-/* Answers with the metrics under the names of Leat and nats-server, of Kafka or of Redpanda. */
+/* Responds with the metrics under the names of Leat and nats-server, of Kafka, or of Redpanda. */
 void server_metrics_answer(struct server_pages *pages, enum admin_topics_names names,
                            struct admin_call *call);
-/* What /varz says of the process, too. */
+/* Reads the process usage, which /varz also reports. */
 void server_metrics_usage(struct server_pages *pages, struct nats_report_process *out);

@@ -14,7 +14,7 @@ static int notify_send(struct os *os, const char *path, const char *state)
     if (size >= sizeof(address.sun_path))
         return -ENAMETOOLONG;
     memcpy(address.sun_path, path, size);
-    if (path[0] == '@') /* an abstract name: no file has it */
+    if (path[0] == '@') /* abstract socket namespace */
         address.sun_path[0] = 0;
     int fd = os->ops->socket(os, AF_UNIX, SOCK_DGRAM);
     if (fd < 0)

@@ -4,6 +4,6 @@
 
 #include "server/server.h"
 
-/* Sends state ("READY=1") to the socket options->notify_socket; without one does nothing. A failure
- * is logged. Core 0. */
+/* Sends state ("READY=1") to options->notify_socket, if that is set. A failure is logged. Core 0
+ * only. */
 void server_notify(const struct server_options *options, const char *state);

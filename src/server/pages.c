@@ -102,7 +102,8 @@ static void jsz(void *arg, struct slice query, struct admin_call *call)
     if (admin_http_query(query, "acc", &options.account))
         is_right &= admin_http_decode(options.account, memory, &options.account);
     if (!is_right) {
-        admin_answer(call, 400, SLICE_LITERAL("limit and offset are numbers, acc is an account\n"));
+        admin_answer(call, 400,
+                     SLICE_LITERAL("limit and offset must be numbers, and acc an account name\n"));
         return;
     }
     text_init(&text);
@@ -130,8 +131,8 @@ static void subsz(void *arg, struct slice query, struct admin_call *call)
         nats_report_subsz(pages->options.nats, &options, report_is_there, call);
     else
         admin_answer(call, 400,
-                     SLICE_LITERAL("limit and offset are numbers, test is a literal subject, acc "
-                                   "is an account\n"));
+                     SLICE_LITERAL("limit and offset must be numbers, test a literal subject, and "
+                                   "acc an account name\n"));
 }
 
 static void accountz(void *arg, struct slice query, struct admin_call *call)
@@ -166,7 +167,7 @@ static void accstatz(void *arg, struct slice query, struct admin_call *call)
         const uint8_t *end = name.data + name.size;
         rest = slice_make(end, (size_t)(query.data + query.size - end));
         if (!admin_http_decode(name, memory + size, &name)) {
-            admin_answer(call, 400, SLICE_LITERAL("acc is an account\n"));
+            admin_answer(call, 400, SLICE_LITERAL("acc must be an account name\n"));
             return;
         }
         size += name.size;
@@ -258,12 +259,11 @@ static void connz(void *arg, struct slice query, struct admin_call *call)
     if (is_right)
         nats_report_connz(pages->options.nats, &options, report_is_there, call);
     else
-        admin_answer(
-            call, 400,
-            SLICE_LITERAL("limit, offset and cid are numbers, sort is one of cid, start, "
-                          "subs, pending, msgs_to, msgs_from, bytes_to, bytes_from, last, "
-                          "idle, uptime and rtt, or of closed ones stop and reason, state is "
-                          "open, closed or any\n"));
+        admin_answer(call, 400,
+                     SLICE_LITERAL("limit, offset and cid must be numbers; sort must be one of "
+                                   "cid, start, subs, pending, msgs_to, msgs_from, bytes_to, "
+                                   "bytes_from, last, idle, uptime and rtt (for closed connections "
+                                   "also stop and reason); state must be open, closed or any\n"));
 }
 
 /* The one reason why it is not well; NULL: it is. */
@@ -441,9 +441,10 @@ static void pass_gate(void *arg, struct slice query, struct admin_call *call)
     if (may)
         gate->fn(gate->pages, query, call);
     else
-        admin_answer(call, 403,
-                     SLICE_LITERAL("your user may not see the server: that needs DESCRIBE of the "
-                                   "cluster, or the system account\n"));
+        admin_answer(
+            call, 403,
+            SLICE_LITERAL(
+                "monitoring requires DESCRIBE on the cluster, or a user of the system account\n"));
 }
 
 void server_pages_init(struct server_pages *pages, const struct server_pages_options *options)

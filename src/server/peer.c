@@ -1,4 +1,4 @@
-// Looks the certificates of a client up, one after another, and keeps the answers while they count.
+// Checks each certificate in a client's chain in turn, and caches responses until they expire.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/peer.h"
 
@@ -11,7 +11,7 @@
 #define REVOKED "revoked"
 #define UNKNOWN "unknown"
 
-/* What an issuer has said. */
+/* A cached OCSP response. */
 struct known {
     struct list node;
     uint8_t key[SECURITY_PEER_KEY_SIZE];
@@ -19,19 +19,19 @@ struct known {
     int64_t until_ms;
 };
 
-/* A client that waits. */
+/* A client connection that waits for its check. */
 struct vetting {
     struct server_peers *peers;
     struct conn *conn;
     struct security_tls_peer rules;
     struct security_peer *peer;
-    size_t at;                    /* its certificate that is being asked about */
-    struct http_request *request; /* NULL: none is under way */
-    struct core_task task;        /* judges what is known, later than begin() */
+    size_t at;                    /* index of the certificate being checked */
+    struct http_request *request; /* OCSP request in flight, or NULL */
+    struct core_task task;        /* starts the check after begin() returns */
     struct text url;
 };
 
-/* --- what is known ---------------------------------------------------------------------------- */
+/* --- the cache -------------------------------------------------------------------------------- */
 
 static void known_free(struct server_peers *peers, struct known *known)
 {
@@ -50,7 +50,7 @@ static struct known *find(const struct vetting *vetting)
     return map_get(&vetting->peers->by_key, key_of(vetting));
 }
 
-/* Without memory for it the next client asks again. */
+/* Caches a status. If memory is short, the next client repeats the request. */
 static void keep(const struct vetting *vetting, const char *status, int64_t until_ms)
 {
     struct server_peers *peers = vetting->peers;
@@ -71,7 +71,7 @@ static void keep(const struct vetting *vetting, const char *status, int64_t unti
         known_free(peers, LIST_ENTRY(list_first(&peers->order), struct known, node));
 }
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- completion ------------------------------------------------------------------------------- */
 
 static void tell(const struct vetting *vetting, const char *what, const char *why)
 {
@@ -94,11 +94,11 @@ static void vetting_free(void *arg)
     free(vetting);
 }
 
-/* --- one certificate after another ------------------------------------------------------------ */
+/* --- checking the chain ----------------------------------------------------------------------- */
 
 static void vet(struct vetting *vetting);
 
-/* why: it does not count. */
+/* Applies the result for one certificate. why is the reason for rejecting it, or NULL if valid. */
 static void judge(struct vetting *vetting, const char *why)
 {
     if (why && !vetting->rules.only_warns) {
@@ -119,7 +119,7 @@ static void judge_status(struct vetting *vetting, const char *status)
     judge(vetting, is_good ? NULL : status);
 }
 
-/* Nobody says what the certificate is worth now. */
+/* Handles a responder that is unreachable or does not respond. */
 static void judge_silence(struct vetting *vetting, const char *why)
 {
     const struct known *known = find(vetting);
@@ -144,7 +144,7 @@ static void answered(void *arg, const struct http_result *result)
     struct diag why = {""};
     vetting->request = NULL;
     if (result->is_last)
-        return; /* all connections end */
+        return; /* the server is closing all connections */
     if (result->why) {
         judge_silence(vetting, result->why);
         return;
@@ -219,7 +219,7 @@ static void *vetting_begin(void *arg, struct conn *conn)
     return vetting;
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 void server_peer_open(struct server_peers *peers, struct reactor *reactor)
 {

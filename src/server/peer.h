@@ -1,4 +1,4 @@
-// Asks the issuers of clients' certificates whether these still count: ocsp_peer, ssl.client.ocsp.
+// Checks the revocation status of client certificates by OCSP: ocsp_peer, ssl.client.ocsp.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,10 +6,10 @@
 #include "reactor/conn.h"
 
 enum server_peer_limit {
-    SERVER_PEERS_MAX = 10000, /* statuses that are kept, the newest */
+    SERVER_PEERS_MAX = 10000, /* cached statuses; the oldest is evicted */
 };
 
-/* Memory of the server's, zeroed; on core 0, where connections begin. */
+/* Owned and zeroed by the server. Used on core 0, where connections start. */
 struct server_peers {
     struct conn_vetter vetter;
     struct core *core;
@@ -17,7 +17,7 @@ struct server_peers {
     struct list order; /* oldest first */
 };
 
-/* From now on clients of all listeners are looked up, if their listener's rules say so. */
+/* Starts checking the clients of every listener whose TLS settings require it. */
 void server_peer_open(struct server_peers *peers, struct reactor *reactor);
-/* After the reactor has stopped; also when it was never opened. */
+/* Call after the reactor has stopped. Safe if it was never opened. */
 void server_peer_close(struct server_peers *peers);

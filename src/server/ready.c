@@ -1,4 +1,4 @@
-// Says where a server listens, once clients can connect.
+// Prints the server's addresses once clients can connect.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/ready.h"
 
@@ -7,7 +7,7 @@
 #include "server/nats.h"
 #include "server/notify.h"
 
-/* The first place of a kind, or one more of it. */
+/* Appends kind (a label or a separator) and the listener's address. */
 static void add_place(struct text *line, struct listener *listener, const char *kind)
 {
     struct sockaddr_storage bound;
@@ -45,7 +45,7 @@ static void add_listeners(const struct server_places *places, struct text *line)
     }
 }
 
-/* An address that a browser takes. */
+/* Appends the console's URL. */
 static void add_console(struct listener *http, const struct server_settings *settings,
                         struct text *line)
 {
@@ -55,7 +55,7 @@ static void add_console(struct listener *http, const struct server_settings *set
     text_add_text(line, "/");
 }
 
-/* Those who start Kafka's container images wait for its words. */
+/* Tools that start Kafka's container images wait for these lines. */
 static void say_kafka_ready(const struct server_options *options)
 {
     struct text line;

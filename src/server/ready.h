@@ -1,18 +1,18 @@
-// The words of a server that is ready: for people, for supervisors, for those who start others.
+// Announces that the server is ready: to users, service managers and programs that launch it.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "reactor/conn.h"
 #include "server/server.h"
 
-/* Where it listens; NULL: not for those clients. */
+/* The server's listeners; NULL if disabled. */
 struct server_places {
     struct listener *const *kafka;
     size_t kafka_count;
     struct listener *nats;
     struct listener *websocket;
     struct listener *http;
-    struct listener *registry; /* of schemas, on a port of its own */
+    struct listener *registry; /* the schema registry's own port */
 };
 
 void server_ready_say(const struct server_options *options, const struct server_places *places);

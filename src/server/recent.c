@@ -1,8 +1,8 @@
-// Keeps lines in a ring whose writers never wait.
+// Keeps log lines in a ring buffer whose writers never wait.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/recent.h"
 
-/* Takes what is in front of the first blank. */
+/* Removes and returns the bytes before the first space. */
 static struct slice take_word(struct slice *line)
 {
     const uint8_t *blank = line->size > 0 ? memchr(line->data, ' ', line->size) : NULL;
@@ -30,7 +30,7 @@ void server_recent_add(struct server_recent *recent, struct slice line)
     struct server_recent_line *slot =
         &recent->lines[atomic_fetch_add(&recent->next, 1) % SERVER_RECENT_LINES];
     uint32_t version = atomic_load(&slot->version);
-    /* one who is still writing here keeps the place */
+    /* drop this line if another writer holds the slot */
     if (version % 2 == 1 || !atomic_compare_exchange_strong(&slot->version, &version, version + 1))
         return;
     for (size_t i = 0; i < SERVER_RECENT_WORDS; i++) {
@@ -61,7 +61,7 @@ bool server_recent_get(const struct server_recent *recent, uint32_t index, uint8
     out->time = take_word(&rest);
     out->level = take_word(&rest);
     out->room = take_word(&rest);
-    out->room.size -= out->room.size > 0; /* its colon */
+    out->room.size -= out->room.size > 0; /* strip the colon */
     out->text = rest;
     return true;
 }

@@ -1,4 +1,4 @@
-// The newest warnings and errors of the log, for those who ask later.
+// The most recent warnings and errors of the log, kept in memory for monitoring.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,21 +8,21 @@
 
 enum server_recent_limit {
     SERVER_RECENT_LINES = 128,
-    SERVER_RECENT_SIZE_MAX = 512, /* of a line; longer ones are cut with "..." */
+    SERVER_RECENT_SIZE_MAX = 512, /* longer lines are truncated with "..." */
     SERVER_RECENT_WORDS = SERVER_RECENT_SIZE_MAX / 8,
 };
 
-/* Any thread writes and reads: a line that changes meanwhile is left out. */
+/* Any thread may write and read. A reader skips a line that is being overwritten. */
 struct server_recent {
     _Atomic uint32_t next;
     struct server_recent_line {
-        _Atomic uint32_t version; /* odd: being written */
+        _Atomic uint32_t version; /* odd while being written */
         _Atomic uint32_t size;
         _Atomic uint64_t words[SERVER_RECENT_WORDS];
     } lines[SERVER_RECENT_LINES];
 };
 
-/* Keeps the line if it is a warning or an error. */
+/* Stores the line if it is a warning or an error. */
 void server_recent_add(struct server_recent *recent, struct slice line);
 
 struct server_recent_entry {
@@ -31,7 +31,7 @@ struct server_recent_entry {
     struct slice room;
     struct slice text;
 };
-/* From the newest to the oldest; index from 0. memory has SERVER_RECENT_SIZE_MAX bytes for the
- * entry. False: there is none, or it was just written over. */
+/* Gets a line; index 0 is the newest. memory (SERVER_RECENT_SIZE_MAX bytes) backs the entry.
+ * Returns false if the line does not exist or was just overwritten. */
 bool server_recent_get(const struct server_recent *recent, uint32_t index, uint8_t *memory,
                        struct server_recent_entry *out);

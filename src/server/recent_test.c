@@ -1,4 +1,4 @@
-// Tests of the newest warnings and errors.
+// Tests the ring of recent warnings and errors.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>

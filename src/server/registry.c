@@ -1,4 +1,4 @@
-// Hands requests over HTTP to the schema registry, for those who may use its topic.
+// Authorizes HTTP requests against the schemas topic and passes them to the schema registry.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/registry.h"
 
@@ -9,7 +9,7 @@
 #include "nats/config.h"
 #include "server/address.h"
 
-/* One request under way. */
+/* A request in flight. */
 struct asked {
     struct schemas_ask ask;
     struct server_registry *registry;
@@ -51,10 +51,10 @@ struct schemas *server_registry_find(void *arg, const struct security_principal 
     return tenant->schemas;
 }
 
-/* --- who may ask ------------------------------------------------------------------------------ */
+/* --- authorization ---------------------------------------------------------------------------- */
 
-/* By the rules for the topic: ACLs, and the permissions of a NATS user on its subject. Those of a
- * user in an account are on other subjects. */
+/* Applies the topic's ACLs, and a NATS user's permissions on the topic's subject. In other accounts
+ * the topic has no subject, so users with subject permissions are denied. */
 static bool may(const struct server_registry *registry, const struct admin_call *call,
                 bool is_change)
 {
@@ -95,7 +95,7 @@ static bool contains(struct slice text, const char *part)
     return text.size > 0 && memmem(text.data, text.size, part, strlen(part));
 }
 
-/* NULL: the client takes none of them. */
+/* Returns NULL if the client accepts no supported media type. */
 static const char *choose_type(struct slice accept)
 {
     if (accept.size == 0 || contains(accept, "*/*"))
@@ -112,7 +112,7 @@ static bool is_body_type(struct slice type)
         if (contains(type, TYPES[i]))
             return true;
     return type.size == 0 || contains(type, "application/octet-stream") ||
-           contains(type, "application/x-www-form-urlencoded"); /* what curl -d says */
+           contains(type, "application/x-www-form-urlencoded"); /* the default of curl -d */
 }
 
 /* --- requests --------------------------------------------------------------------------------- */
@@ -155,7 +155,7 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
     const struct server_registry_page *page = arg;
     struct server_registry *registry = page->registry;
     const struct admin_http_request *request = admin_request(call);
-    bool is_read = admin_method(call) == ADMIN_GET; /* HEAD, too */
+    bool is_read = admin_method(call) == ADMIN_GET; /* includes HEAD */
     struct slice method = is_read ? SLICE_LITERAL("GET") : request->method;
     const char *type = choose_type(admin_http_field(request, "accept"));
     struct asked *asked;
@@ -169,7 +169,7 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
     }
     asked = calloc(1, sizeof(*asked));
     if (!asked) {
-        refuse(registry, call, 50301, "The server is short of memory");
+        refuse(registry, call, 50301, "The server is out of memory");
         return;
     }
     text_init(&asked->path);
@@ -197,7 +197,7 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
         is_allowed ? server_registry_find(registry, admin_principal(call)) : NULL;
     if (asked->path.failed || !schemas) {
         if (is_allowed)
-            refuse(registry, call, 50301, "The server is short of memory");
+            refuse(registry, call, 50301, "The server is out of memory");
         else
             refuse(registry, call, 40301,
                    is_change ? "User is denied operation Write on the topic _schemas"
@@ -209,7 +209,7 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
     schemas_serve(schemas, &asked->ask);
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 static void pages_init(struct server_registry *registry)
 {
@@ -249,7 +249,7 @@ enum err server_registry_listen(struct server_registry *registry, struct admin *
                                 const struct server_settings *settings, struct diag *diag)
 {
     struct server_address address = settings->registry_address;
-    for (size_t i = 0; i < SERVER_REGISTRY_PAGES; i++) /* those on the console's port */
+    for (size_t i = 0; i < SERVER_REGISTRY_PAGES; i++) /* the pages on the console's port */
         registry->places[i].is_read_only = settings->console_is_read_only;
     if (registry->schemas && other)
         admin_add(other, &registry->set);
@@ -259,8 +259,8 @@ enum err server_registry_listen(struct server_registry *registry, struct admin *
         return ERR_OK;
     struct os *os = core_os(reactor_core(registry->reactor, 0));
     enum err err = server_address_resolve(&address, os, diag);
-    if (!err && !server_address_is_loopback(
-                    &address.socket)) /* it was opened for other machines on purpose */
+    if (!err &&
+        !server_address_is_loopback(&address.socket)) /* deliberately exposed to other machines */
         registry->pages[SERVER_REGISTRY_PAGES].rules = ADMIN_TREE | ADMIN_KNOWN;
     admin_add(registry->admin, &registry->own);
     if (!err)

@@ -1,4 +1,4 @@
-// The schema registry on HTTP: on the port of the other pages, and on one of its own.
+// The schema registry's HTTP endpoints, on the main HTTP port and on a dedicated port.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,7 +10,7 @@
 
 #define SERVER_REGISTRY_PAGES 8
 
-/* A page answers for a part of the paths. */
+/* Each page serves one path prefix. */
 struct server_registry_page {
     struct server_registry *registry;
     const char *path;
@@ -19,38 +19,38 @@ struct server_registry_page {
 
 /* Written by core 0. */
 struct server_registry_metrics {
-    struct histogram times;          /* of requests, in nanoseconds */
-    struct metric_counter errors[3]; /* answers with status 3xx, 4xx, 5xx */
+    struct histogram times;          /* request latency in nanoseconds */
+    struct metric_counter errors[3]; /* responses with status 3xx, 4xx, 5xx */
 };
 
-/* The registry of an account other than $G, made when it is first asked for. */
+/* The registry of an account other than $G, created on first use. */
 struct server_registry_tenant;
 
 struct server_registry {
-    struct schemas *schemas; /* NULL: there is no registry */
+    struct schemas *schemas; /* NULL if the registry is disabled */
     struct server_registry_tenant *tenants;
     bool is_refusing;
     struct server_registry_metrics metrics;
     struct reactor *reactor;
     const struct server_login *login;
-    struct admin *admin; /* its own port; NULL: none */
+    struct admin *admin; /* the dedicated port, or NULL */
     struct listener *listener;
     struct server_registry_page places[SERVER_REGISTRY_PAGES + 1];
-    struct admin_page pages[SERVER_REGISTRY_PAGES + 1]; /* the last is for its own port */
+    struct admin_page pages[SERVER_REGISTRY_PAGES + 1]; /* the last is for the dedicated port */
     struct admin_pages set;
     struct admin_pages own;
 };
 
 NODISCARD enum err server_registry_open(struct server_registry *registry,
                                         const struct admin_options *options, bool has_port);
-/* Adds its pages to the other port too, unless that is NULL. */
+/* Starts listening, and also adds the pages to other, unless that is NULL. */
 NODISCARD enum err server_registry_listen(struct server_registry *registry, struct admin *other,
                                           const struct server_settings *settings,
                                           struct diag *diag);
-/* The registry of the user's account; arg is the struct server_registry. NULL: out of memory, or
- * there is none. */
+/* Returns the registry of the user's account, or NULL if out of memory or disabled. arg is the
+ * struct server_registry. */
 struct schemas *server_registry_find(void *arg, const struct security_principal *principal);
-/* Nobody new: the server stops. */
+/* Stops accepting requests, at shutdown. */
 void server_registry_refuse(struct server_registry *registry);
-/* After the reactor has stopped. */
+/* Call after the reactor has stopped. */
 void server_registry_close(struct server_registry *registry);

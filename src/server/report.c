@@ -1,12 +1,12 @@
-// Collects what reading the settings finds, and puts the one warning together.
+// Collects the diagnostics from loading the settings, and formats the combined warning.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/report.h"
 
 #include <strings.h>
 
-#define NAMED_MAX 40 /* in the warning */
+#define NAMED_MAX 40 /* settings listed in the warning */
 
-/* False: not kept, since there are too many or memory is short; counted all the same. */
+/* Always counts the note. Returns false if it was dropped, at the limit or out of memory. */
 static bool add(struct server_report *report, struct server_report_notes *notes,
                 const struct server_report_note *note)
 {
@@ -32,7 +32,7 @@ void server_report_refuse(struct server_report *report, const struct diag *diag)
     if (report->refusals.count < SERVER_REPORT_NOTES_MAX)
         note.words = (const char *)arena_copy(report->arena, slice_text(diag->text)).data;
     if (!note.words)
-        note.words = "refused, without memory for the words";
+        note.words = "invalid setting (out of memory for the details)";
     (void)add(report, &report->refusals, &note);
 }
 
@@ -106,7 +106,7 @@ void server_report_warning(const struct server_report *report, struct text *out)
 {
     add_names(&report->idle, "settings without effect in Leat", false, out);
     if (out->size > 0)
-        text_add_text(out, " (leatd --check says why)");
+        text_add_text(out, " (leatd --check shows why)");
     add_names(&report->unknown, "unknown settings, ignored", true, out);
     if (report->unread_variable)
         text_add_format(out,

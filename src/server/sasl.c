@@ -1,4 +1,4 @@
-// Makes the rules of a listener's logins: users by name, and the keys that sign tokens.
+// Builds a listener's SASL rules: users by name, and the keys that sign tokens.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/sasl.h"
 
@@ -8,7 +8,8 @@
 #include "server/conf_file.h"
 #include "server/settings.h"
 
-/* Names of users come from the configuration alone: nobody outside can make them collide. */
+/* A fixed seed is safe: user names come only from the configuration, so clients cannot cause
+ * collisions. */
 #define USERS_SEED UINT64_C(0x6c6561745f73736c)
 
 struct server_sasl_rules {
@@ -17,7 +18,7 @@ struct server_sasl_rules {
     struct map users;
     struct security_bearer bearer;
     struct kafka_keys_source source;
-    const struct server_tls *source_tls; /* then, if its address is one of https */
+    const struct server_tls *source_tls; /* set if source has an https URL */
     struct os *os;
     struct security_gssapi *gssapi;
     struct arena arena;
@@ -46,7 +47,7 @@ static enum err open_source_tls(const struct kafka_keys_source *source, struct s
     return server_tls_open(rules->source_tls, rules->os, out, diag);
 }
 
-/* The authorities of the system take a while to read: not at the start. */
+/* Checks only explicit trust settings: loading the system's CAs would slow down startup. */
 static enum err check_source_tls(const struct server_sasl_rules *rules, struct diag *diag)
 {
     const struct server_tls *tls = rules->source_tls;
@@ -58,7 +59,7 @@ static enum err check_source_tls(const struct server_sasl_rules *rules, struct d
     return err;
 }
 
-/* The keys themselves, or where the Kafka room gets them. */
+/* Loads the signing keys from a file, or sets up the URL from which the Kafka room fetches them. */
 static enum err find_keys(struct server_sasl_rules *rules, const struct server_sasl *sasl,
                           struct os *os, struct diag *diag)
 {

@@ -1,4 +1,4 @@
-// Keeps the server's certificates up to date: a broken file leaves the one before in force.
+// Reloads the server's certificates; if a file is invalid, the previous certificate stays in use.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/secure.h"
 
@@ -7,9 +7,9 @@
 #include "server/keystore.h"
 #include "server/sasl.h"
 
-#define LOOK_NS UINT64_C(5000000000) /* files are looked at so often */
+#define LOOK_NS UINT64_C(5000000000) /* interval for polling the files */
 #define DAY_MS  INT64_C(86400000)
-#define SOON_MS (14 * DAY_MS) /* a certificate that ends by then is worth a warning */
+#define SOON_MS (14 * DAY_MS) /* warn if a certificate expires within this time */
 
 static void check_one(const struct server_tls *tls, struct os *os, struct text *out)
 {
@@ -51,7 +51,7 @@ static void warn_of_end(const struct server_secure *secure, size_t door)
                  (long long)(left_ms / DAY_MS));
 }
 
-/* --- at the start ----------------------------------------------------------------------------- */
+/* --- startup ---------------------------------------------------------------------------------- */
 
 static struct server_secure_plan *plan_new(void)
 {
@@ -138,10 +138,10 @@ void server_secure_deinit(struct server_secure *secure)
     server_peer_close(&secure->peers);
 }
 
-/* --- again ------------------------------------------------------------------------------------ */
+/* --- reload ----------------------------------------------------------------------------------- */
 
-/* Files are replaced one after the other: they are read when nothing has changed since the last
- * look. On a helper thread. */
+/* Runs on a worker thread. Files are replaced one at a time, so they are loaded only once they are
+ * unchanged since the previous poll. */
 static void work_run(struct core_work *work)
 {
     struct server_secure *secure = CONTAINER_OF(work, struct server_secure, work);
@@ -226,7 +226,7 @@ static const struct server_tls *find(const struct server_settings *settings, con
     return settings->tls && strcmp(settings->http_tls.name, name) == 0 ? &settings->http_tls : NULL;
 }
 
-/* settings NULL: those that there are. */
+/* If settings is NULL, the current settings are kept. */
 static void change(struct server_secure *secure, const struct server_settings *settings)
 {
     struct server_secure_plan *plan = plan_new();

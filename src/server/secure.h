@@ -1,4 +1,4 @@
-// The certificates of a running server: made at the start, and again when files or settings change.
+// The server's TLS contexts: created at startup, and reloaded when files or settings change.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,65 +9,66 @@
 #define SERVER_SECURE_DOORS_MAX (SERVER_SETTINGS_LISTENERS_MAX + 3) /* NATS, HTTP, WebSocket */
 
 struct server_secure_options {
-    struct core *core; /* 0 */
-    /* New connections of that door get this one; on core 0. */
+    struct core *core; /* core 0 */
+    /* Installs the context for the listener's new connections. Called on core 0. */
     void (*put)(void *arg, size_t door, struct security_tls *tls);
     void *arg;
 };
 
-/* What doors are made of, on its way to a helper thread and back. */
+/* The listeners' TLS configurations, passed to a worker thread and back. */
 struct server_secure_plan {
     struct arena arena;
-    struct server_tls from[SERVER_SECURE_DOORS_MAX]; /* as the configuration says */
-    struct server_tls tls[SERVER_SECURE_DOORS_MAX];  /* with what clients have changed */
+    struct server_tls from[SERVER_SECURE_DOORS_MAX]; /* as configured */
+    struct server_tls tls[SERVER_SECURE_DOORS_MAX];  /* with dynamic overrides */
 };
 
 struct server_secure_door {
     struct security_tls *now;
-    uint64_t stamp;      /* of the files that it was made of */
-    uint64_t stamp_seen; /* at the last look */
-    struct text staple;  /* its certificate's status: security/staple.h */
+    uint64_t stamp;      /* fingerprint of the files it was loaded from */
+    uint64_t stamp_seen; /* fingerprint at the last poll */
+    struct text staple;  /* OCSP staple of its certificate: security/staple.h */
 };
 
-/* On core 0, but for what the work touches: plan and made. */
+/* Core 0 only, except for plan and loaded, which the worker thread uses. */
 struct server_secure {
     struct server_secure_options options;
     struct server_secure_door doors[SERVER_SECURE_DOORS_MAX];
     size_t count;
     struct server_peers peers;
     struct server_secure_plan *plan;
-    struct server_secure_plan *next; /* NULL: none waits */
+    struct server_secure_plan *next; /* pending plan, or NULL */
     struct core_timer timer;
     struct core_work work;
     bool is_working;
-    bool is_asked; /* all are made again, whether files have changed or not */
+    bool is_asked; /* reload all, even if no file has changed */
     struct {
         uint64_t stamp;
-        struct security_tls *tls; /* NULL: not made */
-        struct diag why;          /* words: it cannot be */
+        struct security_tls *tls; /* NULL if not loaded */
+        struct diag why;          /* error message, if loading failed */
     } made[SERVER_SECURE_DOORS_MAX];
 };
 
-/* Reads all certificates without a server: a line in out for each that cannot be used. */
+/* Loads all certificates without starting a server. Appends a line to out for each failure. */
 void server_secure_check(const struct server_settings *settings, struct os *os, struct text *out);
 
 NODISCARD enum err server_secure_init(struct server_secure *secure,
                                       const struct server_secure_options *options);
-/* One more door, numbered from 0; *out is borrowed. Before the reactor runs. */
+/* Adds a listener; they are numbered from 0. *out is borrowed. Call before the reactor runs. */
 NODISCARD enum err server_secure_add(struct server_secure *secure, const struct server_tls *tls,
                                      struct security_tls **out, struct diag *diag);
-/* Looks after the files from now on. */
+/* Starts polling the files for changes. */
 void server_secure_watch(struct server_secure *secure);
-/* New settings; of a door that is not in them the old ones stay. All files are read again. */
+/* Applies new settings and reloads all files. A listener missing from them keeps its old
+ * settings. */
 void server_secure_change(struct server_secure *secure, const struct server_settings *settings);
-/* The same with the settings that there are: they are adapted again. */
+/* Reloads with the current settings, reapplying the dynamic overrides. */
 void server_secure_again(struct server_secure *secure);
-/* The door's new connections get this status with its certificate; copied. */
+/* Sets the OCSP staple for the listener's new connections. The staple is copied. */
 void server_secure_staple(struct server_secure *secure, size_t door, struct slice staple);
-/* What the configuration says of a door. ERR_NOT_FOUND. */
+/* Copies a listener's configured TLS settings. Returns ERR_NOT_FOUND for an unknown name. */
 NODISCARD enum err server_secure_copy(const struct server_secure *secure, const char *name,
                                       struct arena *arena, struct server_tls *out);
-/* What new connections of a door get now: one reference; NULL: there is no such door. */
+/* Returns a new reference to a listener's current context, or NULL for an unknown name. */
 struct security_tls *server_secure_now(const struct server_secure *secure, const char *name);
-/* After the reactor has stopped; also when it was never initialised. */
+/* Call after the reactor has stopped. Safe if it was never initialised. */
 void server_secure_deinit(struct server_secure *secure);

@@ -1,4 +1,4 @@
-// Two rings; the coarse one gets the mean of what goes through the fine one.
+// Keeps two ring buffers; each coarse value is the mean of its fine values.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/series.h"
 

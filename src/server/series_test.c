@@ -1,4 +1,4 @@
-// Numbers leave the rings in their order, and the coarse ones are means.
+// Tests that values are written in order, and that coarse values are means.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/series.h"
 

@@ -479,7 +479,7 @@ static enum err open_nats(struct server *server, struct diag *diag)
     server_address_complain("NATS", &address, settings->is_nats_server, diag);
     if (!settings->nats_is_default)
         return err;
-    log_warn(server->options.logger, "server", "%s; NATS clients are not served", diag->text);
+    log_warn(server->options.logger, "server", "%s; the NATS listener is disabled", diag->text);
     diag->text[0] = 0;
     return ERR_OK;
 }

@@ -228,11 +228,10 @@ static enum err choose_data(struct server_settings *settings, struct diag *diag)
                  settings->jetstream.is_on;
     const char *data = settings->data, *kafka_data = settings->kafka_data;
     if (data && kafka_data && !slice_equal(plain_path(data), plain_path(kafka_data)))
-        return server_conf_complain(
-            diag, &settings->kafka_data_place,
-            "this names the data folder '%.100s', but 'data' names '%.100s': "
-            "keep one of the two (or say --data)",
-            kafka_data, data);
+        return server_conf_complain(diag, &settings->kafka_data_place,
+                                    "this sets the data directory to '%.100s', but 'data' is "
+                                    "'%.100s': keep one of the two (or pass --data)",
+                                    kafka_data, data);
     if (kafka_data) {
         settings->data = kafka_data;
         server_report_origin(&settings->report, "data", &settings->kafka_data_place);
@@ -343,7 +342,7 @@ enum err server_settings_load(struct server_settings *settings,
         err = load_once(settings, input, true, diag);
     }
     if (err == ERR_NO_MEMORY && !diag->text[0])
-        diag_set(diag, "the configuration needs more than %d MiB, its limit",
+        diag_set(diag, "the configuration exceeds its memory limit of %d MiB",
                  SERVER_CONF_TREE_SIZE_MAX >> 20);
     if (err || settings->report.refusals.count == 0)
         return err;

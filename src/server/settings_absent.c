@@ -1,10 +1,10 @@
-// Looks settings up in the tables of what Leat does not have, and notes or refuses them.
+// Looks up settings in the tables of unsupported settings, and ignores or rejects them.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_absent.h"
 
 #include <strings.h>
 
-#define SHOWN ((size_t)80) /* bytes of a name from the file */
+#define SHOWN ((size_t)80) /* bytes of a name shown in messages */
 
 #define ABSENT_IDLE(text, why)       {.name = text, .words = why},
 #define ABSENT_REFUSED(text, remedy) {.name = text, .words = remedy, .is_refused = true},

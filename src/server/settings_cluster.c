@@ -1,8 +1,8 @@
-// Puts a member's settings together: its controllers, its addresses, and what must be there.
+// Reads and validates a cluster member's settings: controllers, endpoints and required values.
 // SPDX-License-Identifier: Apache-2.0
 //
-// leat.cluster.member decides. Without it, the file of a broker under separate controllers gives a
-// member, unless the data folder is a standalone server's.
+// leat.cluster.member decides membership. Without it, the configuration of a broker with separate
+// controllers makes the node a member, unless the data directory belongs to a standalone server.
 #include "server/settings_cluster.h"
 
 #include <arpa/inet.h>
@@ -48,8 +48,8 @@ static bool is_quorum(struct slice key)
            server_conf_key_equal(key, "controller.quorum.voters");
 }
 
-/* A standalone server at such a broker's address would accept writes that its cluster never sees.
- */
+/* Infers membership from process.roles: a standalone server at such a broker's address would accept
+ * writes that its cluster never sees. */
 static void member_imply(struct server_settings_cluster *cluster,
                          const struct server_conf_value *map)
 {
@@ -85,7 +85,7 @@ enum err server_settings_cluster_look(struct server_settings *settings,
         cluster->place = pair->place;
         if (cluster->is_on && cluster->stays_fenced && !slice_equal_text(text, "fenced"))
             return server_conf_complain(diag, &pair->value.place,
-                                        MEMBER " can be no, fenced, live or broker");
+                                        MEMBER " must be no, fenced, live or broker");
     }
     if (!cluster->is_named)
         member_imply(cluster, map);
@@ -94,7 +94,7 @@ enum err server_settings_cluster_look(struct server_settings *settings,
 
 /* --- controllers ------------------------------------------------------------------------------ */
 
-/* "host:port", or "id@host:port" of controller.quorum.voters. */
+/* Parses "host:port", or "id@host:port" as in controller.quorum.voters. */
 static enum err controller_add(struct server_settings *settings, struct slice text,
                                struct diag *diag)
 {
@@ -156,20 +156,20 @@ static enum err roles_apply(const struct server_conf_pair *pair, struct diag *di
         slice_equal_text(server_settings_listeners_trim(pair->value.text), "broker"))
         return ERR_OK;
     return server_conf_complain(diag, &pair->value.place,
-                                "a member of a cluster is a broker under Kafka's controllers: "
+                                "a cluster member runs as a broker under Kafka's controllers: "
                                 "process.roles can only be broker");
 }
 
 static enum err text_apply(const char **out, const struct server_conf_pair *pair, struct diag *diag)
 {
     if (!is_text(&pair->value) || memchr(pair->value.text.data, 0, pair->value.text.size))
-        return server_conf_complain(diag, &pair->value.place, "%s is a text",
+        return server_conf_complain(diag, &pair->value.place, "%s must be a string",
                                     (const char *)pair->key.data);
     *out = pair->value.text.size > 0 ? (const char *)pair->value.text.data : NULL;
     return ERR_OK;
 }
 
-/* ERR_NOT_FOUND: the setting is none of these. */
+/* Returns ERR_NOT_FOUND if the setting is not one of these numbers. */
 static enum err number_apply(struct server_settings_cluster *cluster,
                              const struct server_conf_pair *pair, struct diag *diag)
 {
@@ -194,8 +194,9 @@ static enum err number_apply(struct server_settings_cluster *cluster,
             continue;
         if (!is_text(&pair->value) || !text_parse_i64(pair->value.text, &number) || number < 1 ||
             number > numbers[i].max)
-            return server_conf_complain(diag, &pair->value.place, "%s is a number from 1 to %d",
-                                        numbers[i].name, numbers[i].max);
+            return server_conf_complain(diag, &pair->value.place,
+                                        "%s must be a number from 1 to %d", numbers[i].name,
+                                        numbers[i].max);
         *numbers[i].out = (int)number;
         return ERR_OK;
     }
@@ -235,7 +236,7 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
     return number_apply(cluster, pair, diag);
 }
 
-/* --- all together ----------------------------------------------------------------------------- */
+/* --- final validation ------------------------------------------------------------------------- */
 
 static void refuse(struct server_settings *settings, const char *words, struct diag *diag)
 {
@@ -260,7 +261,7 @@ static enum err controller_secure(struct server_settings *settings, struct diag 
     return server_report_take(&settings->report, err, diag);
 }
 
-/* Copies come from other brokers' listener of the same name. */
+/* Sets up TLS and SASL for replication, which uses the other brokers' listener of the same name. */
 static enum err between_secure(struct server_settings *settings,
                                const struct server_kafka_listener *listener, struct diag *diag)
 {
@@ -279,8 +280,8 @@ static enum err between_secure(struct server_settings *settings,
     return server_report_take(&settings->report, err, diag);
 }
 
-/* What is advertised, or, as with Kafka, the one interface that the listener is for. NULL: it is
- * for all. */
+/* Returns the advertised host or, as in Kafka, the address that the listener is bound to. Returns
+ * NULL for a wildcard address. */
 static const char *host_of(struct server_settings *settings,
                            const struct server_kafka_listener *listener)
 {
@@ -299,7 +300,7 @@ static const char *host_of(struct server_settings *settings,
     return (const char *)arena_copy(&settings->arena, slice_make(text, strlen(text) + 1)).data;
 }
 
-/* Other nodes dial what is registered, so it must have a host. */
+/* Other nodes connect to the registered endpoints, so each must have a host. */
 static enum err endpoints_fill(struct server_settings *settings, struct diag *diag)
 {
     struct server_settings_cluster *cluster = &settings->cluster;
@@ -322,10 +323,10 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
         uint16_t port = listener->advertised_port ? listener->advertised_port
                                                   : server_address_port(&listener->address.socket);
         if (!host || !host[0] || port == 0) {
-            diag_set(&words,
-                     "a member of a cluster must say where it is reached: add %.80s to "
-                     "advertised.listeners",
-                     listener->name);
+            diag_set(
+                &words,
+                "a cluster member must advertise its address: add %.80s to advertised.listeners",
+                listener->name);
             refuse(settings, words.text, diag);
         }
         cluster->endpoints[cluster->endpoint_count++] = (struct cluster_endpoint){
@@ -336,10 +337,9 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
         };
     }
     if (!has_between)
-        refuse(
-            settings,
-            "inter.broker.listener.name names no listener, nor does security.inter.broker.protocol",
-            diag);
+        refuse(settings,
+               "no listener matches inter.broker.listener.name or security.inter.broker.protocol",
+               diag);
     return ERR_OK;
 }
 

@@ -1,14 +1,14 @@
-// Reads the blocks 'console' and 'monitoring'; HTTP is there where nobody said anything about it.
+// Reads the blocks 'console' and 'monitoring', and enables the default HTTP port.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_console.h"
 
 #include "security/jwt.h"
 
-/* A block of switches. */
+/* One setting of such a block. */
 struct flag {
-    const char *name; /* NULL: no more */
+    const char *name; /* NULL ends the list */
     bool *out;
-    struct slice *out_networks; /* instead of out */
+    struct slice *out_networks; /* used instead of out */
 };
 
 /* A valid network contains its own address. */
@@ -21,8 +21,8 @@ static enum err add_network(const struct server_conf_value *value, struct text *
     if (slash)
         memcpy(address, text.data, (size_t)(slash - text.data));
     if (memchr(text.data, ',', text.size) || !security_jwt_networks_contain(text, address))
-        return server_conf_complain(diag, &value->place,
-                                    "'trusted_networks' takes networks such as \"172.17.0.0/16\"");
+        return server_conf_complain(
+            diag, &value->place, "'trusted_networks' must list networks such as \"172.17.0.0/16\"");
     text_add_text(out, out->size > 0 ? "," : "");
     text_add(out, text);
     return ERR_OK;
@@ -57,7 +57,8 @@ static enum err read_flag(const struct server_conf_pair *block, const struct ser
     if (flags->out_networks)
         return read_networks(&pair->value, arena, flags->out_networks, diag);
     if (pair->value.type != SERVER_CONF_BOOL)
-        return server_conf_complain(diag, &pair->value.place, "'%s' is true or false", flags->name);
+        return server_conf_complain(diag, &pair->value.place, "'%s' must be true or false",
+                                    flags->name);
     *flags->out = pair->value.boolean;
     return ERR_OK;
 }
@@ -71,8 +72,8 @@ static enum err read_block(const struct server_conf_pair *block, const struct fl
     enum err err = ERR_OK;
     if (value->type != SERVER_CONF_MAP)
         return server_conf_complain(diag, &value->place,
-                                    "'%.*s' is a block such as %.*s { %s: true }", size, key, size,
-                                    key, flags->name);
+                                    "'%.*s' must be a block such as %.*s { %s: true }", size, key,
+                                    size, key, flags->name);
     for (const struct server_conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
         err = read_flag(block, pair, flags, arena, diag);
     return err;
@@ -94,7 +95,7 @@ enum err server_settings_console(struct server_settings *settings,
     return ERR_NOT_FOUND;
 }
 
-/* Only one server of a machine can be there: another one does not look for the console's port. */
+/* Only one server per machine can use the default ports, so only it takes the console's port. */
 static bool is_at_usual_port(const struct server_settings *settings)
 {
     for (size_t i = 0; i < settings->kafka_listener_count; i++)

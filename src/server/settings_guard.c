@@ -1,4 +1,4 @@
-// Reads which users no ACL binds, and what holds where there is none.
+// Reads the super users and the default for resources that have no ACL.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_guard.h"
 
@@ -23,16 +23,17 @@ enum err server_settings_guard_apply(struct server_settings *settings,
         words->allows_without = pair;
     } else if (server_conf_key_equal(pair->key, "authorizer.class.name")) {
         words->is_on = is_text(value) && slice_equal_text(value->text, AUTHORIZER);
-        return words->is_on ? ERR_OK : ERR_NOT_FOUND; /* another one is refused by its own line */
+        return words->is_on ? ERR_OK : ERR_NOT_FOUND; /* kafka_absent.def rejects it */
     } else {
         return ERR_NOT_FOUND;
     }
     return is_text(value) ? ERR_OK
-                          : server_conf_complain(diag, &value->place, "%.*s is one value",
+                          : server_conf_complain(diag, &value->place, "%.*s must be a single value",
                                                  (int)pair->key.size, (const char *)pair->key.data);
 }
 
-/* "User:admin;User:CN=x,O=y": names of certificates have commas. */
+/* Parses "User:admin;User:CN=x,O=y". The separator is ';' because certificate names contain
+ * commas. */
 static enum err read_super_users(struct server_settings *settings, struct slice rest,
                                  struct broker_guard_options *guard, struct diag *diag)
 {
@@ -53,7 +54,7 @@ static enum err read_super_users(struct server_settings *settings, struct slice 
             continue;
         if (user.size <= 5 || memcmp(user.data, "User:", 5) != 0)
             return server_conf_complain(diag, &pair->value.place,
-                                        "super.users are written like User:admin;User:bob, with "
+                                        "super.users must look like User:admin;User:bob, with "
                                         "semicolons between them, not '%.*s'",
                                         (int)MIN(user.size, (size_t)80), (const char *)user.data);
         users[guard->super_user_count++] = user;
@@ -72,7 +73,7 @@ static enum err read_guard(struct server_settings *settings, struct diag *diag)
     if (words->allows_without &&
         !text_parse_bool(words->allows_without->value.text, &guard->allows_without))
         return server_conf_complain(diag, &words->allows_without->value.place,
-                                    "allow.everyone.if.no.acl.found is true or false");
+                                    "allow.everyone.if.no.acl.found must be true or false");
     settings->guard = guard;
     return words->super_users
                ? read_super_users(settings, words->super_users->value.text, guard, diag)

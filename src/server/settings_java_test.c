@@ -1,4 +1,4 @@
-// Tests of Kafka's own configuration: server.properties, and the variables of its images.
+// Tests Kafka's own configuration: server.properties and the variables of its container images.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,7 +24,7 @@ static enum err fake_read(void *arg, const char *path, struct arena *arena, stru
     return out->data ? ERR_OK : ERR_NO_MEMORY;
 }
 
-/* Arguments end with NULL. */
+/* arguments is NULL-terminated. */
 static enum err load(struct fixture *fixture, const char *const *arguments)
 {
     struct server_conf_source source = {
@@ -57,7 +57,7 @@ static void load_variables(struct fixture *fixture, const char *const *variables
         fail_msg("%s", fixture->diag.text);
 }
 
-/* "NAME://host:port -> host:port" for each, as the listener has it. */
+/* expected has "NAME://host:port -> host:port" for each listener. */
 static void assert_listeners(const struct fixture *fixture, const char *expected)
 {
     struct text text;
@@ -92,7 +92,7 @@ static size_t unknown_count(const struct fixture *fixture)
     return fixture->settings.report.unknown.count;
 }
 
-/* As Kafka 4 brings it: broker and controller in one. */
+/* The file that Kafka 4 ships: a combined broker and controller. */
 static void test_a_single_node_of_kafka_4(void **state)
 {
     struct fixture *fixture = *state;
@@ -137,7 +137,7 @@ static void test_listeners_with_names(void **state)
     load_file(fixture, "listeners=PLAINTEXT://kafka-1:9092\nadvertised.listeners=PLAINTEXT://:9\n");
     assert_listeners(fixture, "PLAINTEXT://kafka-1:9092 -> :9");
     assert_refused(fixture, "listeners=A://:1\nlistener.security.protocol.map=A:TLS",
-                   "server.properties:1:1: the listener A asks for TLS, but Kafka's protocols are");
+                   "server.properties:1:1: the listener A uses the unknown protocol TLS; Kafka's");
     assert_refused(fixture, "listeners=A://:1",
                    "add A:PLAINTEXT to listener.security.protocol.map");
 }
@@ -152,10 +152,10 @@ static void test_what_changes_a_promise_is_refused(void **state)
         {"process.roles=controller", "Leat needs no separate controllers"},
         {"controller.quorum.voters=1@a:1,2@b:1", "names several controllers"},
         {"authorizer.class.name=org.Acl", "every client may do everything"},
-        {"log.dirs=/a,/b", "Leat uses one data folder"},
+        {"log.dirs=/a,/b", "Leat uses one data directory"},
         {"log.dirs=", "log.dirs is empty"},
         {"num.partitions=", "num.partitions is empty"},
-        {"num.partitions=\"3\"", "quotes, which are part of the value"},
+        {"num.partitions=\"3\"", "quotes, which become part of the value"},
         {"log.dirs=\xe2\x80\x9c/a\xe2\x80\x9d", "a typographic quote"},
         {"log.dirs=/d\xe4ta", "saved in an old code page"},
     };
@@ -163,7 +163,7 @@ static void test_what_changes_a_promise_is_refused(void **state)
         assert_refused(fixture, files[i][0], files[i][1]);
 }
 
-/* What a broker's file says of its cluster counts with one line more, and only then. */
+/* The cluster settings of a broker's file apply only if the node is a member. */
 static void test_a_member_of_a_cluster(void **state)
 {
     static const char file[] =
@@ -200,11 +200,11 @@ static void test_a_member_of_a_cluster(void **state)
     load_file(fixture, text);
     assert_true(cluster->controller_tls->is_outgoing);
     assert_null(cluster->between_tls);
-    assert_refused(fixture, "leat.cluster.member=yes", "can be no, fenced, live or broker");
+    assert_refused(fixture, "leat.cluster.member=yes", "must be no, fenced, live or broker");
     assert_refused(fixture,
                    "leat.cluster.member=live\nlisteners=PLAINTEXT://:1\nnode.id=1\n"
                    "controller.quorum.bootstrap.servers=a:1",
-                   "must say where it is reached: add PLAINTEXT to advertised.listeners");
+                   "must advertise its address: add PLAINTEXT to advertised.listeners");
     load_file(fixture, "leat.cluster.member=live\nnode.id=1\n"
                        "listeners=PLAINTEXT://192.0.2.7:9092,OTHER://[2001:db8::1]:9093\n"
                        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT\n"
@@ -226,7 +226,7 @@ static void test_the_file_of_c_may_be_kafkas(void **state)
     fixture->file = "num.partitions=3\nauto.create.topics.enable=false\n";
     assert_int_equal(load(fixture, arguments), ERR_OK);
     assert_int_equal(fixture->settings.broker.num_partitions, 3);
-    fixture->file = "cores: 1\nnum.partitions=3\n"; /* the language's own, with a slip */
+    fixture->file = "cores: 1\nnum.partitions=3\n"; /* nats-server syntax, with a mistake */
     assert_int_equal(load(fixture, arguments), ERR_INVALID);
     assert_non_null(strstr(fixture->diag.text, "in a separate block"));
 }
@@ -322,7 +322,7 @@ static void test_variables_count_only_when_asked_for(void **state)
     assert_listeners(fixture, "PLAINTEXT://127.0.0.1:9092");
     fixture->file = "num.partitions=3\nnode.id=2";
     assert_int_equal(load(fixture, both), ERR_OK);
-    assert_int_equal(fixture->settings.broker.num_partitions, 9); /* before the file */
+    assert_int_equal(fixture->settings.broker.num_partitions, 9); /* overrides the file */
     assert_int_equal(fixture->settings.broker.node_id, 2);
     assert_null(fixture->settings.report.unread_variable);
     fixture->variables = somebody_elses;

@@ -1,4 +1,4 @@
-// Reads what nats-server's users write about JetStream.
+// Reads the JetStream settings of nats-server.conf.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_jetstream.h"
 
@@ -9,7 +9,7 @@ struct idle {
     const char *why;
 };
 
-/* Settings that make no difference here. */
+/* Settings that are ignored. */
 static const struct idle idle[] = {
     {"sync", "every acknowledged message is on disk"},
     {"sync_interval", "every acknowledged message is on disk"},
@@ -21,12 +21,12 @@ static const struct idle idle[] = {
     {"meta_compact_sync", "there are no other servers"},
     {"max_buffered_size", "publishers wait instead"},
     {"max_buffered_msgs", "publishers wait instead"},
-    {"request_queue_limit", "requests wait for their turn"},
-    {"info_queue_limit", "requests wait for their turn"},
+    {"request_queue_limit", "requests are queued instead"},
+    {"info_queue_limit", "requests are queued instead"},
     {"max_concurrent_io", "'cores' limits the threads"},
 };
 
-/* Settings that would change what is promised. */
+/* Settings that are rejected, because ignoring them would break a guarantee. */
 static const struct idle refused[] = {
     {"key", "encryption at rest is not supported: remove it, and encrypt the disk"},
     {"ek", "encryption at rest is not supported: remove it, and encrypt the disk"},
@@ -41,7 +41,8 @@ static enum err read_size(const struct server_conf_pair *pair, int64_t *out, str
 {
     const struct server_conf_value *value = &pair->value;
     if (value->type != SERVER_CONF_INTEGER || value->integer < -1)
-        return server_conf_complain(diag, &value->place, "'%.*s' is a size such as 10GB, or -1",
+        return server_conf_complain(diag, &value->place,
+                                    "'%.*s' must be a size such as 10GB, or -1",
                                     (int)pair->key.size, (const char *)pair->key.data);
     *out = value->integer;
     return ERR_OK;
@@ -52,7 +53,7 @@ enum err server_settings_jetstream_folder(struct server_settings *settings,
 {
     if (value->type != SERVER_CONF_STRING || value->text.size == 0 ||
         memchr(value->text.data, 0, value->text.size))
-        return server_conf_complain(diag, &value->place, "'store_dir' is the path of a folder");
+        return server_conf_complain(diag, &value->place, "'store_dir' must be a directory path");
     struct slice copy = arena_copy(&settings->arena, value->text);
     if (!copy.data)
         return ERR_NO_MEMORY;
@@ -69,7 +70,7 @@ static enum err read_domain(struct nats_config *config, const struct server_conf
         is_name = value->text.data[i] > ' ' && !strchr(".*>", value->text.data[i]);
     if (!is_name)
         return server_conf_complain(diag, &value->place,
-                                    "'domain' is a name without spaces, '.', '*' and '>'");
+                                    "'domain' must be a name without spaces, '.', '*' and '>'");
     config->domain = value->text.size > 0 ? arena_copy(&config->arena, value->text) : SLICE_NULL;
     return config->domain.size == value->text.size ? ERR_OK : ERR_NO_MEMORY;
 }
@@ -100,10 +101,10 @@ static enum err read_limit(const struct limit *limit, const struct server_conf_v
                            server_conf_scalar_duration_ms(value->text, &number) != ERR_OK ||
                            number > INT64_MAX / 2000000))
         return server_conf_complain(diag, &value->place,
-                                    "'%s' is a time in quotes, such as \"10s\"", limit->name);
+                                    "'%s' must be a quoted duration such as \"10s\"", limit->name);
     if (!limit->is_time && (number < -1 || number > INT32_MAX))
-        return server_conf_complain(diag, &value->place, "'%s' is a number from -1 to 2147483647",
-                                    limit->name);
+        return server_conf_complain(diag, &value->place,
+                                    "'%s' must be a number from -1 to 2147483647", limit->name);
     *(int64_t *)(void *)((uint8_t *)limits + limit->offset) = MAX(number, INT64_C(0));
     return ERR_OK;
 }
@@ -113,7 +114,7 @@ static enum err read_limits(struct server_settings *settings, const char *block,
                             const struct server_conf_value *value, struct diag *diag)
 {
     if (value->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &value->place, "'%s' is a block", block);
+        return server_conf_complain(diag, &value->place, "'%s' must be a block", block);
     bool is_outer = strcmp(block, "limits") == 0;
     enum err err = ERR_OK;
     for (const struct server_conf_pair *pair = value->pairs; pair && !err; pair = pair->next) {
@@ -164,7 +165,7 @@ static enum err apply_pair(struct server_settings *settings, const struct server
         server_conf_key_equal(pair->key, "enabled") || server_conf_key_equal(pair->key, "enable");
     if (is_switch || server_conf_key_equal(pair->key, "strict")) {
         if (value->type != SERVER_CONF_BOOL)
-            return server_conf_complain(diag, &value->place, "'%.*s' is true or false",
+            return server_conf_complain(diag, &value->place, "'%.*s' must be true or false",
                                         (int)pair->key.size, (const char *)pair->key.data);
         if (is_switch)
             settings->jetstream.is_on = value->boolean;
@@ -187,7 +188,7 @@ static enum err apply_pair(struct server_settings *settings, const struct server
     return apply_other(settings, pair, diag);
 }
 
-/* ERR_NOT_FOUND: a block. */
+/* Returns ERR_NOT_FOUND if the value is a block. */
 static enum err read_switch(const struct server_conf_value *value, bool *out, struct diag *diag)
 {
     if (value->type == SERVER_CONF_MAP)
@@ -202,7 +203,8 @@ static enum err read_switch(const struct server_conf_value *value, bool *out, st
     if (*out || (is_text && (slice_equal_text(value->text, "disabled") ||
                              slice_equal_text(value->text, "disable"))))
         return ERR_OK;
-    return server_conf_complain(diag, &value->place, "'jetstream' is enabled, disabled or a block");
+    return server_conf_complain(diag, &value->place,
+                                "'jetstream' must be enabled, disabled or a block");
 }
 
 enum err server_settings_jetstream(struct server_settings *settings,
@@ -232,7 +234,7 @@ static enum err read_stream_max_switch(const struct server_conf_pair *pair, bool
     *out = value->type == SERVER_CONF_BOOL && value->boolean;
     return value->type == SERVER_CONF_BOOL
                ? ERR_OK
-               : server_conf_complain(diag, &value->place, "'%.*s' is true or false",
+               : server_conf_complain(diag, &value->place, "'%.*s' must be true or false",
                                       (int)pair->key.size, (const char *)pair->key.data);
 }
 

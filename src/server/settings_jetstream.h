@@ -9,15 +9,15 @@
 NODISCARD enum err server_settings_jetstream(struct server_settings *settings,
                                              const struct server_conf_value *value,
                                              struct diag *diag);
-/* The same key of an account. */
+/* Reads the jetstream key of an account. */
 NODISCARD enum err server_settings_jetstream_account(const struct server_conf_value *value,
                                                      struct exchange_account *out,
                                                      struct diag *diag);
-/* The folder for streams: nats-server's store_dir, here that of all data. Another name for `data`,
- * if that is not given. */
+/* Reads nats-server's store_dir, which in Leat holds all data. It sets `data` unless that is
+ * set. */
 NODISCARD enum err server_settings_jetstream_folder(struct server_settings *settings,
                                                     const struct server_conf_value *value,
                                                     struct diag *diag);
-/* Fills in the options that follow from the settings and from the disk of options->data_dir. */
+/* Fills in the options derived from the settings and from the disk size of options->data_dir. */
 void server_settings_jetstream_options(const struct server_settings *settings, struct os *os,
                                        struct jetstream_options *options);

@@ -91,12 +91,13 @@ static enum err apply_data(struct walk *walk, const struct server_conf_pair *pai
     int rank = server_conf_key_equal(pair->key, "log.dir") ? 2 : 1;
     if (is_scalar(value) && value->text.size == 0 && value->type == SERVER_CONF_STRING)
         return server_conf_complain(walk->diag, &value->place,
-                                    "%s is empty: name the data folder, or remove the line",
+                                    "%s is empty: name the data directory, or remove the line",
                                     (const char *)pair->key.data);
     if (!is_scalar(value) || memchr(value->text.data, 0, value->text.size) ||
         memchr(value->text.data, ',', value->text.size))
-        return server_conf_complain(walk->diag, &value->place,
-                                    "Leat uses one data folder: name the one with the most space");
+        return server_conf_complain(
+            walk->diag, &value->place,
+            "Leat uses one data directory: choose the directory with the most space");
     if (walk->rank[RANK_DATA] > 0 && walk->rank[RANK_DATA] < rank)
         return ERR_OK;
     walk->rank[RANK_DATA] = rank;
@@ -142,17 +143,17 @@ enum err server_settings_kafka_complain(const struct server_conf_value *value, c
 {
     int64_t unit_ms = unit_of(name);
     const char *unit = unit_ms == 0         ? ""
-                       : unit_ms == 1       ? " of milliseconds or a text like \"7d\""
-                       : unit_ms == 1000    ? " of seconds or a text like \"30s\""
-                       : unit_ms == 3600000 ? " of hours or a text like \"7d\""
-                                            : " of minutes or a text like \"90m\"";
+                       : unit_ms == 1       ? " of milliseconds or a duration like \"7d\""
+                       : unit_ms == 1000    ? " of seconds or a duration like \"30s\""
+                       : unit_ms == 3600000 ? " of hours or a duration like \"7d\""
+                                            : " of minutes or a duration like \"90m\"";
     if (value->type == SERVER_CONF_STRING && value->text.size == 0)
         return server_conf_complain(
             diag, &value->place, "%s is empty: give it a number%s, or remove the line", name, unit);
     if (value->type == SERVER_CONF_STRING)
-        return server_conf_complain(diag, &value->place, "%s is a number%s, not '%s'", name, unit,
-                                    (const char *)value->text.data);
-    return server_conf_complain(diag, &value->place, "%s is a number%s, not %s", name, unit,
+        return server_conf_complain(diag, &value->place, "%s must be a number%s, not '%s'", name,
+                                    unit, (const char *)value->text.data);
+    return server_conf_complain(diag, &value->place, "%s must be a number%s, not %s", name, unit,
                                 server_conf_type_name(value->type));
 }
 
@@ -169,12 +170,12 @@ static enum err apply_number(struct walk *walk, const struct setting *setting,
     if (setting->min == setting->max && number != setting->min)
         return server_conf_complain(
             walk->diag, &value->place,
-            "%s can only be %lld: a single node keeps one copy: set it to %lld to accept that, or "
-            "join a cluster with leat.cluster.member=broker",
+            "%s can only be %lld: a single node keeps one replica: set it to %lld to accept that, "
+            "or join a cluster with leat.cluster.member=broker",
             name, (long long)setting->min, (long long)setting->min);
     if (number < setting->min || number > setting->max)
         return server_conf_complain(
-            walk->diag, &value->place, "%s lies between %lld and %lld", name,
+            walk->diag, &value->place, "%s must be between %lld and %lld", name,
             (long long)(setting->min > 0 ? (setting->min - 1) / factor + 1 : setting->min),
             (long long)(setting->max / factor));
     char *field = (char *)&walk->settings->broker + setting->offset;
@@ -194,11 +195,11 @@ static enum err apply_double(struct walk *walk, const struct setting *setting,
     else if (value->type == SERVER_CONF_FLOAT)
         number = value->number;
     else if (value->type != SERVER_CONF_STRING || !text_parse_double(value->text, &number))
-        return server_conf_complain(walk->diag, &value->place, "%s is a number, not %s",
+        return server_conf_complain(walk->diag, &value->place, "%s must be a number, not %s",
                                     setting->name, server_conf_type_name(value->type));
     if (number < (double)setting->min ||
         (setting->max != INT64_MAX && number > (double)setting->max))
-        return server_conf_complain(walk->diag, &value->place, "%s lies between %lld and %lld",
+        return server_conf_complain(walk->diag, &value->place, "%s must be between %lld and %lld",
                                     setting->name, (long long)setting->min,
                                     (long long)setting->max);
     *(double *)((char *)&walk->settings->broker + setting->offset) = number;
@@ -211,7 +212,7 @@ static enum err apply_bool(struct walk *walk, const struct setting *setting,
     bool truth = value->type == SERVER_CONF_BOOL && value->boolean;
     if (value->type != SERVER_CONF_BOOL &&
         (value->type != SERVER_CONF_STRING || !text_parse_bool(value->text, &truth)))
-        return server_conf_complain(walk->diag, &value->place, "%s is true or false",
+        return server_conf_complain(walk->diag, &value->place, "%s must be true or false",
                                     setting->name);
     *(bool *)((char *)&walk->settings->broker + setting->offset) = truth;
     return ERR_OK;
@@ -249,14 +250,15 @@ static enum err apply_text(struct walk *walk, const struct setting *setting,
                            const struct server_conf_value *value)
 {
     if (!is_scalar(value) || memchr(value->text.data, 0, value->text.size))
-        return server_conf_complain(walk->diag, &value->place, "%s is a text", setting->name);
+        return server_conf_complain(walk->diag, &value->place, "%s must be a string",
+                                    setting->name);
     struct slice text = value->text;
     if (setting->words) {
         struct slice word = find_word(setting->words, text);
         size_t size = strlen(setting->words);
         bool may_be_empty = setting->words[size - 1] == '|';
         if (!word.data)
-            return server_conf_complain(walk->diag, &value->place, "%s can be %.*s%s, not '%s'",
+            return server_conf_complain(walk->diag, &value->place, "%s must be %.*s%s, not '%s'",
                                         setting->name, (int)(size - may_be_empty), setting->words,
                                         may_be_empty ? " or empty" : "", (const char *)text.data);
         text = arena_copy(&walk->settings->arena, word);
@@ -324,7 +326,7 @@ static enum err apply_anonymous(struct walk *walk, const struct server_conf_valu
     bool truth = value->type == SERVER_CONF_BOOL && value->boolean;
     if (value->type != SERVER_CONF_BOOL &&
         (value->type != SERVER_CONF_STRING || !text_parse_bool(value->text, &truth)))
-        return server_conf_complain(walk->diag, &value->place, "anonymous is true or false");
+        return server_conf_complain(walk->diag, &value->place, "anonymous must be true or false");
     walk->settings->kafka_anonymous = truth;
     return ERR_OK;
 }
@@ -345,10 +347,9 @@ static enum err check_cluster(struct walk *walk, const struct server_conf_pair *
             (const char *)pair->key.data);
     if (server_conf_key_equal(pair->key, "process.roles") &&
         !memmem(value->text.data, value->text.size, "broker", 6))
-        return server_conf_complain(
-            walk->diag, &value->place,
-            "Leat needs no separate controllers: replace the broker by it, with "
-            "process.roles=broker,controller");
+        return server_conf_complain(walk->diag, &value->place,
+                                    "Leat needs no separate controllers: run it in place of the "
+                                    "broker, with process.roles=broker,controller");
     return ERR_OK;
 }
 
@@ -402,9 +403,9 @@ static enum err apply_users(struct walk *walk, const struct server_conf_value *v
          pair = pair->next)
         is_fine &= is_scalar(&pair->value);
     if (!is_fine)
-        return server_conf_complain(walk->diag, &value->place,
-                                    "users is a map of names and passwords: users { alice: "
-                                    "\"secret\" }");
+        return server_conf_complain(
+            walk->diag, &value->place,
+            "users must be a map of names and passwords: users { alice: \"secret\" }");
     walk->settings->kafka_users = value;
     return ERR_OK;
 }
@@ -483,7 +484,8 @@ enum err server_settings_kafka_apply(struct server_settings *settings,
         .is_java = source->is_java,
     };
     if (source->map->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &source->map->place, "kafka is a map: kafka { ... }");
+        return server_conf_complain(diag, &source->map->place,
+                                    "kafka must be a map: kafka { ... }");
     enum err refusal = server_report_take(
         &settings->report, server_settings_cluster_look(settings, source->map, diag), diag);
     if (refusal)

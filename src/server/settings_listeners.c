@@ -1,4 +1,4 @@
-// Puts Kafka's listeners together from several settings that name them.
+// Assembles Kafka's listeners from the several settings that describe them.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_listeners.h"
 
@@ -10,12 +10,12 @@
 #define NAME_DEFAULT "PLAINTEXT"
 #define SHOWN        ((size_t)80)
 
-/* The parts of a value: texts of an array, and what commas separate in each. */
+/* Iterates over the comma-separated parts of a string, or of each string in an array. */
 struct parts {
     const struct server_conf_item *next;
-    struct slice rest; /* null: nothing is left of this text */
+    struct slice rest; /* null when the current string is used up */
     struct server_conf_place place;
-    bool has_given; /* one at least: an empty one is no part then */
+    bool has_given; /* a part was returned, so empty parts are skipped */
 };
 
 struct slice server_settings_listeners_trim(struct slice text)
@@ -76,7 +76,7 @@ static bool is_listed(const struct server_conf_value *value, struct slice name)
 
 /* --- listeners -------------------------------------------------------------------------------- */
 
-/* In capitals, as Kafka has them. */
+/* Copies a listener name in upper case, as Kafka does. */
 static const char *copy_name(struct server_settings *settings, struct slice name)
 {
     struct slice copy =
@@ -154,7 +154,7 @@ static enum err apply_listeners(struct server_settings *settings,
     return ERR_OK;
 }
 
-/* --- the settings that name listeners --------------------------------------------------------- */
+/* --- settings that refer to listeners --------------------------------------------------------- */
 
 enum err server_settings_listeners_apply(struct server_settings *settings,
                                          const struct server_conf_pair *pair, struct diag *diag)
@@ -178,8 +178,8 @@ enum err server_settings_listeners_apply(struct server_settings *settings,
         if (!server_conf_key_equal(pair->key, words[i].name))
             continue;
         if (value->type == SERVER_CONF_MAP)
-            return server_conf_complain(diag, &value->place, "%s is a text or a list of texts",
-                                        words[i].name);
+            return server_conf_complain(diag, &value->place,
+                                        "%s must be a string or a list of strings", words[i].name);
         bool is_empty = value->type == SERVER_CONF_STRING && value->text.size == 0;
         *(const struct server_conf_value **)((char *)settings + words[i].offset) =
             is_empty ? NULL : value;
@@ -189,7 +189,7 @@ enum err server_settings_listeners_apply(struct server_settings *settings,
     return ERR_NOT_FOUND;
 }
 
-/* --- all together ----------------------------------------------------------------------------- */
+/* --- final validation ------------------------------------------------------------------------- */
 
 static bool is_for_controllers(const struct server_settings *settings, const char *name)
 {
@@ -206,7 +206,8 @@ static void leave_controllers_out(struct server_settings *settings)
     settings->kafka_listener_count = kept;
 }
 
-/* What listener.security.protocol.map says of a name; the names of protocols mean themselves. */
+/* Looks the name up in listener.security.protocol.map. A protocol name maps to itself by
+ * default. */
 static struct slice protocol_of(const struct server_settings *settings, const char *name)
 {
     static const char *const known[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
@@ -268,11 +269,11 @@ static enum err check_protocol(struct server_settings *settings,
     if (has_tls || has_login)
         return err;
     if (protocol.data)
-        diag_set(diag,
-                 "the listener %.80s asks for %.*s, but Kafka's protocols are PLAINTEXT, SSL, "
-                 "SASL_PLAINTEXT and SASL_SSL: give it one of them in "
-                 "listener.security.protocol.map",
-                 listener->name, (int)MIN(protocol.size, SHOWN), (const char *)protocol.data);
+        diag_set(
+            diag,
+            "the listener %.80s uses the unknown protocol %.*s; Kafka's protocols are PLAINTEXT, "
+            "SSL, SASL_PLAINTEXT and SASL_SSL: choose one in listener.security.protocol.map",
+            listener->name, (int)MIN(protocol.size, SHOWN), (const char *)protocol.data);
     else
         diag_set(diag,
                  "the listener %.80s has no protocol: add %.80s:PLAINTEXT to "
@@ -282,7 +283,7 @@ static enum err check_protocol(struct server_settings *settings,
     return ERR_OK;
 }
 
-/* Listeners of one name share its address. */
+/* Applies one advertised address to all listeners with its name. */
 static enum err advertise(struct server_settings *settings, struct slice text,
                           const struct server_conf_place *place, struct diag *diag)
 {

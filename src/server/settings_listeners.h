@@ -1,11 +1,11 @@
-// Kafka's listeners: where each listens, which protocol it speaks, and what its clients are told.
+// Kafka's listeners: their addresses, security protocols and advertised addresses.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "server/settings.h"
 
-/* Replaces the listeners by those in text, separated by commas; "none": there are none. place is
- * that of the text, for what is said later. ERR_INVALID with words. */
+/* Replaces the listeners with the comma-separated list in text; "none" removes all. place is the
+ * location of text, for later messages. On ERR_INVALID, diag has the message. */
 NODISCARD enum err server_settings_listeners_set(struct server_settings *settings,
                                                  struct slice text,
                                                  const struct server_conf_place *place,
@@ -15,19 +15,18 @@ NODISCARD enum err server_settings_listeners_add(struct server_settings *setting
                                                  struct slice text,
                                                  const struct server_conf_place *place,
                                                  struct diag *diag);
-/* One setting of the kafka block. ERR_NOT_FOUND: it is not about listeners; ERR_INVALID with file,
- * line and words. */
+/* Applies one setting of the kafka block. Returns ERR_NOT_FOUND if it is not about listeners. On
+ * ERR_INVALID, diag has file, line and message. */
 NODISCARD enum err server_settings_listeners_apply(struct server_settings *settings,
                                                    const struct server_conf_pair *pair,
                                                    struct diag *diag);
-/* After file, variables and command line: leaves controllers' listeners out, refuses protocols that
- * are not there, gives each listener its advertised address. Refusals go to the report;
- * ERR_NO_MEMORY. */
+/* Call after the files, variables and command line are read. Removes controller listeners, rejects
+ * unknown protocols, and sets each listener's advertised address. Invalid settings go to the
+ * report; may return ERR_NO_MEMORY. */
 NODISCARD enum err server_settings_listeners_finish(struct server_settings *settings,
                                                     struct diag *diag);
-/* The listener by which controllers are reached, and its protocol; null: the settings do not say.
- */
+/* Gets the name and protocol of the controller listener; each is null if not configured. */
 void server_settings_listeners_controller(struct server_settings *settings, const char **out_name,
                                           struct slice *out_protocol);
-/* Without the blanks around it. */
+/* Trims whitespace from both ends. */
 struct slice server_settings_listeners_trim(struct slice text);

@@ -1,4 +1,4 @@
-// Reads the mechanism of a login, and its name and password out of sasl.jaas.config.
+// Reads the SASL mechanism, and the user name and password from sasl.jaas.config.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_login.h"
 
@@ -21,7 +21,7 @@ static struct slice option_of(const struct security_jaas *jaas, const char *key)
     return found;
 }
 
-/* NULL: one that this node does not know. */
+/* Returns NULL for an unsupported mechanism. */
 static const char *mechanism_find(struct slice name)
 {
     static const char *const known[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"};
@@ -47,7 +47,7 @@ enum err server_settings_login(struct server_settings *settings, const char *lis
     if (!login->mechanism)
         return server_conf_complain(
             diag, &settings->cluster.place,
-            "this node logs in at others by PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512: set %s",
+            "logging in to other nodes needs PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512: set %s",
             mechanism);
     (void)snprintf(name, sizeof(name), "%s.sasl.jaas.config", login->mechanism);
     pair = server_settings_security_get(settings, listener, name);
@@ -55,7 +55,7 @@ enum err server_settings_login(struct server_settings *settings, const char *lis
         pair = server_settings_security_get(settings, listener, "sasl.jaas.config");
     if (!pair)
         return server_conf_complain(diag, &settings->cluster.place,
-                                    "a login at others needs sasl.jaas.config=%s", example);
+                                    "logging in to other nodes needs sasl.jaas.config=%s", example);
     enum err err = security_jaas_parse(pair->value.text, &settings->arena, &jaas, diag);
     if (err == ERR_NO_MEMORY)
         return err;
@@ -64,9 +64,9 @@ enum err server_settings_login(struct server_settings *settings, const char *lis
         login->password = option_of(&jaas, "password");
     }
     if (err || login->name.size == 0 || login->password.size == 0)
-        return server_conf_complain(diag, &pair->value.place,
-                                    "a login at others needs a name and a password, as %s",
-                                    example);
+        return server_conf_complain(
+            diag, &pair->value.place,
+            "logging in to other nodes needs a name and a password, as in %s", example);
     *out = login;
     return ERR_OK;
 }

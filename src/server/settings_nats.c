@@ -65,7 +65,8 @@ static enum err read_number(const struct number *number, const struct server_con
     bool is_number = value->type == SERVER_CONF_INTEGER;
     if (number->kind == KIND_FLAG) {
         if (value->type != SERVER_CONF_BOOL)
-            return server_conf_complain(diag, &value->place, "'%s' is true or false", number->key);
+            return server_conf_complain(diag, &value->place, "'%s' must be true or false",
+                                        number->key);
         *out = value->boolean;
         return ERR_OK;
     }
@@ -73,11 +74,11 @@ static enum err read_number(const struct number *number, const struct server_con
         /* nats-server takes a bare number for seconds. */
         if (server_conf_scalar_time_ms(value, 1000, out) == ERR_OK)
             return ERR_OK;
-        return server_conf_complain(diag, &value->place, "'%s' is a time such as \"10s\"",
+        return server_conf_complain(diag, &value->place, "'%s' must be a duration such as \"10s\"",
                                     number->key);
     }
     if (!is_number)
-        return server_conf_complain(diag, &value->place, "'%s' is a number", number->key);
+        return server_conf_complain(diag, &value->place, "'%s' must be a number", number->key);
     *out = value->integer;
     return ERR_OK;
 }
@@ -90,7 +91,7 @@ static enum err apply_number(struct server_settings *settings, const struct numb
     if (err)
         return err;
     if (read < number->min || read > number->max)
-        return server_conf_complain(diag, &value->place, "'%s' must lie between %lld and %lld",
+        return server_conf_complain(diag, &value->place, "'%s' must be between %lld and %lld",
                                     number->key, (long long)number->min, (long long)number->max);
     uint8_t *field = (uint8_t *)settings->nats + number->offset;
     if (number->kind == KIND_SIZE)
@@ -108,7 +109,7 @@ static enum err text_of(const struct server_conf_value *value, const char *key, 
                         struct diag *diag)
 {
     if (value->type == SERVER_CONF_MAP || value->type == SERVER_CONF_ARRAY)
-        return server_conf_complain(diag, &value->place, "'%s' is one value", key);
+        return server_conf_complain(diag, &value->place, "'%s' must be a single value", key);
     *out = value->text;
     return ERR_OK;
 }
@@ -138,7 +139,8 @@ enum err server_settings_nats_read_port(const struct server_conf_value *value, u
                                         struct diag *diag)
 {
     if (value->type != SERVER_CONF_INTEGER || value->integer < -1 || value->integer > 65535)
-        return server_conf_complain(diag, &value->place, "a port is a number from -1 to 65535");
+        return server_conf_complain(diag, &value->place,
+                                    "a port must be a number from -1 to 65535");
     *out = value->integer < 0 ? 0 : (uint16_t)value->integer;
     return ERR_OK;
 }
@@ -170,7 +172,8 @@ enum err server_settings_nats_read_address(const struct server_conf_value *value
         snprintf(text, sizeof(text), ":%u", port);
         words = slice_text(text);
     } else if (value->type != SERVER_CONF_STRING) {
-        return server_conf_complain(diag, &value->place, "an address such as 127.0.0.1:4222");
+        return server_conf_complain(diag, &value->place,
+                                    "expected an address such as 127.0.0.1:4222");
     } else if (words.size > 3 && words.size < sizeof(text) &&
                memcmp(words.data + words.size - 3, ":-1", 3) == 0) {
         snprintf(text, sizeof(text), "%.*s:0", (int)words.size - 3, (const char *)words.data);
@@ -195,7 +198,7 @@ static enum err apply_http(struct server_settings *settings, const struct server
 {
     if (settings->has_http && settings->http_is_secure != is_secure)
         return server_conf_complain(diag, &value->place,
-                                    "the monitoring has one port: keep http or https");
+                                    "monitoring has one port: set either http or https");
     settings->http_is_default = false;
     settings->has_http =
         value->type != SERVER_CONF_STRING || !slice_equal_text(value->text, "none");
@@ -235,7 +238,7 @@ static enum err apply_path(const struct server_conf_value *value, const char *ke
     struct slice text = SLICE_NULL;
     enum err err = text_of(value, key, &text, diag);
     if (!err && (text.size == 0 || memchr(text.data, 0, text.size)))
-        err = server_conf_complain(diag, &value->place, "'%s' is a path", key);
+        err = server_conf_complain(diag, &value->place, "'%s' must be a path", key);
     if (!err)
         *out = (const char *)text.data;
     return err;
@@ -249,7 +252,8 @@ static enum err apply_name(struct server_settings *settings, const struct server
     if (err)
         return err;
     if (text.size == 0 || memchr(text.data, ' ', text.size))
-        return server_conf_complain(diag, &value->place, "'server_name' has no spaces");
+        return server_conf_complain(diag, &value->place,
+                                    "'server_name' must not be empty or contain spaces");
     settings->nats->server_name = arena_copy(&settings->nats->arena, text);
     return settings->nats->server_name.data ? ERR_OK : ERR_NO_MEMORY;
 }
@@ -265,7 +269,7 @@ static enum err apply_view(struct server_settings *settings, const struct server
     }
     if (value->type != SERVER_CONF_STRING || !broker_subject_prefix_is_legal(value->text))
         return server_conf_complain(diag, &value->place,
-                                    "'leat_view' is one token of a subject, or false");
+                                    "'leat_view' must be one subject token, or false");
     config->view_prefix = arena_copy(&config->arena, value->text);
     return config->view_prefix.data ? ERR_OK : ERR_NO_MEMORY;
 }
@@ -335,7 +339,7 @@ static enum err apply_loudness(struct server_settings *settings,
     if (!is_trace && !is_key(pair, "debug", NULL))
         return ERR_NOT_FOUND;
     if (pair->value.type != SERVER_CONF_BOOL)
-        return server_conf_complain(diag, &pair->value.place, "'%s' is true or false",
+        return server_conf_complain(diag, &pair->value.place, "'%s' must be true or false",
                                     is_trace ? "trace" : "debug");
     if (pair->value.boolean)
         settings->log_level = MIN(settings->log_level, is_trace ? LOG_TRACE : LOG_DEBUG);
@@ -479,7 +483,7 @@ enum err server_settings_nats_set(struct server_settings *settings, const char *
         if (strcmp(key, numeric[i]) != 0)
             continue;
         if (server_conf_scalar_integer(text, &pair.value.integer) != ERR_OK) {
-            diag_set(diag, "a port is a number from -1 to 65535");
+            diag_set(diag, "a port must be a number from -1 to 65535");
             return ERR_INVALID;
         }
         pair.value.type = SERVER_CONF_INTEGER;
@@ -492,7 +496,7 @@ enum err server_settings_nats_login(struct server_settings *settings, struct sli
 {
     struct nats_config *config = settings->nats;
     if (user.data ? !password.data || token.data : !token.data) {
-        diag_set(diag, "user and pass, or auth, but not both");
+        diag_set(diag, "specify either user and pass, or auth, but not both");
         return ERR_INVALID;
     }
     config->token = token.data ? arena_copy(&config->arena, token) : SLICE_NULL;

@@ -42,7 +42,7 @@ static enum err read_limits(const struct server_conf_value *value, struct nats_a
                             struct diag *diag)
 {
     if (value->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &value->place, "limits is a map");
+        return server_conf_complain(diag, &value->place, "limits must be a map");
     for (const struct server_conf_pair *pair = value->pairs; pair; pair = pair->next) {
         int64_t number = pair->value.integer;
         bool is_leafs = is_key(pair, "max_leafnodes", "max_leafs");
@@ -56,13 +56,13 @@ static enum err read_limits(const struct server_conf_value *value, struct nats_a
             continue;
         }
         if (pair->value.type != SERVER_CONF_INTEGER)
-            return server_conf_complain(diag, &pair->value.place, "'%s' is a number",
+            return server_conf_complain(diag, &pair->value.place, "'%s' must be a number",
                                         (const char *)pair->key.data);
         if (is_key(pair, "max_connections", "max_conn"))
             out->connections_max = number < 0 ? INT64_MAX : number;
         else if (is_key(pair, "max_subscriptions", "max_subs"))
             out->limits.subscriptions_max = number;
-        else if (!is_leafs) /* no leaf node can come anyway */
+        else if (!is_leafs) /* leaf nodes are not supported anyway */
             out->limits.payload_size_max = number;
     }
     return ERR_OK;
@@ -86,7 +86,7 @@ static enum err read_account(struct nats_config *config, const struct server_con
         else if (is_key(pair, "jetstream", NULL))
             err = server_settings_jetstream_account(&pair->value, &out->jetstream, diag);
         else if (is_key(pair, "exports", "imports"))
-            continue; /* once all accounts are known */
+            continue; /* read once all accounts are known */
         else
             err = unknown(pair, diag);
     }
@@ -96,7 +96,7 @@ static enum err read_account(struct nats_config *config, const struct server_con
     return server_settings_nats_auth_users(config, users, out, diag);
 }
 
-/* The account of that name, which must be new. */
+/* Creates an account; the name must be new. */
 static enum err add_account(struct nats_config *config, struct slice name,
                             const struct server_conf_place *place, struct nats_account **out,
                             struct diag *diag)
@@ -124,13 +124,13 @@ enum err server_settings_nats_accounts(struct nats_config *config,
 {
     struct nats_account *account;
     enum err err = ERR_OK;
-    if (value->type == SERVER_CONF_ARRAY) { /* names alone */
+    if (value->type == SERVER_CONF_ARRAY) { /* names only */
         for (const struct server_conf_item *item = value->items; !err && item; item = item->next)
             err = add_account(config, item->value.text, &item->value.place, &account, diag);
         return err;
     }
     if (value->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &value->place, "accounts is a map");
+        return server_conf_complain(diag, &value->place, "accounts must be a map");
     for (const struct server_conf_pair *pair = value->pairs; !err && pair; pair = pair->next) {
         if (pair->is_used)
             continue;
@@ -144,7 +144,7 @@ enum err server_settings_nats_accounts(struct nats_config *config,
     return err ? err : server_settings_nats_imports(config, value, diag);
 }
 
-/* With users in the system account alone nats-server admits everybody else to $G. */
+/* If only the system account has users, nats-server admits all other clients to $G. */
 static void open_global(struct nats_config *config)
 {
     static const struct nats_user anybody = {.name = SLICE_LITERAL("ANONYMOUS")};
@@ -176,7 +176,7 @@ enum err server_settings_nats_accounts_finish(struct nats_config *config, struct
     if (config->accounts.count == 0 || slice_equal_text(config->system_account, SYSTEM_ACCOUNT) ||
         nats_config_account(config, config->system_account))
         return ERR_OK;
-    diag_set(diag, "error resolving system account: \"%s\" is none of the accounts",
+    diag_set(diag, "error resolving system account: \"%s\" is not a defined account",
              (const char *)config->system_account.data);
     return ERR_INVALID;
 }

@@ -1,14 +1,14 @@
-// The accounts block of nats-server.conf: users that share subjects with nobody else.
+// The accounts block of nats-server.conf: groups of users with isolated subject spaces.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "nats/config.h"
 #include "server/conf.h"
 
-/* Everything is copied into config's arena. ERR_INVALID with file, line and words in diag. */
+/* Everything is copied into config's arena. On ERR_INVALID, diag has file, line and message. */
 NODISCARD enum err server_settings_nats_accounts(struct nats_config *config,
                                                  const struct server_conf_value *value,
                                                  struct diag *diag);
-/* Once every key has been read: what accounts do not go together with. */
+/* Call after all keys are read. Rejects settings that conflict with accounts. */
 NODISCARD enum err server_settings_nats_accounts_finish(struct nats_config *config,
                                                         struct diag *diag);

@@ -65,7 +65,7 @@ static enum err copy_text(struct auth *auth, const struct server_conf_value *val
                           struct slice *out)
 {
     if (value->type == SERVER_CONF_MAP || value->type == SERVER_CONF_ARRAY)
-        return server_conf_complain(auth->diag, &value->place, "a text is expected");
+        return server_conf_complain(auth->diag, &value->place, "a string is expected");
     *out = arena_copy(&auth->config->arena, value->text);
     return out->data ? ERR_OK : ERR_NO_MEMORY;
 }
@@ -75,7 +75,7 @@ static enum err expect_map(struct auth *auth, const struct server_conf_value *va
 {
     if (value->type == SERVER_CONF_MAP)
         return ERR_OK;
-    return server_conf_complain(auth->diag, &value->place, "%s is a map", what);
+    return server_conf_complain(auth->diag, &value->place, "%s must be a map", what);
 }
 
 /* --- permissions ------------------------------------------------------------------------------ */
@@ -182,7 +182,7 @@ static enum err read_responses(struct auth *auth, const struct server_conf_value
         return ERR_OK;
     if (value->type != SERVER_CONF_MAP)
         return server_conf_complain(auth->diag, &value->place,
-                                    "allow_responses is true, false or a map");
+                                    "allow_responses must be true, false or a map");
     for (const struct server_conf_pair *pair = value->pairs; pair; pair = pair->next) {
         int64_t ttl_ms;
         enum err err = ERR_OK;
@@ -195,7 +195,7 @@ static enum err read_responses(struct auth *auth, const struct server_conf_value
                            (pair->value.type == SERVER_CONF_INTEGER && has_unit(pair->value.text));
             if (!is_text || !read_ttl(pair->value.text, &ttl_ms))
                 return server_conf_complain(auth->diag, &pair->value.place,
-                                            "a time such as \"2m\" is expected");
+                                            "a duration such as \"2m\" is expected");
             out->response_ttl_ms = ttl_ms ? ttl_ms : RESPONSE_TTL_MS;
         } else {
             err = unknown(auth, pair, "allow_responses");
@@ -239,7 +239,7 @@ static enum err read_types(struct auth *auth, const struct server_conf_value *va
     static const unsigned kinds[] = {NATS_KIND_STANDARD, NATS_KIND_WEBSOCKET};
     if (value->type != SERVER_CONF_ARRAY)
         return server_conf_complain(auth->diag, &value->place,
-                                    "allowed_connection_types is an array");
+                                    "allowed_connection_types must be an array");
     *out_kept_out = value->items ? NATS_KIND_STANDARD | NATS_KIND_WEBSOCKET : 0;
     for (const struct server_conf_item *item = value->items; item; item = item->next) {
         size_t which = 0;
@@ -316,7 +316,7 @@ static enum err read_users(struct auth *auth)
     const struct server_conf_value *value = auth->users;
     size_t count = 0;
     if (value->type != SERVER_CONF_ARRAY)
-        return server_conf_complain(auth->diag, &value->place, "users is an array");
+        return server_conf_complain(auth->diag, &value->place, "users must be an array");
     for (const struct server_conf_item *item = value->items; item; item = item->next)
         count++;
     struct nats_user *users =
@@ -374,7 +374,7 @@ static enum err read_timeout(struct auth *auth, const struct server_conf_value *
         timeout_ms = -1;
     if (timeout_ms < 1 || timeout_ms > AUTH_TIMEOUT_MAX_MS)
         return server_conf_complain(auth->diag, &value->place,
-                                    "timeout is a number of seconds, an hour at most");
+                                    "timeout must be a number of seconds, at most one hour");
     auth->config->auth_timeout_ms = (unsigned)timeout_ms;
     return ERR_OK;
 }
@@ -415,7 +415,7 @@ enum err server_settings_nats_auth(struct nats_config *config,
     bool is_single = auth.user.data || auth.password.data;
     if ((is_single && (auth.users || config->token.data)) || (auth.users && config->token.data))
         return server_conf_complain(diag, &value->place,
-                                    "one of user, users and token, not several");
+                                    "specify only one of user, users and token");
     if (auth.users)
         return read_users(&auth);
     if (auth.password.data && auth.user.size == 0)

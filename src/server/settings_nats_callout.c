@@ -1,4 +1,4 @@
-// Reads who decides on logins in the place of the configuration.
+// Reads auth_callout, which delegates authentication to an external service.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_nats_callout.h"
 
@@ -54,15 +54,15 @@ static bool is_user(const struct nats_config *config, struct slice name)
     return nats_config_user(config, name) != NULL;
 }
 
-/* Names that the configuration has to know. */
+/* A kind of name that must be defined in the configuration. */
 struct kind {
     bool (*is_known)(const struct nats_config *config, struct slice name);
-    const char *unknown; /* words */
+    const char *unknown; /* error message */
 };
 
-static const struct kind user_kind = {is_user, "an auth_user of the callout is none of the users"};
+static const struct kind user_kind = {is_user, "an auth_user of the callout is not a defined user"};
 static const struct kind account_kind = {
-    is_account, "an allowed account of the callout is none of the accounts"};
+    is_account, "an allowed account of the callout is not a defined account"};
 
 static enum err read_names(const struct reading *reading, const struct server_conf_value *value,
                            const struct kind *kind, const struct slice **out, size_t *out_count)
@@ -93,7 +93,7 @@ static enum err read_text(const struct reading *reading, const struct server_con
                           struct slice *out)
 {
     if (!value->text.data)
-        return complain(reading, value, "a text is expected");
+        return complain(reading, value, "a string is expected");
     *out = arena_copy(&reading->config->arena, value->text);
     return out->data ? ERR_OK : ERR_NO_MEMORY;
 }
@@ -117,7 +117,7 @@ static enum err read_pair(const struct reading *reading, const struct server_con
         enum err err = read_text(reading, value, &callout->account);
         return err || is_account(reading->config, callout->account)
                    ? err
-                   : complain(reading, value, "the callout's account is none of the accounts");
+                   : complain(reading, value, "the callout's account is not a defined account");
     }
     if (is_key(pair, "auth_users", "users"))
         return read_names(reading, value, &user_kind, &callout->users, &callout->user_count);
@@ -132,7 +132,7 @@ static enum err read_pair(const struct reading *reading, const struct server_con
                : complain(reading, value, "the callout's xkey is not a valid public xkey");
 }
 
-/* Requests are not for other users of that account. */
+/* Restricts the users of the callout's account, so that only auth_users see callout requests. */
 static enum err guard_users(const struct reading *reading)
 {
     struct nats_config *config = reading->config;
@@ -169,7 +169,7 @@ enum err server_settings_nats_callout_finish(struct server_settings *settings, s
         return complain(&reading, value,
                         "operators do not allow authorization callouts to be configured directly");
     if (value->type != SERVER_CONF_MAP)
-        return complain(&reading, value, "auth_callout is a map");
+        return complain(&reading, value, "auth_callout must be a map");
     reading.callout->account = SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
     enum err err = ERR_OK;
     for (const struct server_conf_pair *pair = value->pairs; !err && pair; pair = pair->next)

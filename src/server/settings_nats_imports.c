@@ -1,4 +1,4 @@
-// Reads what accounts export, and connects each import to an export that allows it.
+// Reads the exports of accounts, and connects each import to an export that allows it.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_nats_imports.h"
 
@@ -60,7 +60,7 @@ static enum err read_threshold(struct reading *reading, const struct server_conf
     if (server_conf_scalar_duration_ms(value->text, &time_ms) != ERR_OK || time_ms < 1 ||
         time_ms > INT32_MAX)
         return server_conf_complain(reading->diag, &value->place,
-                                    "a response threshold is a time such as \"2m\"");
+                                    "a response threshold must be a duration such as \"2m\"");
     out->threshold_ms = (unsigned)time_ms;
     return ERR_OK;
 }
@@ -70,7 +70,7 @@ static enum err read_importers(struct reading *reading, const struct server_conf
 {
     size_t count = 0;
     if (value->type != SERVER_CONF_ARRAY)
-        return server_conf_complain(reading->diag, &value->place, "accounts is an array");
+        return server_conf_complain(reading->diag, &value->place, "accounts must be an array");
     for (const struct server_conf_item *item = value->items; item; item = item->next)
         count++;
     out->is_private = true;
@@ -100,7 +100,7 @@ static enum err read_export(struct reading *reading, const struct server_conf_va
         if (is_key(pair, "stream", "service")) {
             if (out->subject.data)
                 return server_conf_complain(reading->diag, &pair->place,
-                                            "an export is one stream or one service");
+                                            "an export must have exactly one stream or service");
             out->is_service = is_key(pair, "service", NULL);
             err = read_subject(reading, &pair->value, &out->subject);
         } else if (is_key(pair, "accounts", NULL)) {
@@ -129,13 +129,14 @@ static enum err read_exports(struct reading *reading, const struct nats_account 
                              const struct server_conf_value *value)
 {
     if (value->type != SERVER_CONF_ARRAY)
-        return server_conf_complain(reading->diag, &value->place, "exports is an array");
+        return server_conf_complain(reading->diag, &value->place, "exports must be an array");
     for (const struct server_conf_item *item = value->items; item; item = item->next) {
         struct nats_export *export = arena_alloc_array(&reading->config->arena, 1, sizeof(*export));
         if (!export)
             return ERR_NO_MEMORY;
         if (item->value.type != SERVER_CONF_MAP)
-            return server_conf_complain(reading->diag, &item->value.place, "an export is a map");
+            return server_conf_complain(reading->diag, &item->value.place,
+                                        "an export must be a map");
         export->account = account;
         export->threshold_ms = NATS_ACCOUNT_THRESHOLD_MS;
         enum err err = read_export(reading, &item->value, export);
@@ -154,10 +155,10 @@ static enum err read_source(struct reading *reading, const struct server_conf_va
     enum err err = ERR_OK;
     if (value->type != SERVER_CONF_MAP)
         return server_conf_complain(reading->diag, &value->place,
-                                    "an import names { account, subject }");
+                                    "the source of an import must be { account, subject }");
     for (const struct server_conf_pair *pair = value->pairs; !err && pair; pair = pair->next) {
         if (is_key(pair, "account", NULL))
-            out->account = pair->value.text; /* only looked up */
+            out->account = pair->value.text; /* not copied: used only for lookup */
         else if (is_key(pair, "subject", NULL))
             err = read_subject(reading, &pair->value, &out->subject);
         else
@@ -177,7 +178,7 @@ static enum err read_import(struct reading *reading, const struct server_conf_va
         if (is_key(pair, "stream", "service")) {
             if (out->subject.data)
                 return server_conf_complain(reading->diag, &pair->place,
-                                            "an import is one stream or one service");
+                                            "an import must have exactly one stream or service");
             out->is_service = is_key(pair, "service", NULL);
             err = read_source(reading, &pair->value, out);
         } else if (is_key(pair, "prefix", NULL)) {
@@ -209,12 +210,13 @@ static enum err read_imports(struct reading *reading, struct nats_account *impor
                              const struct server_conf_value *value)
 {
     if (value->type != SERVER_CONF_ARRAY)
-        return server_conf_complain(reading->diag, &value->place, "imports is an array");
+        return server_conf_complain(reading->diag, &value->place, "imports must be an array");
     for (const struct server_conf_item *item = value->items; item; item = item->next) {
         struct nats_import import = {0};
         struct diag why = {0};
         if (item->value.type != SERVER_CONF_MAP)
-            return server_conf_complain(reading->diag, &item->value.place, "an import is a map");
+            return server_conf_complain(reading->diag, &item->value.place,
+                                        "an import must be a map");
         enum err err = read_import(reading, &item->value, &import);
         if (err)
             return err;

@@ -5,8 +5,8 @@
 #include "nats/config.h"
 #include "server/conf.h"
 
-/* accounts: the map whose accounts are in config already. ERR_INVALID with file, line and words in
- * diag. */
+/* accounts is the accounts map; its accounts must already be in config. On ERR_INVALID, diag has
+ * file, line and message. */
 NODISCARD enum err server_settings_nats_imports(struct nats_config *config,
                                                 const struct server_conf_value *accounts,
                                                 struct diag *diag);

@@ -1,4 +1,4 @@
-// Reads mappings: a subject, and the subject or the weighted subjects that it becomes.
+// Reads subject mappings: a source subject and one or more weighted destinations.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_nats_mappings.h"
 
@@ -63,7 +63,7 @@ static enum err read_target(struct reading *reading, const struct server_conf_va
                                     subject ? "weight" : "subject");
     enum err err = read_weight(reading, weight, &percent);
     if (err || server_conf_get(value, "cluster"))
-        return err; /* for the servers of a cluster: this one is in none */
+        return err; /* a per-cluster destination; this server is not in a NATS cluster */
     return add_target(reading, subject, percent);
 }
 
@@ -97,7 +97,7 @@ enum err server_settings_nats_mappings(struct nats_config *config,
 {
     struct reading reading = {.config = config, .diag = diag};
     if (value->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &value->place, "mappings is a map");
+        return server_conf_complain(diag, &value->place, "mappings must be a map");
     for (const struct server_conf_pair *pair = value->pairs; pair; pair = pair->next) {
         enum err err = pair->is_used ? ERR_OK : read_mapping(&reading, pair, list);
         if (err)

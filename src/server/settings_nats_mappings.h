@@ -5,7 +5,7 @@
 #include "nats/config.h"
 #include "server/conf.h"
 
-/* Everything is copied into config's arena. ERR_INVALID with file, line and words in diag. */
+/* Everything is copied into config's arena. On ERR_INVALID, diag has file, line and message. */
 NODISCARD enum err server_settings_nats_mappings(struct nats_config *config,
                                                  const struct server_conf_value *value,
                                                  struct nats_mapping **list, struct diag *diag);

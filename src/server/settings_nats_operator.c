@@ -1,4 +1,4 @@
-// Reads the tokens of the operator and of its accounts.
+// Reads the JWTs of the operator and of its accounts.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_nats_operator.h"
 
@@ -52,7 +52,7 @@ static bool is_token(struct slice text)
     return text.size > 2 && memcmp(text.data, "ey", 2) == 0;
 }
 
-/* Replaces a path by the token in that file, which may stand between lines for people. */
+/* Replaces a path with the JWT in that file, skipping any surrounding comment lines. */
 static enum err read_token(struct server_settings *settings, struct slice *token, struct diag *diag)
 {
     const struct server_conf_source *source = settings->nats_operator.source;
@@ -79,7 +79,8 @@ static enum err trust(struct server_settings *settings, const struct server_conf
     if (settings->nats_operator.keys)
         return place_words(value, nats_operator_trust_key(settings->nats, value->text, diag), diag);
     if (value->type != SERVER_CONF_STRING)
-        return server_conf_complain(diag, &value->place, "the operator is a token");
+        return server_conf_complain(diag, &value->place,
+                                    "operator must be a JWT or the path of a JWT file");
     struct slice token = value->text;
     enum err err = is_token(token) ? ERR_OK : read_token(settings, &token, diag);
     if (!err)
@@ -89,7 +90,7 @@ static enum err trust(struct server_settings *settings, const struct server_conf
 
 /* --- the resolver ----------------------------------------------------------------------------- */
 
-/* What stands in URL(...), with or without quotes; null: it is something else. */
+/* Returns the contents of URL(...), without quotes, or null if text has another form. */
 static struct slice url_of(struct slice text)
 {
     static const char start[] = "URL(";
@@ -109,7 +110,7 @@ static struct slice url_of(struct slice text)
     return slice_make(at, size);
 }
 
-/* Keys of accounts follow the last slash. */
+/* Configures a URL resolver. Account keys are appended after a trailing slash. */
 static enum err use_server(struct server_settings *settings, struct slice address,
                            struct diag *diag)
 {
@@ -119,8 +120,8 @@ static enum err use_server(struct server_settings *settings, struct slice addres
     struct server_tls tls;
     struct text text;
     if (!http_url_parse(address, &url) || mode->preload) {
-        diag_set(diag, mode->preload ? "resolver_preload does not go with this resolver"
-                                     : "a resolver is an address such as "
+        diag_set(diag, mode->preload ? "resolver_preload cannot be used with a URL resolver"
+                                     : "the resolver must be an address such as "
                                        "URL(https://accounts.example.org/jwt/v1/accounts/)");
         return ERR_INVALID;
     }
@@ -145,8 +146,8 @@ static bool is_word(const struct server_conf_value *value, const char *word)
     return value && value->type == SERVER_CONF_STRING && server_conf_key_equal(value->text, word);
 }
 
-/* resolver { type: full, dir: "./jwt" }; the other fields are about servers that exchange accounts,
- * and requests that change them. */
+/* Reads resolver { type: full, dir: "./jwt" }. The other fields are ignored: they concern
+ * synchronization between servers and requests that change accounts. */
 static enum err read_folder(struct server_settings *settings, const struct server_conf_value *map,
                             struct diag *diag)
 {
@@ -155,10 +156,9 @@ static enum err read_folder(struct server_settings *settings, const struct serve
     if (is_word(type, "mem") || is_word(type, "memory"))
         return ERR_OK;
     if (!is_word(type, "full"))
-        return server_conf_complain(
-            diag, &map->place,
-            "the type of this resolver is not implemented in Leat: use 'type: "
-            "full' with the folder of all accounts in dir");
+        return server_conf_complain(diag, &map->place,
+                                    "the type of this resolver is not implemented in Leat: use "
+                                    "'type: full', with the directory of account JWTs in dir");
     if (!dir || dir->type != SERVER_CONF_STRING || dir->text.size == 0)
         return server_conf_complain(diag, &map->place,
                                     "dir has no value and needs to point to a directory");
@@ -190,15 +190,15 @@ static enum err read_resolver(struct server_settings *settings, struct diag *dia
 
 /* --- accounts --------------------------------------------------------------------------------- */
 
-/* A folder as nats-server's full resolver has it: a file A....jwt for each account. Others write
- * there: what is wrong with one of them is told, and the others count. */
+/* The directory of nats-server's full resolver, with one file A....jwt per account. Other programs
+ * write to it, so an invalid file is reported and skipped. */
 struct folder {
     struct server_settings *settings;
     struct text skipped;
     enum err err;
 };
 
-/* NULL: there is none that counts. */
+/* Returns NULL if the account has no valid JWT in the directory. */
 static struct nats_claims *read_account(struct folder *folder, struct slice key)
 {
     struct server_settings *settings = folder->settings;
@@ -218,7 +218,8 @@ static struct nats_claims *read_account(struct folder *folder, struct slice key)
     if (!err)
         err = nats_claims_new(token, NULL, &claims, &diag);
     if (!err && !slice_equal(claims->jwt.subject, key))
-        err = nats_claims_complain(&diag, &claims->jwt, "it lies in the file of another account");
+        err = nats_claims_complain(&diag, &claims->jwt,
+                                   "the JWT's subject does not match its file name");
     if (!err && !nats_operator_trusts(settings->nats, claims->jwt.issuer))
         err = nats_claims_complain(&diag, &claims->jwt, "no trusted operator has signed it");
     if (err && err != ERR_NOT_FOUND)
@@ -253,7 +254,7 @@ static void add_file(void *arg, const char *name, bool is_directory)
     nats_claims_unref(claims);
 }
 
-/* Of an account that the folder has as well, the newer token counts. */
+/* If the directory also has the account, the newer JWT wins. */
 static enum err preload_one(struct folder *folder, const struct server_conf_pair *pair,
                             struct diag *diag)
 {
@@ -262,7 +263,8 @@ static enum err preload_one(struct folder *folder, const struct server_conf_pair
     uint8_t bytes[SECURITY_NKEY_BYTES];
     enum err err = nats_claims_new(pair->value.text, NULL, &claims, diag);
     if (!err && !slice_equal(claims->jwt.subject, pair->key))
-        err = nats_claims_complain(diag, &claims->jwt, "it stands there for another account");
+        err = nats_claims_complain(diag, &claims->jwt,
+                                   "the JWT's subject is not the account key it is listed under");
     struct nats_claims *kept = !err && settings->nats_operator.folder &&
                                        security_nkey_decode(pair->key, SECURITY_NKEY_ACCOUNT, bytes)
                                    ? read_account(folder, pair->key)
@@ -283,7 +285,9 @@ static enum err add_folder(struct folder *folder, struct diag *diag)
         source->list ? source->list(source->arg, mode->folder, add_file, folder) : ERR_UNSUPPORTED;
     if (!err)
         return folder->err;
-    diag_set(diag, "the resolver's folder %s: %s; it has a file <account>.jwt for each account",
+    diag_set(diag,
+             "cannot read the resolver directory %s: %s; it must have a file <account>.jwt for "
+             "each account",
              mode->folder, err_text(err));
     return place_words(mode->resolver, ERR_INVALID, diag);
 }
@@ -295,7 +299,7 @@ static enum err add_accounts(struct server_settings *settings, struct diag *diag
     struct folder folder = {.settings = settings};
     enum err err = ERR_OK;
     if (value && value->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &value->place, "resolver_preload is a map of tokens");
+        return server_conf_complain(diag, &value->place, "resolver_preload must be a map of JWTs");
     text_init(&folder.skipped);
     for (const struct server_conf_pair *pair = value ? value->pairs : NULL; pair && !err;
          pair = pair->next)

@@ -4,9 +4,9 @@
 
 #include "server/settings.h"
 
-/* Keeps the value of one of these keys for _finish. ERR_NOT_FOUND: another key. */
+/* Saves the value of one of these keys for _finish. Returns ERR_NOT_FOUND for any other key. */
 NODISCARD enum err server_settings_nats_operator(struct server_settings *settings,
                                                  const struct server_conf_pair *pair);
-/* Reads the tokens once every key is known. ERR_INVALID with words in diag. */
+/* Reads the JWTs once all keys are known. On ERR_INVALID, diag has the message. */
 NODISCARD enum err server_settings_nats_operator_finish(struct server_settings *settings,
                                                         struct diag *diag);

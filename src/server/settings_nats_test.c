@@ -78,12 +78,13 @@ static void test_resolver(void **state)
         server_settings_deinit(&fixture.settings);
     }
     assert_refused(OPERATOR, "operators require an account resolver");
-    assert_refused(OPERATOR "resolver: URL(ftp://a.example/)", "a resolver is an address such as");
+    assert_refused(OPERATOR "resolver: URL(ftp://a.example/)",
+                   "the resolver must be an address such as");
     assert_refused(OPERATOR "resolver: URL(http://a.example/)\nresolver_preload { A: b }",
-                   "resolver_preload does not go with this resolver");
+                   "resolver_preload cannot be used with a URL resolver");
     assert_refused(OPERATOR "resolver: { type: cache, dir: jwt }", "is not implemented in Leat");
     assert_refused(OPERATOR "resolver: { type: full }", "dir has no value");
-    assert_refused(OPERATOR "resolver: { type: full, dir: jwt }", "the resolver's folder jwt");
+    assert_refused(OPERATOR "resolver: { type: full, dir: jwt }", "the resolver directory jwt");
     assert_refused(OPERATOR "resolver: URL(https://a.example/)\nresolver_tls { insecure: true }",
                    "'insecure' of resolver_tls is not implemented");
 }
@@ -101,11 +102,11 @@ static void test_numbers(void **state)
     assert_true(config->no_headers);
     assert_true(slice_equal_text(config->server_name, "one"));
     server_settings_deinit(&fixture.settings);
-    assert_refused("max_payload: 1gb", "'max_payload' must lie between");
-    assert_refused("max_payload: lots", "'max_payload' is a number");
-    assert_refused("ping_interval: soon", "'ping_interval' is a time");
+    assert_refused("max_payload: 1gb", "'max_payload' must be between");
+    assert_refused("max_payload: lots", "'max_payload' must be a number");
+    assert_refused("ping_interval: soon", "'ping_interval' must be a duration");
     assert_refused("max_pending: 2kb", "cannot be higher");
-    assert_refused("server_name: \"a b\"", "no spaces");
+    assert_refused("server_name: \"a b\"", "or contain spaces");
 }
 
 static void test_view(void **state)
@@ -120,9 +121,9 @@ static void test_view(void **state)
     config = load_file(&fixture, "leat_view: false");
     assert_null(config->view_prefix.data);
     server_settings_deinit(&fixture.settings);
-    assert_refused("leat_view: a.b", "'leat_view' is one token");
-    assert_refused("leat_view: \"*\"", "'leat_view' is one token");
-    assert_refused("leat_view: true", "'leat_view' is one token");
+    assert_refused("leat_view: a.b", "'leat_view' must be one subject token");
+    assert_refused("leat_view: \"*\"", "'leat_view' must be one subject token");
+    assert_refused("leat_view: true", "'leat_view' must be one subject token");
 }
 
 static void test_where(void **state)
@@ -142,7 +143,7 @@ static void test_where(void **state)
     assert_int_equal(fixture.settings.kafka_listener_count, 0);
     assert_int_equal(server_address_port(&fixture.settings.nats_address.socket), 4222);
     server_settings_deinit(&fixture.settings);
-    assert_refused("port: 70000", "a port is a number");
+    assert_refused("port: 70000", "a port must be a number");
 }
 
 /* The monitoring listens on the host that NATS clients are served on, unless it has its own. */
@@ -269,7 +270,7 @@ static void test_jetstream(void **state)
     server_settings_deinit(&fixture.settings);
     assert_refused("jetstream: perhaps", "enabled, disabled or a block");
     assert_refused("jetstream { key: secret }", "encryption at rest is not supported");
-    assert_refused("jetstream { max_file_store: much }", "'max_file_store' is a size");
+    assert_refused("jetstream { max_file_store: much }", "'max_file_store' must be a size");
     assert_refused("jetstream { stor_dir: /x }", "'jetstream' has no setting 'stor_dir'");
 }
 
@@ -292,13 +293,13 @@ static void test_callouts(void **state)
     assert_false(security_permissions_subscribe(other->permissions, subject, SLICE_NULL));
     server_settings_deinit(&fixture.settings);
     assert_refused(CALLOUT "{}}", ":1:83: Authorization callouts require an issuer");
-    assert_refused(CALLOUT "3}", "auth_callout is a map");
+    assert_refused(CALLOUT "3}", "auth_callout must be a map");
     assert_refused(CALLOUT "{issuer: " ISSUER "}}", "require authorized users");
     assert_refused(CALLOUT "{issuer: U}}", "not a valid public account nkey: \"U\"");
-    assert_refused(CALLOUT "{account: C}}", "none of the accounts: \"C\"");
+    assert_refused(CALLOUT "{account: C}}", "not a defined account: \"C\"");
     assert_refused(CALLOUT "{auth_users: s}}", "an array of names is expected");
-    assert_refused(CALLOUT "{auth_users: [s, x]}}", "none of the users: \"x\"");
-    assert_refused(CALLOUT "{allowed_accounts: [C]}}", "none of the accounts: \"C\"");
+    assert_refused(CALLOUT "{auth_users: [s, x]}}", "not a defined user: \"x\"");
+    assert_refused(CALLOUT "{allowed_accounts: [C]}}", "not a defined account: \"C\"");
     assert_refused(CALLOUT "{xkey: " ISSUER "}}", "not a valid public xkey");
     assert_refused(CALLOUT "{isuer: a}}", "did you mean 'issuer'?");
     assert_refused(CALLOUT "{colour: a}}", "unknown field 'colour' in auth_callout");
@@ -307,7 +308,8 @@ static void test_callouts(void **state)
 static void test_refused(void **state)
 {
     assert_refused("no_auth_user: x", "not one of the users");
-    assert_refused("authorization {user: a, pass: b, token: c}", "not several");
+    assert_refused("authorization {user: a, pass: b, token: c}",
+                   "only one of user, users and token");
     assert_refused("authorization {users: [{user: a}, {user: a}]}",
                    "Duplicate user \"a\" detected");
     assert_refused("authorization {users: [{nkey: U}]}", "Not a valid public nkey for a user");
@@ -316,7 +318,7 @@ static void test_refused(void **state)
     assert_refused("authorization {tokn: a}", "did you mean 'token'?");
     assert_refused("authorization {users: [{user: a, permissions: {pub: \"a..b\"}}]}",
                    "not a valid subject");
-    assert_refused("trace: 3", "'trace' is true or false");
+    assert_refused("trace: 3", "'trace' must be true or false");
     assert_refused("cluster { routes: [\"nats://a:6222\"] }", "no routes: remove them");
     assert_refused("accounts {A: {users: [{user: a}]}, B: {users: [{user: a}]}}", "Duplicate user");
     assert_refused("accounts {$G: {}}", "\"$G\" is a Reserved Account");

@@ -17,7 +17,7 @@ struct walk {
 struct field {
     const char *name;
     enum err (*apply)(struct walk *walk, const struct server_conf_value *value);
-    const char *remedy; /* refused, unless it is false */
+    const char *remedy; /* if set, the field is rejected unless it is false */
 };
 
 static enum err copy_path(struct walk *walk, const struct server_conf_value *value,
@@ -62,7 +62,7 @@ static enum err read_pair(struct walk *walk, const struct server_conf_value *map
     const struct server_conf_value *key = server_conf_get(map, "key_file");
     if (map->type != SERVER_CONF_MAP || !certificate || !key)
         return server_conf_complain(walk->diag, &map->place,
-                                    "each of 'certs' has a cert_file and a key_file");
+                                    "each entry of 'certs' needs a cert_file and a key_file");
     enum err err = copy_path(walk, certificate, &out->certificates_file);
     return err ? err : copy_path(walk, key, &out->key_file);
 }
@@ -72,10 +72,11 @@ static enum err apply_pairs(struct walk *walk, const struct server_conf_value *v
     struct server_tls *tls = walk->tls;
     size_t count = 0;
     if (value->type != SERVER_CONF_ARRAY || !value->items)
-        return server_conf_complain(walk->diag, &value->place, "'certs' is a list of pairs");
+        return server_conf_complain(walk->diag, &value->place,
+                                    "'certs' must be a list of certificate and key pairs");
     if (tls->keys[0].certificates_file)
         return server_conf_complain(walk->diag, &value->place,
-                                    "'certs' and 'cert_file' do not go together");
+                                    "'certs' and 'cert_file' cannot be used together");
     for (const struct server_conf_item *item = value->items; item; item = item->next) {
         if (count == SECURITY_TLS_KEYS_MAX)
             return server_conf_complain(walk->diag, &item->value.place, "more than %d certificates",
@@ -130,7 +131,7 @@ static enum err apply_pins(struct walk *walk, const struct server_conf_value *va
 {
     size_t count = 0;
     if (value->type != SERVER_CONF_ARRAY)
-        return server_conf_complain(walk->diag, &value->place, "'pinned_certs' is a list");
+        return server_conf_complain(walk->diag, &value->place, "'pinned_certs' must be a list");
     for (const struct server_conf_item *item = value->items; item; item = item->next)
         count++;
     uint8_t(*pins)[SECURITY_TLS_PIN_SIZE] =
@@ -141,14 +142,14 @@ static enum err apply_pins(struct walk *walk, const struct server_conf_value *va
     for (const struct server_conf_item *item = value->items; item; item = item->next)
         if (!read_pin(item->value.text, pins[count++]))
             return server_conf_complain(walk->diag, &item->value.place,
-                                        "a pinned certificate is the SHA-256 of its public key, 64 "
-                                        "digits 0-9 and a-f");
+                                        "a pinned certificate must be the SHA-256 of its public "
+                                        "key, 64 digits 0-9 and a-f");
     walk->tls->pins = (const uint8_t(*)[SECURITY_TLS_PIN_SIZE])pins;
     walk->tls->pin_count = count;
     return ERR_OK;
 }
 
-/* --- the conversation ------------------------------------------------------------------------- */
+/* --- the handshake ---------------------------------------------------------------------------- */
 
 static enum err read_seconds(struct walk *walk, const char *name,
                              const struct server_conf_value *value, unsigned *out_ms)
@@ -160,7 +161,7 @@ static enum err read_seconds(struct walk *walk, const char *name,
         time_ms = 0;
     if (time_ms < 1 || time_ms > INT32_MAX)
         return server_conf_complain(walk->diag, &value->place,
-                                    "'%s' is a time in seconds, such as 2 or \"2s\"", name);
+                                    "'%s' must be a time in seconds, such as 2 or \"2s\"", name);
     *out_ms = (unsigned)time_ms;
     return ERR_OK;
 }
@@ -182,9 +183,9 @@ static enum err apply_first(struct walk *walk, const struct server_conf_value *v
              wait_ms < INT32_MAX)
         walk->nats->first_ms = (unsigned)wait_ms;
     else
-        return server_conf_complain(walk->diag, &value->place,
-                                    "'handshake_first' is true, false, auto or a time such as "
-                                    "\"300ms\"");
+        return server_conf_complain(
+            walk->diag, &value->place,
+            "'handshake_first' must be true, false, auto or a duration such as \"300ms\"");
     return ERR_OK;
 }
 
@@ -198,7 +199,7 @@ static enum err apply_version(struct walk *walk, const struct server_conf_value 
     return ERR_OK;
 }
 
-/* A list as one text; names maps each to OpenSSL's, NULL: as they are. */
+/* Joins a list into one string. name, unless NULL, translates each item to OpenSSL's name. */
 static enum err join(struct walk *walk, const struct server_conf_value *value, const char *between,
                      const char *(*name)(struct slice word), const char **out)
 {
@@ -226,7 +227,8 @@ static enum err apply_ciphers(struct walk *walk, const struct server_conf_value 
     return join(walk, value, ",", NULL, &walk->tls->ciphers);
 }
 
-/* Go's names. Clients that offer a hybrid curve offer a plain one beside it. */
+/* Translates Go's curve names. Hybrid curves are dropped: their clients also offer a plain
+ * curve. */
 static const char *curve(struct slice word)
 {
     static const char *const names[][2] = {
@@ -258,7 +260,7 @@ static enum err apply_peer_field(struct walk *walk, const struct server_conf_pai
         const char *name;
         bool *flag;
         unsigned *time;
-        unsigned unit; /* milliseconds */
+        unsigned unit; /* in milliseconds */
     } all[] = {
         {"verify", &peer->is_on, NULL, 0},
         {"warn_only", &peer->only_warns, NULL, 0},
@@ -287,8 +289,8 @@ static enum err apply_peer(struct walk *walk, const struct server_conf_value *va
     enum err err = ERR_OK;
     if (walk->tls->is_outgoing)
         return server_conf_complain(walk->diag, &value->place,
-                                    "'ocsp_peer' is for clients' certificates: it stands in the "
-                                    "block tls of the top level, or of websocket");
+                                    "'ocsp_peer' applies to client certificates: put it in the "
+                                    "top-level tls block, or in that of websocket");
     walk->tls->peer = SERVER_TLS_PEER;
     if (value->type != SERVER_CONF_MAP)
         return read_bool(walk, value, &walk->tls->peer.is_on);
@@ -320,16 +322,16 @@ static const struct field fields[] = {
     {"min_version", apply_version, NULL},
     {"cipher_suites", apply_ciphers, NULL},
     {"curve_preferences", apply_curves, NULL},
-    {"insecure", apply_nothing, NULL}, /* about connections to other servers */
+    {"insecure", apply_nothing, NULL}, /* affects only outgoing connections */
     {"allow_insecure_cipher_suites", NULL, "OpenSSL has no insecure ciphers: remove it"},
-    {"verify_cert_and_check_known_urls", NULL, "it is for routes and gateways: say verify"},
+    {"verify_cert_and_check_known_urls", NULL, "it is for routes and gateways: use verify"},
     {"connection_rate_limit", NULL,
-     "handshakes under way are bounded in number and time: take it out"},
+     "concurrent handshakes are already limited in number and time: remove it"},
     {"ocsp_peer", apply_peer, NULL},
     {"cert_store", NULL, "it is for Windows: name a PEM file in cert_file"},
     {"cert_match", NULL, "it is for Windows: name a PEM file in cert_file"},
     {"cert_match_by", NULL, "it is for Windows: name a PEM file in cert_file"},
-    {"cert_match_skip_invalid", NULL, "it is for Windows: take it out"},
+    {"cert_match_skip_invalid", NULL, "it is for Windows: remove it"},
     {"ca_certs_match", NULL, "it is for Windows: name a PEM file in ca_file"},
 };
 
@@ -365,7 +367,7 @@ static enum err tls_new(struct server_settings *settings, const char *name, stru
     return ERR_OK;
 }
 
-/* The block, made when it is first asked for. */
+/* Starts reading the top-level block, which is created on first use. */
 static enum err begin(struct server_settings *settings, struct diag *diag, struct walk *out)
 {
     enum err err = settings->tls ? ERR_OK : tls_new(settings, "tls", &settings->tls);
@@ -373,7 +375,7 @@ static enum err begin(struct server_settings *settings, struct diag *diag, struc
     return err;
 }
 
-/* What a block must have. */
+/* Checks the required fields of a block. */
 static enum err check_block(const struct walk *walk, const struct server_conf_value *value)
 {
     const struct server_tls_key *key = &walk->tls->keys[0];
@@ -393,7 +395,8 @@ enum err server_settings_nats_tls(struct server_settings *settings,
     if (value->type == SERVER_CONF_BOOL && !value->boolean)
         return ERR_OK;
     if (value->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &value->place, "'tls' is a map: tls { cert_file: ... }");
+        return server_conf_complain(diag, &value->place,
+                                    "'tls' must be a map: tls { cert_file: ... }");
     enum err err = begin(settings, diag, &walk);
     for (const struct server_conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
         if (!pair->is_used)
@@ -407,7 +410,8 @@ enum err server_settings_nats_tls_websocket(struct server_settings *settings,
 {
     struct server_tls *tls = NULL;
     if (value->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &value->place, "'tls' is a map: tls { cert_file: ... }");
+        return server_conf_complain(diag, &value->place,
+                                    "'tls' must be a map: tls { cert_file: ... }");
     enum err err = tls_new(settings, "websocket", &tls);
     struct walk walk = {settings, tls, &settings->nats->websocket.tls, diag};
     for (const struct server_conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
@@ -423,7 +427,7 @@ enum err server_settings_nats_tls_websocket(struct server_settings *settings,
     return err;
 }
 
-/* Fields that would weaken the connection, or are about clients. */
+/* Returns false for fields that would weaken an outgoing connection or that concern clients. */
 static bool is_for_outgoing(const struct server_conf_pair *pair)
 {
     static const char *const others[] = {"certs", "certificates", "pinned_certs", "verify_and_map"};
@@ -447,15 +451,14 @@ enum err server_settings_nats_tls_outgoing(struct server_settings *settings,
         return ERR_NO_MEMORY;
     if (value && value->type != SERVER_CONF_MAP)
         return server_conf_complain(diag, &value->place,
-                                    "'resolver_tls' is a map: resolver_tls { ca_file: ... }");
+                                    "'resolver_tls' must be a map: resolver_tls { ca_file: ... }");
     for (const struct server_conf_pair *pair = value ? value->pairs : NULL; pair;
          pair = pair->next) {
         if (!pair->is_used && !is_for_outgoing(pair))
-            return server_conf_complain(
-                diag, &pair->place,
-                "'%.80s' of resolver_tls is not implemented: name who signs "
-                "the resolver's certificate in ca_file",
-                (const char *)pair->key.data);
+            return server_conf_complain(diag, &pair->place,
+                                        "'%.80s' of resolver_tls is not implemented: put the CA of "
+                                        "the resolver's certificate in ca_file",
+                                        (const char *)pair->key.data);
         enum err err =
             pair->is_used ? ERR_OK : apply_field(&walk, pair->key, &pair->place, &pair->value);
         if (err)
@@ -496,7 +499,7 @@ static enum err apply_mode(struct server_settings *settings, const struct server
             return ERR_OK;
         }
     return server_conf_complain(diag, &value->place,
-                                "'mode' of ocsp is auto, always, must or never");
+                                "'mode' of ocsp must be auto, always, must or never");
 }
 
 static enum err add_responder(struct server_settings *settings,
@@ -506,7 +509,7 @@ static enum err add_responder(struct server_settings *settings,
     struct http_url url;
     if (value->type != SERVER_CONF_STRING || !http_url_parse(value->text, &url) || url.is_secure)
         return server_conf_complain(diag, &value->place,
-                                    "the address of a responder begins with http://");
+                                    "the URL of a responder must begin with http://");
     const char **more =
         arena_alloc_array(&settings->arena, staples->responder_count + 1, sizeof(*more));
     if (!more)
@@ -540,7 +543,7 @@ enum err server_settings_nats_tls_staples(struct server_settings *settings,
         return ERR_OK;
     if (value->type != SERVER_CONF_MAP)
         return server_conf_complain(diag, &value->place,
-                                    "'ocsp' is true, false, or { mode: ..., url: ... }");
+                                    "'ocsp' must be true, false, or { mode: ..., url: ... }");
     for (const struct server_conf_pair *pair = value->pairs; pair && !err; pair = pair->next) {
         if (server_conf_key_equal(pair->key, "mode"))
             err = apply_mode(settings, &pair->value, diag);

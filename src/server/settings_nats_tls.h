@@ -4,26 +4,26 @@
 
 #include "server/settings.h"
 
-/* ERR_INVALID with file, line and words. */
+/* On ERR_INVALID, diag has file, line and message. */
 NODISCARD enum err server_settings_nats_tls(struct server_settings *settings,
                                             const struct server_conf_value *value,
                                             struct diag *diag);
-/* The same block inside of `websocket`. */
+/* Reads the same block inside `websocket`. */
 NODISCARD enum err server_settings_nats_tls_websocket(struct server_settings *settings,
                                                       const struct server_conf_value *value,
                                                       struct diag *diag);
-/* An option of nats-server's command line: a key of the block with its value. */
+/* Applies a nats-server command-line option as the given key of the block. */
 NODISCARD enum err server_settings_nats_tls_option(struct server_settings *settings,
                                                    const char *key, struct slice text,
                                                    struct diag *diag);
-/* The block 'resolver_tls', for connections to the account resolver. ERR_INVALID with words. */
+/* Reads 'resolver_tls', for connections to the account resolver. On ERR_INVALID, see diag. */
 NODISCARD enum err server_settings_nats_tls_outgoing(struct server_settings *settings,
                                                      const struct server_conf_value *value,
                                                      struct server_tls *out, struct diag *diag);
-/* The key 'ocsp': a status for certificates. ERR_INVALID with file, line and words. */
+/* Reads the key 'ocsp' (OCSP stapling). On ERR_INVALID, diag has file, line and message. */
 NODISCARD enum err server_settings_nats_tls_staples(struct server_settings *settings,
                                                     const struct server_conf_value *value,
                                                     struct diag *diag);
-/* When all is read: what does not fit together is refused. */
+/* Call after all settings are read. Rejects inconsistent combinations. */
 NODISCARD enum err server_settings_nats_tls_finish(struct server_settings *settings,
                                                    struct diag *diag);

@@ -33,7 +33,7 @@ static enum err copy_text(struct walk *walk, const struct server_conf_value *val
                           struct slice *out)
 {
     if (value->type == SERVER_CONF_MAP || value->type == SERVER_CONF_ARRAY)
-        return server_conf_complain(walk->diag, &value->place, "a text is expected");
+        return server_conf_complain(walk->diag, &value->place, "a string is expected");
     *out = arena_copy(&walk->settings->nats->arena, value->text);
     return out->data ? ERR_OK : ERR_NO_MEMORY;
 }
@@ -48,7 +48,7 @@ static enum err read_flag(struct walk *walk, const struct server_conf_value *val
                           const struct field *field, bool *out)
 {
     if (value->type != SERVER_CONF_BOOL)
-        return server_conf_complain(walk->diag, &value->place, "'%s' is true or false",
+        return server_conf_complain(walk->diag, &value->place, "'%s' must be true or false",
                                     field->names[0]);
     *out = value->boolean;
     return ERR_OK;
@@ -68,7 +68,8 @@ static enum err read_time(struct walk *walk, const struct server_conf_value *val
         time_ms = 0;
     if (time_ms < 1 || time_ms > TIMEOUT_MAX_MS)
         return server_conf_complain(walk->diag, &value->place,
-                                    "'%s' is a time such as \"2s\", an hour at most", name);
+                                    "'%s' must be a duration such as \"2s\", at most one hour",
+                                    name);
     *out = (unsigned)time_ms;
     return ERR_OK;
 }
@@ -130,11 +131,11 @@ static enum err read_origin(struct walk *walk, const struct server_conf_value *v
     enum err err = copy_text(walk, value, &text);
     if (!err && !http_url_parse(text, out))
         err = server_conf_complain(walk->diag, &value->place,
-                                   "an origin is an address such as https://example.com");
+                                   "an origin must be a URL such as https://example.com");
     return err;
 }
 
-/* One or a list. */
+/* Accepts one origin or a list. */
 static enum err apply_origins(struct walk *walk, const struct server_conf_value *value,
                               const struct field *field)
 {
@@ -157,7 +158,7 @@ static enum err apply_origins(struct walk *walk, const struct server_conf_value 
     return err;
 }
 
-/* The handshake has its own ones. */
+/* Returns true for header names that the handshake itself uses. */
 static bool is_taken(const char *name)
 {
     static const char *const names[] = {"host", "content-length", "connection", "upgrade",
@@ -184,7 +185,7 @@ static enum err apply_headers(struct walk *walk, const struct server_conf_value 
     struct text lines;
     enum err err = ERR_OK;
     if (value->type != SERVER_CONF_MAP)
-        return server_conf_complain(walk->diag, &value->place, "'headers' is a map");
+        return server_conf_complain(walk->diag, &value->place, "'headers' must be a map");
     text_init(&lines);
     for (const struct server_conf_pair *pair = value->pairs; pair && !err; pair = pair->next) {
         if (pair->value.type == SERVER_CONF_MAP || pair->value.type == SERVER_CONF_ARRAY ||
@@ -205,7 +206,7 @@ static enum err apply_headers(struct walk *walk, const struct server_conf_value 
     return err;
 }
 
-/* --- who may come in -------------------------------------------------------------------------- */
+/* --- authentication --------------------------------------------------------------------------- */
 
 static enum err apply_login_pair(struct walk *walk, const struct server_conf_pair *pair)
 {
@@ -233,12 +234,13 @@ static enum err apply_login(struct walk *walk, const struct server_conf_value *v
 {
     enum err err = ERR_OK;
     if (value->type != SERVER_CONF_MAP)
-        return server_conf_complain(walk->diag, &value->place, "'authorization' is a map");
+        return server_conf_complain(walk->diag, &value->place, "'authorization' must be a map");
     for (const struct server_conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
         if (!pair->is_used)
             err = apply_login_pair(walk, pair);
     if (!err && walk->nats->user.name.data && walk->nats->token.data)
-        err = server_conf_complain(walk->diag, &value->place, "one of user and token, not both");
+        err = server_conf_complain(walk->diag, &value->place,
+                                   "specify either user or token, not both");
     if (!err && walk->nats->user.password.data && walk->nats->user.name.size == 0)
         err = server_conf_complain(walk->diag, &value->place, "a password needs a user");
     return err;
@@ -288,8 +290,9 @@ enum err server_settings_nats_websocket(struct server_settings *settings,
     if (value->type == SERVER_CONF_BOOL && !value->boolean)
         return ERR_OK;
     if (value->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &value->place,
-                                    "'websocket' is a map: websocket { port: 8080, tls { ... } }");
+        return server_conf_complain(
+            diag, &value->place,
+            "'websocket' must be a map: websocket { port: 8080, tls { ... } }");
     enum err err =
         server_address_parse(SLICE_LITERAL("127.0.0.1:0"), &settings->websocket.address, diag);
     settings->websocket.is_port = true;
@@ -307,7 +310,7 @@ enum err server_settings_nats_websocket(struct server_settings *settings,
     if (walk.has_port && !settings->websocket.tls && !settings->websocket.no_tls)
         return server_conf_complain(diag, &value->place,
                                     "websocket requires TLS configuration: tls { cert_file, "
-                                    "key_file }, or no_tls: true behind a proxy that has it");
+                                    "key_file }, or no_tls: true if a proxy terminates TLS");
     return ERR_OK;
 }
 
@@ -328,13 +331,13 @@ enum err server_settings_nats_websocket_finish(struct server_settings *settings,
     own->tls.verifies =
         own->rules.is_secure && settings->websocket.tls->clients == SECURITY_TLS_CLIENTS_REQUIRED;
     if (!settings->has_nats)
-        why = "it needs a listener for NATS clients: listen";
+        why = "it needs a listener for NATS clients: set listen";
     else if (own->no_auth_name.data && !nats_config_user(config, own->no_auth_name))
         why = "its no_auth_user is not one of the users";
     else if (has_login && config->user_count > 0 && !config->single_user)
-        why = "its authorization does not go together with users of the whole server";
+        why = "its authorization cannot be combined with server-wide users";
     else if (has_login && config->has_operator)
-        why = "its authorization does not go together with an operator";
+        why = "its authorization cannot be combined with an operator";
     else if (own->rules.cookies[WEBSOCKET_COOKIE_JWT].data && !config->has_operator)
         why = "its jwt_cookie needs an operator";
     if (!why)

@@ -4,10 +4,10 @@
 
 #include "server/settings.h"
 
-/* ERR_INVALID with file, line and words. */
+/* On ERR_INVALID, diag has file, line and message. */
 NODISCARD enum err server_settings_nats_websocket(struct server_settings *settings,
                                                   const struct server_conf_value *value,
                                                   struct diag *diag);
-/* When all is read: what does not fit together is refused. */
+/* Call after all settings are read. Rejects inconsistent combinations. */
 NODISCARD enum err server_settings_nats_websocket_finish(struct server_settings *settings,
                                                          struct diag *diag);

@@ -1,4 +1,4 @@
-// Reads the command line, and the keys of the file that are options, too.
+// Reads the command line, and the configuration keys that are also options.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_options.h"
 
@@ -14,9 +14,9 @@ struct option {
     const char *name;
     const char *short_name; /* or NULL */
     enum option_value value;
-    bool is_early; /* says what to do or which file to read, so comes before the file */
+    bool is_early; /* selects the action or a file, so it is applied first */
     enum err (*apply)(struct server_settings_load *load, struct slice value);
-    const char *setting; /* that it gives a value; NULL: none */
+    const char *setting; /* the setting that it assigns, or NULL */
 };
 
 /* --- the values of options and top-level keys ------------------------------------------------- */
@@ -39,10 +39,10 @@ static enum err set_data(struct server_settings_load *load, struct slice value)
     if (!copy.data)
         return ERR_NO_MEMORY;
     if (value.size == 0 || memchr(value.data, 0, value.size))
-        return complain(load, "data is the path of a folder");
+        return complain(load, "data must be a directory path");
     load->settings->data = (const char *)copy.data;
     if (load->place.line == 0)
-        load->settings->kafka_data = NULL; /* the command line goes before the files */
+        load->settings->kafka_data = NULL; /* the command line overrides the files */
     return ERR_OK;
 }
 
@@ -51,7 +51,7 @@ static enum err set_cores(struct server_settings_load *load, struct slice value)
     int64_t count;
     if (server_conf_scalar_integer(value, &count) != ERR_OK || count < 0 ||
         count > SERVER_SETTINGS_CORES_MAX)
-        return complain(load, "cores is a number from 1 to 1024, or 0 for all");
+        return complain(load, "cores must be a number from 1 to 1024, or 0 for all");
     load->settings->core_count = (unsigned)count;
     return ERR_OK;
 }
@@ -61,7 +61,7 @@ static enum err set_memory(struct server_settings_load *load, struct slice value
     int64_t size_bytes;
     if (server_conf_scalar_integer(value, &size_bytes) != ERR_OK ||
         size_bytes < SERVER_SETTINGS_MEMORY_MIN_BYTES)
-        return complain(load, "memory is a size such as 512mib, 32mib at least");
+        return complain(load, "memory must be a size such as 512mib, at least 32mib");
     load->settings->memory_bytes = (uint64_t)size_bytes;
     return ERR_OK;
 }
@@ -70,7 +70,8 @@ static enum err set_scrub_rate(struct server_settings_load *load, struct slice v
 {
     int64_t bytes_per_second;
     if (server_conf_scalar_integer(value, &bytes_per_second) != ERR_OK || bytes_per_second < 0)
-        return complain(load, "scrub_rate is a size such as 4mib, for each second, or 0 for none");
+        return complain(
+            load, "scrub_rate must be a size per second such as 4mib, or 0 to disable scrubbing");
     load->settings->scrub_bytes_per_second = (uint64_t)bytes_per_second;
     return ERR_OK;
 }
@@ -83,7 +84,7 @@ static enum err set_log_level(struct server_settings_load *load, struct slice va
             load->settings->log_level = (enum log_level)i;
             return ERR_OK;
         }
-    return complain(load, "log_level is trace, debug, info, warn or error");
+    return complain(load, "log_level must be trace, debug, info, warn or error");
 }
 
 static enum err set_recover(struct server_settings_load *load, struct slice value)
@@ -99,7 +100,7 @@ static enum err set_recover(struct server_settings_load *load, struct slice valu
             load->settings->recover |= (unsigned)words[i].what;
             return ERR_OK;
         }
-    return complain(load, "what can be recovered is journal, logs or catalogue");
+    return complain(load, "the value must be journal, logs or catalogue");
 }
 
 static enum err set_file(struct server_settings_load *load, struct slice value)
@@ -110,7 +111,7 @@ static enum err set_file(struct server_settings_load *load, struct slice value)
     return ERR_OK;
 }
 
-/* The file may come with -c or --kafka-config, too. */
+/* The file may also be given with -c or --kafka-config. */
 static enum err set_check(struct server_settings_load *load, struct slice value)
 {
     load->settings->act = SERVER_ACT_CHECK;
@@ -285,7 +286,7 @@ static enum err set_trace(struct server_settings_load *load, struct slice value)
     return ERR_OK;
 }
 
-/* nats-server's options without effect here: one warning names them with the file's settings. */
+/* Ignores a nats-server option; it is listed in the same warning as ignored settings. */
 static enum err set_idle(struct server_settings_load *load, struct slice value)
 {
     struct server_report_note note = {.name = load->place.file, .place = load->place};
@@ -293,7 +294,7 @@ static enum err set_idle(struct server_settings_load *load, struct slice value)
     return ERR_OK;
 }
 
-/* What the server does anyhow. */
+/* For options that ask for the default behaviour. */
 static enum err set_nothing(struct server_settings_load *load, struct slice value)
 {
     return ERR_OK;
@@ -348,7 +349,7 @@ static const struct option nats_options[] = {
     {"--connect_retries", NULL, VALUE_NEEDED, false, set_idle, NULL},
 };
 
-/* Options that nats-server has and Leat has not: refused by name, unless they are false. */
+/* nats-server options that Leat does not implement. They are rejected unless set to false. */
 static const char *const nats_absent[] = {
     "routes",
     "cluster",
@@ -358,70 +359,52 @@ static const char *const nats_absent[] = {
 
 const char *server_settings_nats_help(void)
 {
-    return "usage: nats-server [OPTIONS]    (this is Leat)\n"
-           "\n"
-           "  -a, --addr, --net HOST   listen on HOST (0.0.0.0)\n"
-           "  -p, --port PORT          listen on PORT (4222); -1 takes a free one\n"
-           "  -n, --name NAME          the server's name\n"
-           "  -P, --pid FILE           write the process id into FILE\n"
-           "  -m, --http_port PORT     serve the monitoring on PORT\n"
-           "  -ms, --https_port PORT   serve it over TLS instead\n"
-           "      --tls                speak TLS, with --tlscert FILE and --tlskey FILE\n"
-           "      --tlsverify          let in clients with a certificate that one in --tlscacert "
-           "FILE\n"
-           "                           has signed\n"
-           "      --ports_file_dir DIR write a file with the ports into DIR\n"
-           "  -l, --log FILE           say all into FILE; SIGUSR1 opens it again\n"
-           "  -c, --config FILE        read the configuration FILE\n"
-           "  -t                       say whether the configuration is right, and leave\n"
-           "  -sl, --signal SIGNAL[=PID]  send ldm, stop, quit, term, reopen or reload to the\n"
-           "                           server that runs, or to the one of that number or file\n"
-           "      --user USER          ask for this user\n"
-           "      --pass PASSWORD      and this password\n"
-           "      --auth TOKEN         or for this token\n"
-           "  -D, --debug              say more\n"
-           "  -V, --trace, -DV         say every protocol line, too\n"
-           "  -js, --jetstream         serve JetStream\n"
-           "  -sd, --store_dir DIR     keep data below DIR (./leat-data)\n"
-           "      --cores N            use N cores (0: all)\n"
-           "      --memory SIZE        hold at most SIZE in buffers and caches (512mib)\n"
-           "  -v, --version            print the version and leave\n"
-           "  -h, --help               print this and leave\n";
+    return "usage: nats-server [OPTIONS]    (this is Leat)\n\n  -a, --addr, --net HOST   listen on "
+           "HOST (0.0.0.0)\n  -p, --port PORT          listen on PORT (4222); -1 picks a free "
+           "port\n  -n, --name NAME          the server's name\n  -P, --pid FILE           write "
+           "the process id to FILE\n  -m, --http_port PORT     serve monitoring on PORT\n  -ms, "
+           "--https_port PORT   serve it over TLS instead\n      --tls                enable TLS, "
+           "with --tlscert FILE and --tlskey FILE\n      --tlsverify          require client "
+           "certificates signed by a CA in --tlscacert FILE\n      --ports_file_dir DIR write a "
+           "file with the ports to DIR\n  -l, --log FILE           log to FILE; SIGUSR1 reopens "
+           "it\n  -c, --config FILE        read the configuration FILE\n  -t                       "
+           "test the configuration and exit\n  -sl, --signal SIGNAL[=PID]  send ldm, stop, quit, "
+           "term, reopen or reload to the\n                           running server, or to the "
+           "given pid or pid file\n      --user USER          require this user\n      --pass "
+           "PASSWORD      and this password\n      --auth TOKEN         or require this token\n  "
+           "-D, --debug              enable debug logging\n  -V, --trace, -DV         also log "
+           "every protocol line\n  -js, --jetstream         enable JetStream\n  -sd, --store_dir "
+           "DIR     store data in DIR (./leat-data)\n      --cores N            use N cores (0: "
+           "all)\n      --memory SIZE        limit buffers and caches to SIZE (512mib)\n  -v, "
+           "--version            print the version and exit\n  -h, --help               print this "
+           "help and exit\n";
 }
 
 const char *server_settings_help(void)
 {
-    return "usage: leatd [OPTIONS]\n"
-           "       leatd nats-server [OPTIONS]   with nats-server's own options and files\n"
-           "       leatd import DIR...           takes over the data of a stopped Kafka broker\n"
-           "\n"
-           "  -c, --config FILE  read the configuration FILE\n"
-           "      --kafka-config FILE  read Kafka's server.properties\n"
-           "      --kafka-env    take KAFKA_... variables, as Kafka's container images do\n"
-           "      --check [FILE] print what every setting is and where it comes from, and leave\n"
-           "      --data DIR     keep all logs below DIR (./leat-data)\n"
-           "      --listen ADDR  listen for Kafka clients on ADDR (127.0.0.1:9092); again for "
-           "more; none: do not\n"
-           "      --nats-listen ADDR  listen for NATS clients on ADDR (127.0.0.1:4222); none: do "
-           "not\n"
-           "      --cores N      use N cores (0: all)\n"
-           "      --memory SIZE  hold at most SIZE in buffers and caches (512mib)\n"
-           "      --log-level LEVEL  trace, debug, info, warn or error (info)\n"
-           "      --recover WHAT  start although a part of the data folder is lost, once:\n"
-           "                     journal: without what was acknowledged last before a kill\n"
-           "                     logs: the topics stay, without the records that lay in logs/\n"
-           "                     catalogue: the records stay, in topics named recovered-ID\n"
-           "  -v, --version      print the version and leave\n"
-           "  -h, --help         print this and leave\n"
-           "\n"
-           "ADDR is address:port, [v6]:port, :port for every interface, or a port alone.\n"
-           "SIZE takes units: k = 1000, kib = kb = 1024, then m, g, t alike.\n"
-           "The command line overrides the file.\n";
+    return "usage: leatd [OPTIONS]\n       leatd nats-server [OPTIONS]   use nats-server's own "
+           "options and files\n       leatd import DIR...           import the data of a stopped "
+           "Kafka broker\n\n  -c, --config FILE  read the configuration FILE\n      --kafka-config "
+           "FILE  read Kafka's server.properties\n      --kafka-env    read KAFKA_... variables, "
+           "as Kafka's container images do\n      --check [FILE] print every setting with its "
+           "value and origin, and exit\n      --data DIR     store all logs in DIR (./leat-data)\n "
+           "     --listen ADDR  listen for Kafka clients on ADDR (127.0.0.1:9092); repeatable; "
+           "none disables\n      --nats-listen ADDR  listen for NATS clients on ADDR "
+           "(127.0.0.1:4222); none disables\n      --cores N      use N cores (0: all)\n      "
+           "--memory SIZE  limit buffers and caches to SIZE (512mib)\n      --log-level LEVEL  "
+           "trace, debug, info, warn or error (info)\n      --recover WHAT  start once although "
+           "part of the data directory is lost:\n                     journal: loses the last "
+           "writes acknowledged before a kill\n                     logs: keeps the topics, "
+           "without the records that were in logs/\n                     catalogue: keeps the "
+           "records, in topics named recovered-ID\n  -v, --version      print the version and "
+           "exit\n  -h, --help         print this help and exit\n\nADDR is address:port, "
+           "[v6]:port, :port for every interface, or just a port.\nSIZE takes units: k = 1000, kib "
+           "= kb = 1024, and likewise m, g, t.\nThe command line overrides the file.\n";
 }
 
 /* --- the command line ------------------------------------------------------------------------- */
 
-/* Go's flags take one dash or two, whatever their length. */
+/* Go's flag package accepts one or two dashes, for short and long names alike. */
 static struct slice without_dashes(struct slice name)
 {
     for (int i = 0; i < 2 && name.size > 0 && name.data[0] == '-'; i++)
@@ -490,8 +473,8 @@ bool server_settings_options_is_nats(const struct server_settings_input *input)
            (input->argument_count > 1 && strcmp(input->arguments[1], "nats-server") == 0);
 }
 
-/* The option at *at, its name and its value, which may be the next argument. False: it is none, or
- * has no value; the words are in diag. */
+/* Parses the option at *at and its value, which may be the next argument. Returns false, with a
+ * message in diag, if the option is unknown or lacks its value. */
 static bool read_option(struct server_settings_load *load, int *at, const struct option **out,
                         struct slice *value)
 {
@@ -545,7 +528,7 @@ enum err server_settings_options_apply(struct server_settings_load *load, bool e
             if (!early)
                 server_report_refuse(report, load->diag);
             while (at + 1 < input->argument_count && input->arguments[at + 1][0] != '-')
-                at++; /* what belongs to an unknown option says nothing more */
+                at++; /* skip the arguments of an unknown option */
             continue;
         }
         if (option->is_early != early)
@@ -572,9 +555,9 @@ static enum err apply_scalar(struct server_settings_load *load, const struct ser
 {
     const struct server_conf_value *value = &pair->value;
     if (value->type == SERVER_CONF_MAP || value->type == SERVER_CONF_ARRAY)
-        return server_conf_complain(load->diag, &value->place, "'%s' is one value, not %s",
-                                    (const char *)pair->key.data,
-                                    server_conf_type_name(value->type));
+        return server_conf_complain(
+            load->diag, &value->place, "'%s' must be a single value, not %s",
+            (const char *)pair->key.data, server_conf_type_name(value->type));
     load->place = pair->place;
     enum err err = set(load, value->text);
     if (err != ERR_INVALID)

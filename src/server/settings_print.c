@@ -1,4 +1,4 @@
-// Prints the settings in force, each with its origin.
+// Prints the effective settings, each with its origin.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_print.h"
 
@@ -86,7 +86,7 @@ static void print_listeners(const struct server_settings *settings, struct text 
     text_deinit(&advertised);
 }
 
-/* Nothing on a node of its own. */
+/* Prints nothing on a standalone node. */
 static void print_cluster(const struct server_settings *settings, struct text *out)
 {
     const struct server_settings_cluster *cluster = &settings->cluster;
@@ -141,7 +141,7 @@ enum kind { KIND_SIZE, KIND_COUNT, KIND_FLAG, KIND_DURATION };
 static const struct {
     const char *key;
     enum kind kind;
-    size_t offset; /* in struct nats_config; the same again: another name */
+    size_t offset; /* in struct nats_config; aliases share an offset */
 } nats_numbers[] = {
 #define NATS_NUMBER(key, kind, field, min, max)                                                    \
     {key, KIND_##kind, offsetof(struct nats_config, field)},
@@ -192,7 +192,7 @@ static void print_notes(const struct server_report_notes *notes, const char *tit
 void server_settings_print(const struct server_settings *settings, struct text *out)
 {
     static const char *const levels[] = {"trace", "debug", "info", "warn", "error"};
-    add(settings, "data", settings->data ? settings->data : "(kept nowhere)", out);
+    add(settings, "data", settings->data ? settings->data : "(temporary)", out);
     add_number(settings, "cores", settings->core_count, out);
     add_number(settings, "memory", settings->memory_bytes, out);
     add_number(settings, "scrub_rate", settings->scrub_bytes_per_second, out);

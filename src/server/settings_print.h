@@ -1,9 +1,9 @@
-// What every setting is and where its value comes from, for people (leatd --check).
+// Prints every setting with its value and origin (leatd --check).
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "server/settings.h"
 
-/* A line a setting: name, value, origin; then why settings have no effect here. Passwords and
- * tokens are left out. out->failed when memory was short. */
+/* Writes one line per setting (name, value, origin), then the ignored settings with reasons.
+ * Passwords and tokens are omitted. out->failed is set if out of memory. */
 void server_settings_print(const struct server_settings *settings, struct text *out);

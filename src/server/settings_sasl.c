@@ -1,4 +1,4 @@
-// Reads sasl.* and the block users: mechanisms, users, tokens, sessions.
+// Reads sasl.* and the users block: mechanisms, users, tokens and sessions.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_sasl.h"
 
@@ -36,7 +36,8 @@ struct walk {
     struct diag *diag;
 };
 
-/* For the listener and, if one is given, for the mechanism alone: "plain.sasl.jaas.config". */
+/* Finds a listener's setting, preferring the mechanism-specific form ("plain.sasl.jaas.config") if
+ * mechanism is given. */
 static const struct server_conf_pair *find(const struct walk *walk, const char *mechanism,
                                            const char *setting)
 {
@@ -65,13 +66,13 @@ static enum err read_number(const struct walk *walk, const struct server_conf_pa
     if (server_settings_kafka_number(&pair->value, setting, &number) != ERR_OK)
         return server_settings_kafka_complain(&pair->value, setting, walk->diag);
     if (number < 0 || number > most)
-        return server_conf_complain(walk->diag, &pair->value.place, "%s lies between 0 and %lld",
+        return server_conf_complain(walk->diag, &pair->value.place, "%s must be between 0 and %lld",
                                     setting, (long long)most);
     *out = number;
     return ERR_OK;
 }
 
-/* Cuts the next word off a list with commas, without blanks; null: no more. */
+/* Removes and returns the next trimmed item of a comma-separated list, or null at the end. */
 static struct slice take_word(struct slice *list)
 {
     while (list->size > 0) {
@@ -92,9 +93,9 @@ static struct slice take_word(struct slice *list)
 
 /* --- users of accounts ------------------------------------------------------------------------ */
 
-/* Whether a user of the NATS configuration is a Kafka client of an account, too: one with a
- * password, without permissions, which only say something about subjects, and whom no callout has
- * to approve. The system account has no topics. */
+/* Returns true if a NATS user may also log in to its account as a Kafka client. The user must have
+ * a password, no permissions (they apply only to subjects), and need no auth callout. The system
+ * account has no topics. */
 static bool is_tenant(const struct nats_config *config, const struct nats_user *user)
 {
     return user->account && user->password.data && !user->is_nkey && !user->permissions &&
@@ -139,7 +140,7 @@ static enum err read_mechanisms(const struct walk *walk)
         enum security_sasl_mechanism mechanism;
         if (!security_sasl_find(word, &mechanism))
             return server_conf_complain(walk->diag, &pair->value.place,
-                                        "there is no mechanism %.*s: name some of " MECHANISMS,
+                                        "there is no mechanism %.*s: choose from " MECHANISMS,
                                         (int)MIN(word.size, SHOWN), (const char *)word.data);
         if (!is_enabled(sasl, mechanism))
             sasl->mechanisms[sasl->mechanism_count++] = mechanism;
@@ -147,7 +148,7 @@ static enum err read_mechanisms(const struct walk *walk)
     return ERR_OK;
 }
 
-/* "plain", "scram-sha-256": as settings have it in front. */
+/* Returns the mechanism as a setting prefix: "plain", "scram-sha-256". */
 static const char *lower_name(enum security_sasl_mechanism mechanism, char out[32])
 {
     (void)snprintf(out, 32, "%s", security_sasl_name(mechanism));
@@ -206,7 +207,7 @@ static enum err add_block(const struct walk *walk)
     return err;
 }
 
-/* Users whom Kafka's own settings name belong to $G. */
+/* Adds the users of accounts, except names that Kafka's own settings define: those belong to $G. */
 static enum err add_tenants(const struct walk *walk)
 {
     const struct nats_config *config = walk->settings->nats;
@@ -250,7 +251,8 @@ static enum err parse_jaas(const struct walk *walk, const struct server_conf_pai
     return err;
 }
 
-/* user_alice="secret" makes a user; the other options are for Java's own logins elsewhere. */
+/* Each option like user_alice="secret" defines a user. Other options are for Java's outgoing
+ * logins. */
 static enum err add_jaas(const struct walk *walk)
 {
     static const char prefix[] = "user_";
@@ -294,15 +296,15 @@ static enum err read_users(struct walk *walk)
         sasl->mechanisms[0] == SECURITY_SASL_PLAIN)
         return server_conf_complain(
             walk->diag, &walk->listener->place,
-            "the listener %.80s has no users: name users in the block kafka { users { "
-            "alice: \"secret\" } }, or in listener.name.<name>.plain.sasl.jaas.config",
+            "the listener %.80s has no users: define them in the block kafka { users { alice: "
+            "\"secret\" } }, or in listener.name.<name>.plain.sasl.jaas.config",
             walk->listener->name);
     return err;
 }
 
 /* --- Kerberos --------------------------------------------------------------------------------- */
 
-/* As a text with a NUL; NULL: the option is not there. Of two with one key the last counts. */
+/* Returns the option's value as a C string, or NULL if absent. The last duplicate wins. */
 static const char *jaas_option(const struct walk *walk, const struct security_jaas *jaas,
                                const char *key)
 {
@@ -313,7 +315,7 @@ static const char *jaas_option(const struct walk *walk, const struct security_ja
     return found.size > 0 ? (const char *)arena_copy(&walk->settings->arena, found).data : NULL;
 }
 
-/* Clients dial the service by its name: tickets for another one do not fit the key. */
+/* Clients request tickets by service name, so the name must match the principal of the key. */
 static enum err check_service(const struct walk *walk, const char *principal)
 {
     static const char setting[] = "sasl.kerberos.service.name";
@@ -352,7 +354,7 @@ static enum err read_kerberos(const struct walk *walk)
             walk->diag, &walk->listener->place,
             "the listener %.80s has no Kerberos key for GSSAPI, which is Kafka's default: set "
             "sasl.jaas.config=" KERBEROS_EXAMPLE
-            " or sasl.enabled.mechanisms to some of " MECHANISMS,
+            " or sasl.enabled.mechanisms to one or more of " MECHANISMS,
             walk->listener->name);
     enum err err = parse_jaas(walk, pair, &jaas);
     if (err)
@@ -360,8 +362,9 @@ static enum err read_kerberos(const struct walk *walk)
     gssapi->keytab = jaas_option(walk, &jaas, "keyTab");
     gssapi->principal = jaas_option(walk, &jaas, "principal");
     if (!ends_with(jaas.class_name, ".Krb5LoginModule") || !gssapi->keytab || !gssapi->principal)
-        return server_conf_complain(walk->diag, &pair->value.place,
-                                    "for GSSAPI, sasl.jaas.config names a key: " KERBEROS_EXAMPLE);
+        return server_conf_complain(
+            walk->diag, &pair->value.place,
+            "for GSSAPI, sasl.jaas.config must name a key: " KERBEROS_EXAMPLE);
     err = check_service(walk, gssapi->principal);
     return err ? err : read_rules(walk);
 }
@@ -383,7 +386,7 @@ static enum err read_audiences(const struct walk *walk)
     return ERR_OK;
 }
 
-/* Kafka has the TLS towards the server with the keys in the JAAS line. */
+/* As in Kafka, the TLS settings for the JWKS endpoint are options of the JAAS entry. */
 static enum err apply_source_option(const struct walk *walk, const struct server_conf_pair *pair,
                                     const struct security_jaas_option *option,
                                     struct server_tls *tls)
@@ -391,7 +394,7 @@ static enum err apply_source_option(const struct walk *walk, const struct server
     static const char name_check[] = "ssl.endpoint.identification.algorithm";
     const struct {
         const char *name;
-        const char **place; /* NULL: found out by reading the file */
+        const char **place; /* NULL: ignored, the type is detected from the file */
     } known[] = {
         {"ssl.truststore.location", &tls->trusted.certificates_file},
         {"ssl.truststore.certificates", &tls->trusted.certificates},
@@ -431,7 +434,7 @@ static enum err read_source_tls(const struct walk *walk)
     tls->keys = arena_alloc_array(&walk->settings->arena, 1, sizeof(*tls->keys));
     enum err err = !tls->keys ? ERR_NO_MEMORY : pair ? parse_jaas(walk, pair, &jaas) : ERR_OK;
     if (!err && !ends_with(jaas.class_name, ".OAuthBearerLoginModule"))
-        jaas.option_count = 0; /* of another mechanism */
+        jaas.option_count = 0; /* the entry is for another mechanism */
     for (size_t i = 0; i < jaas.option_count && !err; i++)
         err = apply_source_option(walk, pair, &jaas.options[i], tls);
     tls->key_count = !err && (tls->keys->certificates_file || tls->keys->certificates) ? 1 : 0;
@@ -453,9 +456,9 @@ static enum err read_source(const struct walk *walk, const struct server_conf_va
     };
     if (!http_url_parse(address->text, &url))
         return server_conf_complain(walk->diag, &address->place,
-                                    KEYS_SETTING " is an address such as "
-                                                 "https://login.example.org/keys, or a file: "
-                                                 "file:///etc/leat/keys.json");
+                                    KEYS_SETTING
+                                    " must be an address such as https://login.example.org/keys, "
+                                    "or a file: file:///etc/leat/keys.json");
     for (size_t i = 0; i < COUNT_OF(times); i++) {
         enum err err = read_number(walk, find(walk, "oauthbearer", times[i].setting),
                                    times[i].setting, INT32_MAX, &times[i].value);
@@ -469,7 +472,7 @@ static enum err read_source(const struct walk *walk, const struct server_conf_va
     return url.is_secure ? read_source_tls(walk) : ERR_OK;
 }
 
-/* Kafka's default accepts tokens that nobody signed: here a set of keys is a must. */
+/* Kafka accepts unsigned tokens by default; Leat requires a key set. */
 static enum err read_tokens(const struct walk *walk)
 {
     static const char skew[] = "sasl.oauthbearer.clock.skew.seconds";
@@ -479,9 +482,10 @@ static enum err read_tokens(const struct walk *walk)
     if (!is_enabled(sasl, SECURITY_SASL_OAUTHBEARER))
         return ERR_OK;
     if (!url)
-        return server_conf_complain(walk->diag, &walk->listener->place,
-                                    "OAUTHBEARER needs the keys that sign tokens (JWKS): say where "
-                                    "they lie in " KEYS_SETTING "=https://login.example.org/keys");
+        return server_conf_complain(
+            walk->diag, &walk->listener->place,
+            "OAUTHBEARER needs the keys that sign tokens (JWKS): set " KEYS_SETTING
+            "=https://login.example.org/keys");
     const char *path = (const char *)url->value.text.data;
     bool is_file = strncasecmp(path, FILE_URL, strlen(FILE_URL)) == 0;
     path += is_file ? strlen(FILE_URL) : 0;
@@ -496,7 +500,7 @@ static enum err read_tokens(const struct walk *walk)
     return err ? err : read_audiences(walk);
 }
 
-/* A class of one's own may let others in than the rules here. */
+/* Rejects custom callback handlers, which might admit different clients than Leat would. */
 static enum err check_handlers(const struct walk *walk)
 {
     static const char setting[] = "sasl.server.callback.handler.class";
@@ -507,8 +511,8 @@ static enum err check_handlers(const struct walk *walk)
         const struct server_conf_pair *pair = find(walk, lower_name(mechanism, name), setting);
         if (pair && !(mechanism == SECURITY_SASL_OAUTHBEARER && ends_with(pair->value.text, known)))
             return server_conf_complain(walk->diag, &pair->place,
-                                        "Leat cannot run Java classes such as %.*s: name "
-                                        "users in kafka { users { ... } } and remove the line",
+                                        "Leat cannot run Java classes such as %.*s: define users "
+                                        "in kafka { users { ... } } and remove the line",
                                         (int)MIN(pair->value.text.size, SHOWN),
                                         (const char *)pair->value.text.data);
     }

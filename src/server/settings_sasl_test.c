@@ -1,4 +1,4 @@
-// Tests of the settings of logins: as Kafka's users write them, and in the block users.
+// Tests the SASL settings, in Kafka's syntax and in the users block.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -114,7 +114,7 @@ static void test_block(void **state)
     assert_true(slice_equal_text(sasl->users[1].name, "b,c"));
     assert_int_equal(sasl->failure_delay_ms, 100);
     assert_int_equal(sasl->frame_size_max, 524288);
-    /* NATS, which nobody named, is no way round the login. */
+    /* NATS was not configured, so it is disabled and cannot bypass the login. */
     assert_false(fixture->settings.has_nats);
 }
 
@@ -176,7 +176,8 @@ static void test_refused(void **state)
     static const char *const java[][2] = {
         {"", "no Kerberos key for GSSAPI, which is Kafka's default"},
         {"sasl.enabled.mechanisms=PLAIN,NTLM", "there is no mechanism NTLM"},
-        {"sasl.jaas.config=" KERBEROS_CLASS " required useTicketCache=true;", "names a key: com."},
+        {"sasl.jaas.config=" KERBEROS_CLASS " required useTicketCache=true;",
+         "must name a key: com."},
         {"sasl.jaas.config=" KERBEROS_CLASS " required keyTab=\"k\" principal=\"kafka/h@R\";\n"
          "sasl.kerberos.service.name=leat",
          "is leat, but the principal of the server is kafka/h@R"},
@@ -197,7 +198,7 @@ static void test_refused(void **state)
          "not a valid user name"},
         {"sasl.enabled.mechanisms=OAUTHBEARER", "OAUTHBEARER needs the keys that sign tokens"},
         {"sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=ftp://idp/k",
-         "is an address such as https://"},
+         "must be an address such as https://"},
         {"sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=https://idp/k\n"
          "sasl.jaas.config=a.OAuthBearerLoginModule required "
          "ssl.endpoint.identification.algorithm=\"\";",
@@ -205,14 +206,15 @@ static void test_refused(void **state)
         {"sasl.enabled.mechanisms=SCRAM-SHA-256\nlistener.name.sasl_plaintext.scram-sha-256.sasl."
          "server.callback.handler.class=com.example.Mine",
          "Leat cannot run Java classes"},
-        {"sasl.enabled.mechanisms=SCRAM-SHA-256\nconnections.max.reauth.ms=-1", "lies between"},
+        {"sasl.enabled.mechanisms=SCRAM-SHA-256\nconnections.max.reauth.ms=-1", "must be between"},
     };
     char file[1024];
     for (size_t i = 0; i < COUNT_OF(java); i++) {
         (void)snprintf(file, sizeof(file), "listeners=SASL_PLAINTEXT://:1\n%s\n", java[i][0]);
         assert_refused(*state, "--kafka-config", file, java[i][1]);
     }
-    assert_refused(*state, "-c", "kafka { users: [a] }", "users is a map of names and passwords");
+    assert_refused(*state, "-c", "kafka { users: [a] }",
+                   "users must be a map of names and passwords");
     assert_refused(*state, "-c",
                    "kafka { listen: 'SASL_PLAINTEXT://:1', users { a: s3cret } }\n"
                    "authorization { user: a, password: s3cret2 }",

@@ -1,4 +1,4 @@
-// Finds Kafka's settings of TLS and logins by listener, and puts together what TLS needs.
+// Looks up Kafka's TLS and SASL settings per listener, and builds the TLS configuration.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_security.h"
 
@@ -28,15 +28,15 @@ static const struct name names[] = {
 #include "server/kafka_sasl.def"
 };
 
-/* As written; the last of one name counts. */
+/* A setting as written; the last assignment of a name wins. */
 struct server_settings_secret {
     struct server_settings_secret *next;
     const struct server_conf_pair *pair;
-    struct slice listener; /* null: for all */
+    struct slice listener; /* null if it applies to all */
     struct slice setting;
-    const struct name *name; /* NULL: others judge it */
-    bool is_wanted;          /* by a listener */
-    bool is_used;            /* by connections to other nodes, although it is idle otherwise */
+    const struct name *name; /* NULL if left to other readers */
+    bool is_wanted;          /* used by a listener */
+    bool is_used;            /* used by outgoing connections, otherwise ignored */
 };
 
 static bool begins(struct slice text, const char *start)
@@ -50,7 +50,7 @@ static struct slice behind(struct slice text, size_t size)
     return slice_make(text.data + size, text.size - size);
 }
 
-/* Some settings of logins are for one mechanism: "plain.sasl.jaas.config". */
+/* Strips the prefix of a mechanism-specific setting such as "plain.sasl.jaas.config". */
 static struct slice without_mechanism(struct slice setting)
 {
     for (unsigned i = 0; i < SECURITY_SASL_COUNT; i++) {
@@ -71,7 +71,7 @@ static const struct name *find_name(struct slice setting)
     return NULL;
 }
 
-/* listener.name.<name>.<setting>: names have no dots. */
+/* Splits listener.name.<name>.<setting>. Listener names contain no dots. */
 static void split(struct slice key, struct slice *listener, struct slice *setting)
 {
     *listener = SLICE_NULL;
@@ -109,7 +109,8 @@ enum err server_settings_security_apply(struct server_settings *settings,
         return ERR_NOT_FOUND;
     if (secret.name &&
         (pair->value.type == SERVER_CONF_MAP || pair->value.type == SERVER_CONF_ARRAY))
-        return server_conf_complain(diag, &pair->value.place, "%s is one value", secret.name->name);
+        return server_conf_complain(diag, &pair->value.place, "%s must be a single value",
+                                    secret.name->name);
     struct server_settings_secret *kept = arena_alloc(&settings->arena, sizeof(*kept));
     if (!kept)
         return ERR_NO_MEMORY;
@@ -167,15 +168,15 @@ static enum err complain(const struct walk *walk, const char *setting, const cha
         (const char *)pair->value.text.data);
 }
 
-/* JKS, Kafka's default, may be said of a file that is PKCS#12 inside, as keytool writes it today:
- * what the file is tells its reader. */
+/* Accepts JKS, Kafka's default, because current keytool writes PKCS#12 under that name. The reader
+ * detects the actual format. */
 static enum err check_type(const struct walk *walk, const char *setting)
 {
     const char *type = get(walk, setting);
     if (!type || strcasecmp(type, "JKS") == 0 || strcasecmp(type, "PKCS12") == 0 ||
         strcasecmp(type, "PEM") == 0)
         return ERR_OK;
-    return complain(walk, setting, "is PEM or PKCS12");
+    return complain(walk, setting, "must be PEM or PKCS12");
 }
 
 static enum err read_clients(const struct walk *walk, struct server_tls *tls)
@@ -189,16 +190,18 @@ static enum err read_clients(const struct walk *walk, struct server_tls *tls)
         server_settings_security_get(walk->settings, walk->listener, "ssl.client.auth");
     const char *value = pair ? (const char *)pair->value.text.data : NULL;
     if (walk->has_login && pair && !begins(pair->key, LISTENER_PREFIX))
-        return ERR_OK; /* as in Kafka: beside a login it counts for single listeners only */
+        return ERR_OK; /* as in Kafka, SASL_SSL honours only the per-listener form */
     for (size_t i = 0; value && i < COUNT_OF(words); i++)
         if (strcasecmp(value, words[i]) == 0) {
             tls->clients = (enum security_tls_clients)i;
             return ERR_OK;
         }
-    return value ? complain(walk, "ssl.client.auth", "is none, requested or required") : ERR_OK;
+    return value ? complain(walk, "ssl.client.auth", "must be none, requested or required")
+                 : ERR_OK;
 }
 
-/* Words as for ssl.client.auth: beside requested, only who is known to be revoked is refused. */
+/* Takes the same values as ssl.client.auth. With requested, a certificate whose status is unknown
+ * or unavailable is accepted. */
 static enum err read_status(const struct walk *walk, struct server_tls *tls)
 {
     const char *value = get(walk, "ssl.client.ocsp");
@@ -207,7 +210,7 @@ static enum err read_status(const struct walk *walk, struct server_tls *tls)
     bool is_required = strcasecmp(value, "required") == 0;
     bool is_requested = strcasecmp(value, "requested") == 0;
     if (!is_required && !is_requested && strcasecmp(value, "none") != 0)
-        return complain(walk, "ssl.client.ocsp", "is none, requested or required");
+        return complain(walk, "ssl.client.ocsp", "must be none, requested or required");
     if ((is_required || is_requested) && !walk->has_login &&
         tls->clients == SECURITY_TLS_CLIENTS_ANY)
         return complain(walk, "ssl.client.ocsp", "needs ssl.client.auth=required or requested");
@@ -219,7 +222,7 @@ static enum err read_status(const struct walk *walk, struct server_tls *tls)
 
 static enum err read_versions(const struct walk *walk, struct server_tls *tls)
 {
-    static const char words[] = "is TLSv1.2, TLSv1.3 or both with a comma between";
+    static const char words[] = "must be TLSv1.2, TLSv1.3 or both, separated by a comma";
     const char *value = get(walk, "ssl.enabled.protocols");
     bool has_old = false, has_new = false;
     while (value && *value) {
@@ -247,7 +250,7 @@ static enum err read_allowed(const struct walk *walk, const char *setting, bool 
     *out = value && strcasecmp(value, "true") == 0;
     return *out || !value || strcasecmp(value, "false") == 0
                ? ERR_OK
-               : complain(walk, setting, "is true or false");
+               : complain(walk, setting, "must be true or false");
 }
 
 static enum err read_all(const struct walk *walk, struct server_tls *tls)
@@ -271,7 +274,7 @@ static enum err read_all(const struct walk *walk, struct server_tls *tls)
     return err ? err : read_versions(walk, tls);
 }
 
-/* False: the settings name no certificate. */
+/* Returns false if no certificate is configured. */
 static bool read_key(const struct walk *walk, struct server_tls_key *key)
 {
     *key = (struct server_tls_key){
@@ -280,7 +283,7 @@ static bool read_key(const struct walk *walk, struct server_tls_key *key)
         .key = get(walk, "ssl.keystore.key"),
         .password = get(walk, "ssl.keystore.password"),
     };
-    /* the store's password opens PKCS#12, the key's own PEM, which has no other */
+    /* PKCS#12 uses the keystore password; PEM has only the key password */
     if (!key->password)
         key->password = get(walk, "ssl.key.password");
     return key->certificates_file || key->certificates;
@@ -295,7 +298,7 @@ void server_settings_security_want(struct server_settings *settings, const char 
             each->is_wanted = true;
 }
 
-/* A rule that is asked for, but not there. */
+/* Fails if the listener uses a setting that Leat rejects. */
 static enum err find_refused(const struct walk *walk)
 {
     for (size_t i = 0; i < COUNT_OF(names); i++) {
@@ -330,7 +333,7 @@ enum err server_settings_security_tls(struct server_settings *settings,
     } else if (settings->tls) {
         *tls = *settings->tls;
         tls->name = listener->name;
-        tls->staples = SERVER_TLS_STAPLES_NEVER; /* Kafka's clients do not ask for them */
+        tls->staples = SERVER_TLS_STAPLES_NEVER; /* Kafka clients do not request OCSP staples */
     } else {
         return server_conf_complain(
             diag, &listener->place,
@@ -375,14 +378,14 @@ enum err server_settings_security_outgoing(struct server_settings *settings, con
     err = read_all(&walk, tls);
     tls->is_outgoing = true;
     tls->skips_host_check = skips_host_check(settings, listener);
-    tls->clients = SECURITY_TLS_CLIENTS_ANY; /* these are for who comes */
+    tls->clients = SECURITY_TLS_CLIENTS_ANY; /* these apply only to incoming connections */
     tls->peer.is_on = false;
     tls->rules = NULL;
     *out = tls;
     return err;
 }
 
-/* --- the rest --------------------------------------------------------------------------------- */
+/* --- unused settings -------------------------------------------------------------------------- */
 
 void server_settings_security_finish(struct server_settings *settings)
 {

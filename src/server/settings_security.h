@@ -1,34 +1,36 @@
-// Kafka's settings of TLS and logins: kept as written, found by the listener that they are for.
+// Kafka's TLS and SASL settings, stored as written and looked up per listener.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "server/settings.h"
 
-/* Keeps ssl.*, sasl.* and listener.name.*. ERR_NOT_FOUND: it is none that is implemented here, and
- * others judge it; ERR_INVALID: it is refused, with file, line and words. */
+/* Stores ssl.*, sasl.* and listener.name.* settings. Returns ERR_NOT_FOUND if the setting is not
+ * implemented here and is left to other readers. On ERR_INVALID, diag has file, line and
+ * message. */
 NODISCARD enum err server_settings_security_apply(struct server_settings *settings,
                                                   const struct server_conf_pair *pair,
                                                   struct diag *diag);
-/* Not so: it begins with ssl., behind listener.name.<name>. or without, and Kafka has no such one.
- */
+/* Returns false for an ssl.* key, with or without listener.name.<name>., that Kafka does not
+ * have. */
 bool server_settings_security_is_known(struct slice key);
-/* The value for a listener: that of listener.name.<name>.<setting>, else the bare setting's. NULL:
- * neither is there, or it is empty. */
+/* Returns listener.name.<name>.<setting> if present, else the plain setting. Returns NULL if
+ * neither is set or the value is empty. */
 const struct server_conf_pair *server_settings_security_get(const struct server_settings *settings,
                                                             const char *listener,
                                                             const char *setting);
-/* Gives a listener with SSL or SASL_SSL what it needs. ERR_INVALID with file, line and words. */
+/* Configures TLS for an SSL or SASL_SSL listener. On ERR_INVALID, diag has file, line and
+ * message. */
 NODISCARD enum err server_settings_security_tls(struct server_settings *settings,
                                                 struct server_kafka_listener *listener,
                                                 bool has_login, struct diag *diag);
-/* For connections to other nodes' listener of this name: a certificate only if there is one.
- * ERR_INVALID with file, line and words. */
+/* Configures TLS for connections to the listener of this name on other nodes; a client certificate
+ * is optional. On ERR_INVALID, diag has file, line and message. */
 NODISCARD enum err server_settings_security_outgoing(struct server_settings *settings,
                                                      const char *listener,
                                                      const struct server_tls **out,
                                                      struct diag *diag);
-/* A listener asks for its settings of TLS, or of logins. */
+/* Marks a listener's TLS settings, or its SASL settings if is_login, as used. */
 void server_settings_security_want(struct server_settings *settings, const char *listener,
                                    bool is_login);
-/* The names that no listener has asked for are without effect: into the report. */
+/* Reports the settings that no listener used as ignored. */
 void server_settings_security_finish(struct server_settings *settings);

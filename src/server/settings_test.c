@@ -160,10 +160,10 @@ static void test_bad_options(void **state)
     assert_option_refused(fixture, "extra", "unknown option 'extra'");
     assert_option_refused(fixture, "--help=yes", "unknown option '--help=yes'");
     assert_option_refused(fixture, "--data", "option --data needs a value");
-    assert_option_refused(fixture, "--cores many", "--cores: cores is a number");
-    assert_option_refused(fixture, "--cores -1", "--cores: cores is a number");
-    assert_option_refused(fixture, "--cores 1025", "--cores: cores is a number");
-    assert_option_refused(fixture, "--memory 1mib", "--memory: memory is a size");
+    assert_option_refused(fixture, "--cores many", "--cores: cores must be a number");
+    assert_option_refused(fixture, "--cores -1", "--cores: cores must be a number");
+    assert_option_refused(fixture, "--cores 1025", "--cores: cores must be a number");
+    assert_option_refused(fixture, "--memory 1mib", "--memory: memory must be a size");
     assert_option_refused(fixture, "--listen ho,st:1", "a port from 0 to 65535");
     assert_option_refused(fixture, "--listen 127.0.0.1:65536", "a port from 0 to 65535");
     assert_option_refused(fixture, "--listen ::1:1", "needs brackets");
@@ -227,15 +227,16 @@ static void test_values_outside_their_limits(void **state)
 {
     struct fixture *fixture = *state;
     assert_refused(fixture, "kafka {\n num.partitions: 0 }",
-                   "leat.conf:2:18: num.partitions lies between 1 and");
-    assert_refused(fixture, "kafka { num.partitions: 3g }", "lies between 1 and 2147483647");
+                   "leat.conf:2:18: num.partitions must be between 1 and");
+    assert_refused(fixture, "kafka { num.partitions: 3g }", "must be between 1 and 2147483647");
     assert_refused(fixture, "kafka { default.replication.factor: 3 }", "can only be 1");
-    assert_refused(fixture, "kafka { num.partitions: many }", "is a number, not 'many'");
+    assert_refused(fixture, "kafka { num.partitions: many }", "must be a number, not 'many'");
     assert_refused(fixture, "kafka { log.retention.ms: '7 d' }",
-                   "a number of milliseconds or a text like \"7d\", not '7 d'");
+                   "a number of milliseconds or a duration like \"7d\", not '7 d'");
     assert_refused(fixture, "kafka { log.retention.ms: true }", "a number of milliseconds");
-    assert_refused(fixture, "kafka { log.retention.hours: 9223372036854775807 }", "lies between");
-    assert_refused(fixture, "kafka { log.roll.hours: 0 }", "log.roll.hours lies between 1 and");
+    assert_refused(fixture, "kafka { log.retention.hours: 9223372036854775807 }",
+                   "must be between");
+    assert_refused(fixture, "kafka { log.roll.hours: 0 }", "log.roll.hours must be between 1 and");
     assert_refused(fixture, "kafka {\n log.retention.hours: 0 }",
                    "leat.conf:2:2: log.retention.ms must be unlimited (-1) or, greater than or");
     assert_refused(fixture, "kafka { log.retention.ms: 0 }", "must be unlimited (-1) or, greater");
@@ -251,13 +252,13 @@ static void test_values_outside_their_limits(void **state)
                    "log.cleaner.max.compaction.lag.ms: 4 }",
                    "log.cleaner.min.compaction.lag.ms must be less than or equal to");
     assert_refused(fixture, "kafka { log.cleanup.policy: shred }",
-                   "log.cleanup.policy can be delete|compact|compact,delete|delete,compact or "
+                   "log.cleanup.policy must be delete|compact|compact,delete|delete,compact or "
                    "empty, not 'shred'");
     assert_refused(fixture, "kafka { log.cleaner.min.cleanable.ratio: 1.5 }", "between 0 and 1");
-    assert_refused(fixture, "kafka { log.cleaner.min.cleanable.ratio: half }", "is a number");
-    assert_refused(fixture, "kafka { auto.create.topics.enable: 1 }", "is true or false");
-    assert_refused(fixture, "kafka { compression.type: [a] }", "compression.type is a text");
-    assert_refused(fixture, "kafka { log.dirs: '/a,/b' }", "Leat uses one data folder");
+    assert_refused(fixture, "kafka { log.cleaner.min.cleanable.ratio: half }", "must be a number");
+    assert_refused(fixture, "kafka { auto.create.topics.enable: 1 }", "must be true or false");
+    assert_refused(fixture, "kafka { compression.type: [a] }", "compression.type must be a string");
+    assert_refused(fixture, "kafka { log.dirs: '/a,/b' }", "Leat uses one data directory");
     assert_refused(fixture, "kafka {\n  listen: [a%b:1] }", "leat.conf:2:12: 'a%b:1': not a valid");
     assert_refused(fixture, "kafka { listeners: SASL_SSL://:1 }", "needs a certificate");
     assert_refused(fixture, "kafka { advertised.listeners: 'a:1,B://b:2' }",
@@ -266,9 +267,9 @@ static void test_values_outside_their_limits(void **state)
     assert_refused(fixture, "kafka { advertised.listeners: '0.0.0.0:1' }", "clients need a host");
     assert_refused(fixture, "kafka { group.min.session.timeout.ms: 2000000 }", "is greater than");
     assert_refused(fixture, "kafka { listen: [':1', none] }", "'none' cannot be combined");
-    assert_refused(fixture, "memory: 3", "leat.conf:1:9: memory is a size");
-    assert_refused(fixture, "data: [a]", "'data' is one value, not an array");
-    assert_refused(fixture, "kafka: 1", "kafka is a map");
+    assert_refused(fixture, "memory: 3", "leat.conf:1:9: memory must be a size");
+    assert_refused(fixture, "data: [a]", "'data' must be a single value, not an array");
+    assert_refused(fixture, "kafka: 1", "kafka must be a map");
 }
 
 static void test_what_is_not_there_is_refused_by_name(void **state)
@@ -305,10 +306,10 @@ static void test_settings_without_effect_are_one_warning(void **state)
     load_file(fixture, "kafka { log.cleaner.threads: 2\nzookeeper.connect: 'a:1,b:2'\n"
                        "unclean.leader.election.enable: true, authorizer.class.name: '' }");
     server_report_warning(&fixture->settings.report, &words);
-    assert_string_equal(words.data,
-                        "settings without effect in Leat: log.cleaner.threads, zookeeper.connect, "
-                        "unclean.leader.election.enable, authorizer.class.name (leatd --check says "
-                        "why)");
+    assert_string_equal(
+        words.data, "settings without effect in Leat: log.cleaner.threads, zookeeper.connect, "
+                    "unclean.leader.election.enable, authorizer.class.name (leatd --check shows "
+                    "why)");
     text_deinit(&words);
 }
 
@@ -316,11 +317,11 @@ static void test_all_refusals_come_together(void **state)
 {
     struct fixture *fixture = *state;
     static const char *const expected[] = {
-        "leat.conf:1:8: cores is a number",
+        "leat.conf:1:8: cores must be a number",
         "leat.conf:2:1: unknown field 'colour'",
-        "leat.conf:3:25: num.partitions lies between",
-        "leat.conf:4:28: retention.ms is a number",
-        "--memory: memory is a size",
+        "leat.conf:3:25: num.partitions must be between",
+        "leat.conf:4:28: retention.ms must be a number",
+        "--memory: memory must be a size",
     };
     fixture->file =
         "cores: many\ncolour: blue\nkafka { num.partitions: 0\ntopics { a { retention.ms: "
@@ -363,7 +364,7 @@ static void test_two_data_folders_are_refused(void **state)
 {
     struct fixture *fixture = *state;
     assert_refused(fixture, "data: /a\nkafka { log.dirs: /b }",
-                   "leat.conf:2:19: this names the data folder '/b', but 'data' names '/a'");
+                   "leat.conf:2:19: this sets the data directory to '/b', but 'data' is '/a'");
     load_file(fixture, "data: /a/\nkafka { log.dirs: /a }");
     fixture->file = "kafka { log.dirs: /b, log.dir: /c }";
     assert_int_equal(load(fixture, "-c leat.conf"), ERR_OK);
@@ -424,11 +425,11 @@ static void test_the_console_is_there_unless_told_otherwise(void **state)
     load_file(fixture, "http: \"127.0.0.1:9\", console { read_only: true }");
     assert_true(settings->has_http && !settings->http_is_default && settings->console_is_read_only);
     assert_refused(fixture, "console { colour: red }", "'console' has no setting 'colour'");
-    assert_refused(fixture, "console { read_only: 3 }", "'read_only' is true or false");
-    assert_refused(fixture, "console: true", "'console' is a block");
+    assert_refused(fixture, "console { read_only: 3 }", "'read_only' must be true or false");
+    assert_refused(fixture, "console: true", "'console' must be a block");
     load_file(fixture, "monitoring { login: true }");
     assert_true(fixture->settings.monitoring_asks_login);
-    assert_refused(fixture, "monitoring { login: 3 }", "'login' is true or false");
+    assert_refused(fixture, "monitoring { login: 3 }", "'login' must be true or false");
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-// Tests of the settings of TLS: Kafka's, and the block of nats-server.conf.
+// Tests the TLS settings of Kafka and the tls block of nats-server.conf.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -44,7 +44,7 @@ static enum err load(struct fixture *fixture, const char *option, const char *fi
     return server_settings_load(&fixture->settings, &input, &fixture->diag);
 }
 
-/* Of the first listener. */
+/* Returns the TLS configuration of the first listener. */
 static const struct server_tls *load_tls(struct fixture *fixture, const char *option,
                                          const char *file)
 {
@@ -104,7 +104,7 @@ static void test_kafka_refuses(void **state)
     }
 }
 
-/* Beside a login a certificate is asked for only where a listener says so itself, as in Kafka. */
+/* As in Kafka, a SASL_SSL listener requests a certificate only if its own setting asks for one. */
 static void test_login_and_certificate(void **state)
 {
     static const char head[] =
@@ -149,20 +149,20 @@ static void test_block_refuses(void **state)
     static const char *const wrong[][2] = {
         {"tls { cert_file: c }", "no key_file"},
         {"tls { verify: true }", "needs a certificate"},
-        {"tls { " PAIR ", certs: [{" PAIR "}] }", "do not go together"},
+        {"tls { " PAIR ", certs: [{" PAIR "}] }", "cannot be used together"},
         {"tls { " PAIR ", min_version: \"1.1\" }", "\"1.2\" or \"1.3\""},
         {"tls { " PAIR ", pinned_certs: [\"AB\"] }", "64 digits"},
         {"tls { " PAIR ", curve_preferences: [Curve1] }", "unrecognized curve 'Curve1'"},
-        {"tls { " PAIR ", handshake_first: maybe }", "'handshake_first' is true"},
+        {"tls { " PAIR ", handshake_first: maybe }", "'handshake_first' must be true"},
         {"tls { " PAIR ", ocsp_peer: true }", "ocsp_peer of tls needs verify: true"},
-        {"tls { " PAIR ", ocsp_peer { ca_timeout: x } }", "'ca_timeout' is a time in seconds"},
+        {"tls { " PAIR ", ocsp_peer { ca_timeout: x } }", "'ca_timeout' must be a time in seconds"},
         {"tls { " PAIR ", ocsp_peer { cache: true } }", "'ocsp_peer' has no field 'cache'"},
         {"tls { " PAIR ", verfy: true }", "no field 'verfy'"},
         {"websocket { port: 1, tls { " PAIR ", ocsp_peer: true } }", "ocsp_peer in tls needs"},
         {"https: 1, monitoring { verify: true }, tls { " PAIR " }",
          "needs https, and tls { verify"},
         {"ocsp { mode: sometimes }", "auto, always, must or never"},
-        {"ocsp { url: \"https://ca.example.org\" }", "begins with http://"},
+        {"ocsp { url: \"https://ca.example.org\" }", "must begin with http://"},
         {"ocsp { cache: true }", "no field 'cache'"},
         {"https: 8222", "https needs a certificate"},
         {"http: 1, https: 2, tls { " PAIR " }", "one port"},

@@ -73,7 +73,8 @@ static enum err read_bool(struct reading *reading, const struct topic_key *key,
     bool truth = value->type == SERVER_CONF_BOOL && value->boolean;
     if (value->type != SERVER_CONF_BOOL &&
         (value->type != SERVER_CONF_STRING || !text_parse_bool(value->text, &truth)))
-        return server_conf_complain(reading->diag, &value->place, "%s is true or false", key->name);
+        return server_conf_complain(reading->diag, &value->place, "%s must be true or false",
+                                    key->name);
     *out = truth ? SLICE_LITERAL("true") : SLICE_LITERAL("false");
     return ERR_OK;
 }
@@ -85,8 +86,8 @@ static enum err read_list(struct reading *reading, const struct topic_key *key,
     size_t size = 1;
     for (const struct server_conf_item *item = value->items; item; item = item->next) {
         if (!is_scalar(&item->value) || item->value.text.size == 0)
-            return server_conf_complain(reading->diag, &item->value.place, "%s is a list of texts",
-                                        key->name);
+            return server_conf_complain(reading->diag, &item->value.place,
+                                        "%s must be a list of strings", key->name);
         size += item->value.text.size + 1;
     }
     char *text = arena_alloc(reading->arena, size);
@@ -109,8 +110,9 @@ static enum err read_value(struct reading *reading, const struct topic_key *key,
     if (key->kind == KIND_LIST && value->type == SERVER_CONF_ARRAY)
         return read_list(reading, key, value, out);
     if (!is_scalar(value))
-        return server_conf_complain(reading->diag, &value->place, "%s is one value, not %s",
-                                    key->name, server_conf_type_name(value->type));
+        return server_conf_complain(reading->diag, &value->place,
+                                    "%s must be a single value, not %s", key->name,
+                                    server_conf_type_name(value->type));
     if (key->kind == KIND_INT || key->kind == KIND_LONG)
         return read_number(reading, key, value, out);
     if (key->kind == KIND_BOOL)
@@ -135,7 +137,7 @@ static enum err apply_partitions(struct reading *reading, const struct server_co
     if (server_settings_kafka_number(value, "partitions", &count) != ERR_OK || count < 1 ||
         count > INT32_MAX)
         return server_conf_complain(reading->diag, &value->place,
-                                    "partitions is a number, 1 at least");
+                                    "partitions must be a number, at least 1");
     reading->topic->partition_count = (int32_t)count;
     reading->places->partitions = value->place;
     return ERR_OK;
@@ -227,7 +229,8 @@ enum err server_settings_topics_apply(struct server_settings *settings,
     struct broker_plan_topic *topics;
     const struct server_topic_places **places;
     if (map->type != SERVER_CONF_MAP)
-        return server_conf_complain(diag, &map->place, "topics is a map: topics { name { ... } }");
+        return server_conf_complain(diag, &map->place,
+                                    "topics must be a map: topics { name { ... } }");
     enum err err = make_room(settings, map, &topics, &places);
     for (const struct server_conf_pair *pair = map->pairs; pair && !err; pair = pair->next) {
         size_t at = settings->plan.count;
@@ -236,7 +239,7 @@ enum err server_settings_topics_apply(struct server_settings *settings,
             if (pair->is_used)
                 continue;
             return server_conf_complain(diag, &pair->value.place,
-                                        "a topic is a map: '%s { partitions: 3 }'",
+                                        "a topic must be a map: '%s { partitions: 3 }'",
                                         (const char *)pair->key.data);
         }
         reading.topic = &topics[at];

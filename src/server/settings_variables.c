@@ -1,4 +1,4 @@
-// Turns variables of the environment into settings of the broker.
+// Converts environment variables into broker settings.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings_variables.h"
 
@@ -9,7 +9,7 @@
 #define PREFIX     "KAFKA_"
 #define CFG_PREFIX "CFG_" /* in Bitnami's images */
 
-/* They configure the Java machine, its logs and the images' scripts. */
+/* Variables for the JVM, its logging and the images' scripts. */
 static const char *const others[] = {
     "VERSION",
     "HEAP_OPTS",
@@ -85,7 +85,8 @@ static enum err add(struct server_conf_properties *properties, const char *varia
     return server_conf_properties_set(properties, key, copy, &place);
 }
 
-/* "NAME://host:port,..." without the hosts: every interface. */
+/* Derives listeners from advertised.listeners by dropping the hosts, which means every
+ * interface. */
 static enum err listen_as_advertised(struct server_conf_properties *properties)
 {
     static const struct server_conf_place place = {.file = "KAFKA_ADVERTISED_LISTENERS"};
@@ -140,7 +141,7 @@ bool server_settings_variables_cluster(const char *const *variables, struct serv
             value = *variables + sizeof(name) - 1;
     struct slice text = slice_text(value);
     while (text.size > 0 && text.data[text.size - 1] == '=')
-        text.size--; /* as base64 pads it */
+        text.size--; /* strip base64 padding */
     if (text.size == 0)
         return false;
     if (uuid_from_text(text, out))

@@ -1,4 +1,4 @@
-// KAFKA_... variables of the environment, as Kafka's container images take them.
+// KAFKA_... environment variables, as used by Kafka's container images.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,13 +6,13 @@
 #include "server/conf_properties.h"
 #include "server/report.h"
 
-/* Adds the settings that variables give: KAFKA_FOO_BAR is foo.bar, "__" is "_" and "___" is "-";
- * those that are not meant for the broker stay out. Without KAFKA_LISTENERS the server listens at
- * the ports that KAFKA_ADVERTISED_LISTENERS has, on every interface. variables: "NAME=value", NULL
- * at the end. ERR_NO_MEMORY. */
+/* Adds the settings from variables ("NAME=value", NULL-terminated). KAFKA_FOO_BAR is foo.bar, "__"
+ * is "_" and "___" is "-". Variables not meant for the broker are skipped. Without KAFKA_LISTENERS
+ * the server listens on every interface, at the ports of KAFKA_ADVERTISED_LISTENERS. May return
+ * ERR_NO_MEMORY. */
 NODISCARD enum err server_settings_variables(struct server_conf_properties *properties,
                                              const char *const *variables);
-/* The cluster's id in CLUSTER_ID; false: there is none. An id that is none of Kafka's kind is noted
- * as without effect. */
+/* Reads the cluster id from CLUSTER_ID. Returns false if it is unset or not in Kafka's format; the
+ * latter is reported as ignored. */
 bool server_settings_variables_cluster(const char *const *variables, struct server_report *report,
                                        struct uuid *out);

@@ -1,4 +1,4 @@
-// Tests of the block 'websocket': addresses, who may connect, and what is refused.
+// Tests the websocket block: addresses, authentication and invalid settings.
 // SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
@@ -38,7 +38,7 @@ static void addresses(void **state)
 {
     static const struct {
         const char *file;
-        const char *address; /* NULL: there is no listener */
+        const char *address; /* NULL if there is no listener */
     } files[] = {
         {BLOCK("port: 8080, no_tls: true"), "10.1.2.3:8080"},
         {BLOCK("port: 8080, host: '127.0.0.1', no_tls: true"), "127.0.0.1:8080"},
@@ -93,20 +93,21 @@ static void refusals(void **state)
     static const char *const files[][2] = {
         {BLOCK("port: 1"), "requires TLS configuration"},
         {BLOCK("port: 1, no_tls: true, x: 1"), "has no field 'x'"},
-        {BLOCK("port: 70000, no_tls: true"), "a port is a number"},
-        {BLOCK("port: 1, no_tls: maybe"), "'no_tls' is true or false"},
-        {BLOCK("port: 1, no_tls: true, origin: 'a.example'"), "an origin is an address"},
+        {BLOCK("port: 70000, no_tls: true"), "a port must be a number"},
+        {BLOCK("port: 1, no_tls: maybe"), "'no_tls' must be true or false"},
+        {BLOCK("port: 1, no_tls: true, origin: 'a.example'"), "an origin must be a URL"},
         {BLOCK("port: 1, no_tls: true, headers { 'Sec-WebSocket-X': a }"), "invalid header"},
         {BLOCK("port: 1, no_tls: true, headers { A: \"b\\r\\nC: d\" }"), "invalid header"},
-        {BLOCK("port: 1, no_tls: true, handshake_timeout: 0"), "'handshake_timeout' is a time"},
+        {BLOCK("port: 1, no_tls: true, handshake_timeout: 0"),
+         "'handshake_timeout' must be a duration"},
         {BLOCK("port: 1, no_tls: true, no_auth_user: a"), "not one of the users"},
         {BLOCK("port: 1, no_tls: true, jwt_cookie: a"), "needs an operator"},
         {BLOCK("port: 1, no_tls: true, authorization { user: a, token: b }"), "not both"},
         {BLOCK("port: 1, no_tls: true, authorization { token: b }") "\nauthorization { users: "
                                                                     "[{user: a, password: b}] }",
-         "users of the whole server"},
+         "server-wide users"},
         {BLOCK("port: 1, tls { cert_file: a }"), "no key_file"},
-        {"websocket: 8080", "'websocket' is a map"},
+        {"websocket: 8080", "'websocket' must be a map"},
     };
     for (size_t i = 0; i < COUNT_OF(files); i++) {
         struct server_settings settings;

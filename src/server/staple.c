@@ -1,4 +1,4 @@
-// Asks responders for the status of certificates, at the start and before each status ends.
+// Fetches OCSP responses for the server's certificates, at startup and before each one expires.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/staple.h"
 
@@ -9,9 +9,9 @@
 
 #define GOOD       "good"
 #define FETCH_MS   10000
-#define AGAIN_MS   INT64_C(120000)   /* after a failure, and when a status is over already */
-#define SOON_MS    INT64_C(1000)     /* at least between two questions */
-#define DEFAULT_MS INT64_C(86400000) /* where the status does not say when there is a newer one */
+#define AGAIN_MS   INT64_C(120000)   /* retry after a failure or an expired response */
+#define SOON_MS    INT64_C(1000)     /* minimum time between requests */
+#define DEFAULT_MS INT64_C(86400000) /* if the response has no nextUpdate */
 #define NS_PER_MS  UINT64_C(1000000)
 
 static size_t door_of(const struct server_staple *staple)
@@ -24,7 +24,7 @@ static const struct server_tls *rules_of(const struct server_staple *staple)
     return &staple->all->secure->plan->tls[door_of(staple)];
 }
 
-/* Whether clients are served only with a good status. */
+/* Returns true if the server may run only with a good status. */
 static bool is_strict(const struct server_staple *staple)
 {
     enum server_tls_staples mode = rules_of(staple)->staples;
@@ -53,7 +53,7 @@ static void end_request(struct server_staple *staple)
     text_init(&staple->url);
 }
 
-/* The door has its status, or the server will not start. */
+/* Ends the startup wait for this listener. With an error message, the server does not start. */
 static void stop_waiting(struct server_staple *staple, const char *words)
 {
     struct server_staples *all = staple->all;
@@ -65,11 +65,11 @@ static void stop_waiting(struct server_staple *staple, const char *words)
         all->done(all->arg, words);
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 static void ask(struct server_staple *staple);
 
-/* The last run may have left a status that still counts. */
+/* Uses the response cached by the previous run, if it is still valid. */
 static bool use_kept(struct server_staple *staple)
 {
     struct server_staples *all = staple->all;
@@ -104,7 +104,7 @@ static void fail(struct server_staple *staple, const char *why)
     again_in(staple, AGAIN_MS);
 }
 
-/* Another responder may know it. */
+/* Tries the next responder, if there is one. */
 static void fail_over(struct server_staple *staple, const char *why)
 {
     if (staple->responder + 1 >= rules_of(staple)->responder_count) {
@@ -161,7 +161,7 @@ static void fetched(void *arg, const struct http_result *result)
         refuse(staple, found.name);
 }
 
-/* --- questions -------------------------------------------------------------------------------- */
+/* --- requests --------------------------------------------------------------------------------- */
 
 static void ask(struct server_staple *staple)
 {
@@ -209,7 +209,7 @@ void server_staple_look(struct server_staples *staples, size_t door)
     }
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 bool server_staple_start(struct server_staples *staples)
 {

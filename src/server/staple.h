@@ -1,4 +1,4 @@
-// Fetches the status of the server's certificates (OCSP), which clients get in the handshake.
+// OCSP stapling: fetches the status of the server's certificates for the TLS handshake.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,24 +7,24 @@
 
 struct server_staples;
 
-/* Of one door. */
+/* The stapling state of one listener. */
 struct server_staple {
     struct server_staples *all;
-    struct http_request *request; /* NULL: none is under way */
-    struct core_timer timer;      /* of the next one */
-    struct security_tls *tls;     /* that is being asked about; one reference */
+    struct http_request *request; /* request in flight, or NULL */
+    struct core_timer timer;      /* schedules the next request */
+    struct security_tls *tls;     /* the context being checked; holds a reference */
     struct text url;
-    size_t responder; /* of those that the configuration names */
-    bool is_awaited;  /* clients are not let in before */
+    size_t responder; /* index into the configured responders */
+    bool is_awaited;  /* startup waits for this status */
 };
 
-/* Memory of the server's, zeroed. Core 0's. */
+/* Owned and zeroed by the server. Core 0 only. */
 struct server_staples {
     struct server_secure *secure;
     struct core *core;
-    const char *data_dir; /* where statuses are kept; NULL: nowhere */
-    /* Once, for the start, if it has to wait. words: why clients cannot be let in; NULL: they can.
-     * Later: why the server must stop. */
+    const char *data_dir; /* where responses are cached; may be NULL */
+    /* Called once if startup had to wait: with NULL if clients can be admitted, else with an error
+     * message. A later call gives the reason why the server must stop. */
     void (*done)(void *arg, const char *words);
     void *arg;
     struct server_staple doors[SERVER_SECURE_DOORS_MAX];
@@ -32,10 +32,10 @@ struct server_staples {
     bool is_started;
 };
 
-/* When all doors are there, before the reactor runs. secure, core, data_dir, done and arg are set.
- * True: done will be called. */
+/* Call after all listeners are added and before the reactor runs, with secure, core, data_dir, done
+ * and arg set. Returns true if startup must wait for done. */
 bool server_staple_start(struct server_staples *staples);
-/* New connections of the door get another certificate, or another status with it. */
+/* Call when a listener gets a new certificate or staple. Fetches a status if one is missing. */
 void server_staple_look(struct server_staples *staples, size_t door);
-/* The server stops: no more requests. Also when it was never started. */
+/* Cancels all requests at shutdown. Safe if it was never started. */
 void server_staple_close(struct server_staples *staples);

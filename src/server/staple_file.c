@@ -1,4 +1,4 @@
-// Writes and reads one small file a door: <data>/ocsp/<number>, as the responder has answered.
+// Writes and reads one file per listener, <data>/ocsp/<number>, with the raw OCSP response.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/staple_file.h"
 
@@ -26,7 +26,7 @@ static bool set_path(char out[PATH_SIZE], const char *data_dir, size_t door, con
     return size > 0 && size < PATH_SIZE;
 }
 
-/* On a helper thread. */
+/* Runs on a worker thread. */
 static void keep_run(struct core_work *work)
 {
     struct keep *keep = CONTAINER_OF(work, struct keep, work);

@@ -1,14 +1,14 @@
-// Keeps the status of the server's certificates (OCSP) in the data folder, for the next start.
+// Caches the OCSP responses for the server's certificates in the data directory.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "reactor/reactor.h"
 
-/* Writes the answer of a responder behind the server's back; copied. What cannot be kept is fetched
+/* Copies the response and writes it in the background. If that fails, the next start fetches it
  * again. */
 void server_staple_file_keep(struct core *core, const char *data_dir, size_t door,
                              struct slice answer);
-/* In memory, which has SECURITY_OCSP_SIZE_MAX bytes; null: there is none. Before clients are let
- * in. */
+/* Reads the cached response into memory (SECURITY_OCSP_SIZE_MAX bytes); returns null if there is
+ * none. Call before clients are admitted. */
 struct slice server_staple_file_read(struct core *core, const char *data_dir, size_t door,
                                      uint8_t *memory);

@@ -1,8 +1,8 @@
-// Asks the monitoring pages for those who ask over NATS.
+// Serves $SYS requests over NATS from the HTTP monitoring pages.
 // SPDX-License-Identifier: Apache-2.0
 //
-// nats-server takes the options of a page as a JSON object, with names that differ a little from
-// those of the page's query.
+// nats-server takes the options of a page as a JSON object, whose names differ slightly from the
+// page's query parameters.
 #include "server/system.h"
 
 #include <ctype.h>
@@ -16,23 +16,23 @@
 
 #define SERVER        "$SYS.REQ.SERVER."
 #define ACCOUNT       "$SYS.REQ.ACCOUNT."
-#define QUESTIONS_MAX 1000 /* that wait for a page */
-#define STATSZ_MS     250  /* to the first event about the server, doubled for each next one */
+#define QUESTIONS_MAX 1000 /* pending requests */
+#define STATSZ_MS     250  /* delay of the first STATSZ event; doubles after each */
 #define STATSZ_MS_MAX 10000
 #define NS_PER_MS     UINT64_C(1000000)
 
 struct server_system {
     const struct server_pages *pages;
-    struct core *core; /* 0 */
+    struct core *core; /* core 0 */
     struct exchange *exchange;
     struct nats *nats;
-    struct exchange_service service;  /* about the server */
-    struct exchange_service accounts; /* about one account */
-    struct list questions;            /* that arrived, in order */
+    struct exchange_service service;  /* $SYS.REQ.SERVER.> */
+    struct exchange_service accounts; /* $SYS.REQ.ACCOUNT.> */
+    struct list questions;            /* in order of arrival */
     struct core_task task;
-    struct core_timer timer; /* the next event about the server */
-    unsigned statsz_ms;      /* to the one after it */
-    struct text statsz;      /* its subject */
+    struct core_timer timer; /* schedules the next STATSZ event */
+    unsigned statsz_ms;      /* current interval between events */
+    struct text statsz;      /* subject of the event */
     size_t question_count;
     size_t account_size;
     uint8_t account[];
@@ -40,16 +40,16 @@ struct server_system {
 
 enum kind {
     KIND_DATA,    /* {"server":...,"data":page} */
-    KIND_HEALTHZ, /* the same, with the status among the data */
+    KIND_HEALTHZ, /* the same, with status_code in the data */
     KIND_STATSZ,  /* {"server":...,"statsz":a part of /varz} */
     KIND_IDZ,
-    KIND_DETAIL, /* data is a member of the page: the one account in it */
-    KIND_STATZ,  /* the data; without a client there is no answer */
-    KIND_CONNS,  /* no page: the event about the account's connections */
-    KIND_NONE,   /* no page: there is nothing of the kind here */
-    KIND_KICK,   /* no page: sends a client away */
-    KIND_LDM,    /* the same, by asking it */
-    KIND_RELOAD, /* no page: reads the configuration again */
+    KIND_DETAIL, /* data is the page's single account entry */
+    KIND_STATZ,  /* data; no reply if the account has no clients */
+    KIND_CONNS,  /* no page: the account's connections event */
+    KIND_NONE,   /* no page: the feature does not exist, so data is empty */
+    KIND_KICK,   /* no page: disconnects a client */
+    KIND_LDM,    /* no page: puts a client into lame duck mode */
+    KIND_RELOAD, /* no page: reloads the configuration */
 };
 
 struct page {
@@ -86,13 +86,13 @@ static const struct page account_pages[] = {
 struct question {
     struct list node;
     struct server_system *system;
-    struct buf *buf; /* a reference: subject, reply and body lie there */
+    struct buf *buf; /* a reference that backs subject, reply and body */
     struct slice subject;
     struct slice reply;
     struct slice body;
-    struct slice account; /* that is asked about; null: all */
+    struct slice account; /* the account in question; null for all */
     const struct page *page;
-    struct server_loading_wait wait; /* for the configuration */
+    struct server_loading_wait wait; /* waits for a reload */
     struct arena arena;
 };
 
@@ -105,7 +105,7 @@ static void question_free(struct question *question)
     free(question);
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- replies ---------------------------------------------------------------------------------- */
 
 static void answer(struct question *question, const struct text *text)
 {
@@ -119,8 +119,8 @@ static void answer(struct question *question, const struct text *text)
     }
 }
 
-/* The value of a member of the outermost object, as it is written; null: there is none. Of an array
- * its values. */
+/* Returns the raw value of a top-level member, or null if absent. For an array, returns the
+ * elements without the brackets. */
 static struct slice member_of(struct slice object, const char *name)
 {
     struct wire_nats_json json;
@@ -187,7 +187,7 @@ static void add_statsz(const struct server_system *system, struct slice varz, st
     text_add_text(out, "}}");
 }
 
-/* Nobody hears of an account without clients, unless that is asked for. */
+/* An account without clients gets no STATZ reply, unless include_unused is set. */
 static bool is_unused(const struct question *question, struct slice page)
 {
     return question->page->kind == KIND_STATZ && page.size > 0 && page.data[0] == '{' &&
@@ -258,11 +258,11 @@ static void add_escaped(struct text *out, struct slice value)
             text_add_format(out, "%%%02X", value.data[i]);
 }
 
-/* What the query of the page calls the option. */
+/* Returns the query parameter for a JSON option, or NULL if the name is the same. */
 static const char *query_name(const char *path, struct slice name)
 {
     static const struct {
-        const char *path; /* NULL: any */
+        const char *path; /* NULL matches any page */
         const char *json;
         const char *query;
     } names[] = {{"/jsz", "account", "acc"},
@@ -298,7 +298,7 @@ static void add_option(struct text *out, const char *path, struct slice name, st
     add_escaped(out, value);
 }
 
-/* Whether the options that choose servers mean this one. */
+/* Returns true if a server filter option matches this server. */
 static bool is_meant(const struct server_system *system, struct slice name, struct slice value,
                      bool is_exact)
 {
@@ -312,12 +312,12 @@ static bool is_meant(const struct server_system *system, struct slice name, stru
     else if (slice_equal_text(name, "domain"))
         return value.size == 0 || slice_equal(identity.domain, value);
     else
-        return value.size == 0; /* a cluster: there is none */
+        return value.size == 0; /* cluster: this server is not in a NATS cluster */
     return is_exact ? slice_equal(own, value)
                     : value.size == 0 || memmem(own.data, own.size, value.data, value.size);
 }
 
-/* What the subject says comes before what the body says. */
+/* The account in the subject takes precedence over the body. */
 static void add_account(const struct question *question, struct text *query)
 {
     const char *path = question->page->path;
@@ -328,7 +328,8 @@ static void add_account(const struct question *question, struct text *query)
         add_option(query, path, SLICE_LITERAL("subs"), SLICE_LITERAL("1"));
 }
 
-/* ERR_INVALID: the body is no object; ERR_NOT_FOUND: another server is meant. */
+/* Converts the JSON options to a query string. Returns ERR_INVALID if the body is not an object, or
+ * ERR_NOT_FOUND if the request is for another server. */
 static enum err read_options(struct question *question, struct text *query)
 {
     static const char *const choices[] = {"server_name", "host", "cluster", "domain"};
@@ -368,9 +369,9 @@ static enum err read_options(struct question *question, struct text *query)
     return query->failed ? ERR_NO_MEMORY : ERR_OK;
 }
 
-/* --- questions -------------------------------------------------------------------------------- */
+/* --- requests --------------------------------------------------------------------------------- */
 
-/* "PING", "PING.VARZ", "<server id>.VARZ"; behind the prefix. */
+/* rest is the subject after the prefix: "PING", "PING.VARZ", "<server id>.VARZ". */
 static const struct page *find_server_page(const struct server_system *system, struct slice rest)
 {
     struct slice whom;
@@ -386,7 +387,7 @@ static const struct page *find_server_page(const struct server_system *system, s
     return NULL;
 }
 
-/* "APP.CONNZ", "PING.STATZ"; behind the prefix. */
+/* rest is the subject after the prefix: "APP.CONNZ", "PING.STATZ". */
 static const struct page *find_account_page(struct slice rest, struct slice *out_account)
 {
     if (!subject_token_next(&rest, out_account))
@@ -402,7 +403,7 @@ static const struct page *find_account_page(struct slice rest, struct slice *out
     return NULL;
 }
 
-/* NULL: out of memory, or there are too many. */
+/* Returns NULL if out of memory or if too many requests are pending. */
 static struct question *add(struct server_system *system, struct slice reply,
                             const struct page *page)
 {
@@ -456,7 +457,7 @@ static bool receive_account(struct exchange_service *service, struct exchange_me
     return take(system, message, page, account);
 }
 
-/* Who asks the server to do something hears what came of it. */
+/* Replies to KICK, LDM or RELOAD. reason is the error, or NULL on success. */
 static void is_told(void *arg, const char *reason)
 {
     struct question *question = arg;
@@ -474,7 +475,7 @@ static void is_told(void *arg, const char *reason)
     question_free(question);
 }
 
-/* A request that cannot be read is not answered. */
+/* Handles KICK and LDM. A malformed request gets no reply. */
 static void send_away(struct question *question)
 {
     uint64_t id;
@@ -488,7 +489,7 @@ static void send_away(struct question *question)
 static void is_loaded(struct server_loading_wait *wait, bool is_good)
 {
     is_told(CONTAINER_OF(wait, struct question, wait),
-            is_good ? NULL : "the configuration is not valid: the server's log says why");
+            is_good ? NULL : "the configuration is not valid: see the server's log");
 }
 
 static void reload(struct question *question)
@@ -526,8 +527,8 @@ static void ask(struct question *question)
     list_remove(&question->node);
     if (err == ERR_INVALID)
         page_is_there(question, 400, SLICE_LITERAL("the request is not a JSON object"));
-    else if (!err && query.size > ADMIN_HTTP_HEAD_SIZE_MAX) /* as of a page's query */
-        page_is_there(question, 400, SLICE_LITERAL("the options take more than 8 KiB"));
+    else if (!err && query.size > ADMIN_HTTP_HEAD_SIZE_MAX) /* the limit of an HTTP query */
+        page_is_there(question, 400, SLICE_LITERAL("the options exceed 8 KiB"));
     else if (err)
         question_free(question);
     else if (question->page->kind == KIND_RELOAD)
@@ -549,7 +550,7 @@ static void run(struct core *core, struct core_task *task)
         ask(LIST_ENTRY(node, struct question, node));
 }
 
-/* An event is a question that the server asks itself. */
+/* Publishes the periodic STATSZ event as the reply to an internal request. */
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct server_system *system = CONTAINER_OF(timer, struct server_system, timer);
@@ -561,7 +562,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
         (void)add(system, subject, &server_pages[0]);
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 void server_system_reload(struct server_system *system)
 {

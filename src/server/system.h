@@ -1,4 +1,4 @@
-// The monitoring pages over NATS: requests below $SYS.REQ.SERVER. in the system account.
+// The monitoring pages over NATS: requests under $SYS.REQ.SERVER. in the system account.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,10 +7,10 @@
 
 struct server_system;
 
-/* account: the system account's name, which is copied. */
+/* account is the name of the system account; it is copied. */
 NODISCARD enum err server_system_open(const struct server_pages *pages, struct slice account,
                                       struct server_system **out, struct diag *diag);
-/* The accounts of the configuration may have changed. NULL is allowed, also below. */
+/* Resubscribes, since the accounts may have changed. NULL is allowed, here and below. */
 void server_system_reload(struct server_system *system);
-/* After the reactor has stopped, before NATS is closed. */
+/* Call after the reactor has stopped and before NATS is closed. */
 void server_system_close(struct server_system *system);

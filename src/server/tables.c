@@ -1,4 +1,4 @@
-// Lists the tables that queries find beside those of the broker.
+// Lists the system tables that queries can use in addition to the broker's.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/tables.h"
 

@@ -1,4 +1,4 @@
-// Tables of SQL that need several rooms: groups, their lag, connections.
+// SQL system tables that draw on several rooms: groups, lag, connections and others.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -13,24 +13,24 @@
 enum server_tables_limit { SERVER_TABLES_COUNT = 8 };
 
 struct server_tables {
-    struct jetstream *jetstream; /* NULL: off */
+    struct jetstream *jetstream; /* NULL if disabled */
     struct nats *nats;
     struct kafka *kafka;
-    const struct admin_pages *pages;          /* has /metrics */
-    const struct server_recent *recent;       /* NULL: none are kept */
-    const struct broker_guard_options *guard; /* NULL: no authorizer */
-    struct server_history *history;           /* NULL: none */
+    const struct admin_pages *pages;          /* includes /metrics */
+    const struct server_recent *recent;       /* may be NULL */
+    const struct broker_guard_options *guard; /* NULL without an authorizer */
+    struct server_history *history;           /* may be NULL */
     struct query_table tables[SERVER_TABLES_COUNT];
-    struct query_table behind; /* what the history asks for; no query finds it */
+    struct query_table behind; /* sampled by the history; not visible to queries */
 };
 
-/* The first of the tables. */
+/* Indexes of the first tables. */
 enum server_tables_place { SERVER_TABLES_GROUPS, SERVER_TABLES_LAG, SERVER_TABLES_CONNECTIONS };
 
-/* The rooms are set; fills in the tables. */
+/* Fills in the tables. The pointers to the rooms must already be set. */
 void server_tables_init(struct server_tables *tables);
 
-/* Of struct query_table; arg is a struct server_tables. */
+/* Fill callbacks of struct query_table; arg is a struct server_tables. */
 void server_tables_groups(void *arg, struct core *core, struct query_rows *rows);
 void server_tables_lag(void *arg, struct core *core, struct query_rows *rows);
 void server_tables_behind(void *arg, struct core *core, struct query_rows *rows);

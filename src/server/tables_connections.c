@@ -1,4 +1,4 @@
-// Lists the clients of both protocols, as their rooms report them.
+// Fills sys.connections from the connection reports of NATS and Kafka.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,14 +9,14 @@
 #include "query/json.h"
 #include "server/tables.h"
 
-/* A table in the making: NATS answers first, then Kafka. */
+/* State of one fill: NATS is queried first, then Kafka. */
 struct walk {
     const struct server_tables *tables;
     struct core *core;
     struct query_rows *rows;
     struct text scratch;
-    bool sees_all;  /* else the caller's own connections */
-    bool is_tenant; /* who sees connections of the own account alone */
+    bool sees_all;  /* if false, only the caller's own connections */
+    bool is_tenant; /* the caller sees only its own account */
 };
 
 static struct slice text_of(struct walk *walk, struct slice object, const char *name)
@@ -33,7 +33,7 @@ static void add_number(struct walk *walk, struct slice object, const char *name)
     query_rows_add_integer(walk->rows, query_json_integer(value, &number) ? number : 0);
 }
 
-/* Whether the caller may see whose connection it is. */
+/* Returns true if the caller may see the connection. */
 static bool is_visible(struct walk *walk, struct slice object, const char *user)
 {
     const struct security_principal *caller = query_rows_caller(walk->rows)->principal;
@@ -87,7 +87,7 @@ static void kafka_is_there(void *arg, struct slice list)
 
 /* --- NATS ------------------------------------------------------------------------------------- */
 
-/* "1d2h3m4s" in seconds. */
+/* Converts "1d2h3m4s" to seconds. */
 static int64_t seconds_of(struct slice text)
 {
     int64_t total = 0, number = 0;

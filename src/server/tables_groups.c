@@ -1,4 +1,4 @@
-// Asks group after group what it has read, and JetStream about its consumers.
+// Fills sys.groups and sys.lag from each group's offsets and from JetStream's consumers.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -17,28 +17,28 @@
 #include "wire/kafka_consumer.h"
 
 #define ARENA_SIZE_MAX ((size_t)64 << 20)
-#define STEP_PLACES    256 /* asked about at once */
+#define STEP_PLACES    256 /* partitions queried at once */
 
-/* One place of a group. */
+/* A group's committed offset in one partition. */
 struct place {
     struct slice topic;
     int32_t partition;
-    int64_t committed; /* -1: nothing */
+    int64_t committed; /* -1 without a commit */
 };
 
 struct subscribed {
     struct slice name;
     uint32_t partition_count;
-    bool has_commit[]; /* of each partition */
+    bool has_commit[]; /* per partition */
 };
 
 enum view {
     GROUPS,
     PLACES, /* a row for each partition that a group reads */
-    BEHIND, /* the same, for those with lag */
+    BEHIND, /* the same, but only partitions with lag */
 };
 
-/* A table in the making. */
+/* State of one fill of a table. */
 struct walk {
     struct core *core;
     struct query_rows *rows;
@@ -46,12 +46,12 @@ struct walk {
     enum view view;
     struct group_list list;
     size_t group;
-    struct cluster_groups far; /* those that other nodes coordinate, after this node's own */
+    struct cluster_groups far; /* groups of other coordinators, listed after local ones */
     size_t far_group;
-    bool is_far_begun; /* far_begin() runs, */
-    bool is_far_over;  /* and its group has ended */
-    struct slice name; /* of the group whose places are looked at, */
-    struct slice type; /* as in the table */
+    bool is_far_begun; /* far_begin() is running */
+    bool is_far_over;  /* its group is finished */
+    struct slice name; /* the current group */
+    struct slice type; /* as shown in the table */
     struct slice state;
     union {
         struct group_describe group;
@@ -59,9 +59,9 @@ struct walk {
         struct share_describe share;
         struct streams_describe streams;
     } describe;
-    int64_t members;    /* -1: not known */
-    struct arena arena; /* of places */
-    struct map topics;  /* that its members subscribe to, by name: struct subscribed */
+    int64_t members;    /* -1 if unknown */
+    struct arena arena; /* for places */
+    struct map topics;  /* struct subscribed, by topic name */
     struct place *places;
     size_t place_count;
     size_t place;
@@ -69,10 +69,10 @@ struct walk {
         struct group_fetch fetch;
         struct share_start_call starts;
     } offsets;
-    struct broker_looks looks;  /* at some places, */
-    size_t looked[STEP_PLACES]; /* these */
-    int64_t lag;                /* of the group so far; */
-    bool has_unknown;           /* a leader does not answer */
+    struct broker_looks looks;  /* end offset lookups in flight */
+    size_t looked[STEP_PLACES]; /* their indexes in places */
+    int64_t lag;                /* the group's total so far */
+    bool has_unknown;           /* a leader did not respond */
 };
 
 static void group_next(struct walk *walk);
@@ -85,7 +85,7 @@ static bool may_describe(const struct walk *walk, enum security_acl_resource res
                                SECURITY_ACL_DESCRIBE, name);
 }
 
-/* -1: not known. */
+/* A negative number means unknown. */
 static void add_number(struct query_rows *rows, int64_t number)
 {
     if (number < 0)
@@ -139,7 +139,7 @@ static void add_lag(const struct walk *walk, struct slice name, const struct pla
     query_rows_add_integer(walk->rows, lag);
 }
 
-/* --- consumers of JetStream ------------------------------------------------------------------- */
+/* --- JetStream consumers ---------------------------------------------------------------------- */
 
 static int64_t number_of(struct slice object, const char *name)
 {
@@ -147,7 +147,7 @@ static int64_t number_of(struct slice object, const char *name)
     return query_json_integer(query_json_member(object, name), &number) ? number : 0;
 }
 
-/* The topic behind a stream; '.' is %2E in its name. */
+/* Appends the topic name of a stream, decoding %2E to '.'. */
 static void add_topic(struct text *out, struct slice stream)
 {
     for (size_t i = 0; i < stream.size; i++) {
@@ -206,10 +206,10 @@ static void add_stream(struct walk *walk, struct slice stream)
     text_deinit(&scratch);
 }
 
-/* Streams of the caller's account: others are as unknown as at the ports. */
+/* Adds the consumers of the caller's account only; other accounts are hidden, as from clients. */
 static void add_jetstream(struct walk *walk)
 {
-    walk->place_count = 1; /* of each consumer */
+    walk->place_count = 1; /* one partition per consumer */
     struct jetstream_report_options options = {
         .account = query_rows_caller(walk->rows)->principal->account,
         .accounts = true,
@@ -237,9 +237,10 @@ static void add_jetstream(struct walk *walk)
     text_deinit(&text);
 }
 
-/* --- places ----------------------------------------------------------------------------------- */
+/* --- committed offsets ------------------------------------------------------------------------ */
 
-/* A group may be gone meanwhile; but without memory, rows would say less than is true. */
+/* Most errors are ignored, since the group may have been deleted. Out of memory fails the query,
+ * because the rows would be incomplete. */
 static void note(const struct walk *walk, const struct broker_call *call)
 {
     if (call->err == ERR_NO_MEMORY)
@@ -323,7 +324,7 @@ static void subscribe_named(void *arg, struct slice name, int32_t partition)
         subscribe(walk, broker_look_topic(walk->core, name));
 }
 
-/* With room for the partitions of subscribed topics. */
+/* Allocates count places, plus one for each partition of the subscribed topics. */
 static void places_make(struct walk *walk, size_t count)
 {
     const struct subscribed *subscribed;
@@ -358,7 +359,7 @@ static void places_add_uncommitted(struct walk *walk)
                     (struct place){subscribed->name, (int32_t)i, -1};
 }
 
-/* The list is valid in here only. */
+/* The list of offsets is valid only during this callback. */
 static void offsets_are_there(struct broker_call *call)
 {
     struct walk *walk = CONTAINER_OF(call, struct walk, offsets.fetch.call);
@@ -489,7 +490,7 @@ static void ask_members(struct walk *walk, const struct group_listed *group)
     }
 }
 
-/* --- of other nodes --------------------------------------------------------------------------- */
+/* --- groups of other nodes -------------------------------------------------------------------- */
 
 static void far_begin(struct walk *walk, const struct cluster_group *group)
 {
@@ -528,7 +529,8 @@ static void far_is_there(struct cluster_groups *groups)
     group_next(walk);
 }
 
-/* Once, when this node's own are told. Each node remembers the lag of its own alone. */
+/* Requests the other nodes' groups once, after the local ones are done. Skipped for the history,
+ * where each node records the lag of its own groups only. */
 static bool far_ask(struct walk *walk)
 {
     if (walk->far.done || walk->view == BEHIND)
@@ -538,7 +540,8 @@ static bool far_ask(struct walk *walk)
     return broker_cluster_groups_ask(walk->core, &walk->far);
 }
 
-/* Groups without places end inside far_begin(), and a cluster may have many: no recursion. */
+/* Iterates instead of recursing: groups without offsets finish inside far_begin(), and a cluster
+ * may have many. */
 static void far_next(struct walk *walk)
 {
     walk->is_far_over = true;

@@ -1,4 +1,4 @@
-// What monitoring sees as tables: metrics, and the newest warnings and errors.
+// Fills sys.metrics and sys.errors, the table of recent warnings and errors.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/tenant.h"
 #include "server/tables.h"
@@ -10,8 +10,7 @@ static bool may_see(const struct core *core, const struct query_rows *rows)
 
 /* --- metrics ---------------------------------------------------------------------------------- */
 
-/* {topic="orders",partition="0"} of Prometheus' format as a JSON object; the escapes are the same.
- */
+/* Converts Prometheus labels, {topic="orders",partition="0"}, to JSON; the escapes are the same. */
 static void add_labels(struct text *out, struct slice labels)
 {
     bool is_name = true, is_escaped = false;
@@ -33,7 +32,7 @@ static void add_labels(struct text *out, struct slice labels)
     text_add_text(out, "}");
 }
 
-/* name{labels} value */
+/* Parses a line of the form: name{labels} value */
 static void add_metric(struct query_rows *rows, struct slice line, struct text *scratch)
 {
     double value;

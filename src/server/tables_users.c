@@ -1,4 +1,4 @@
-// Lists who may log in, and the ACLs, for those who may describe the cluster.
+// Fills sys.users and sys.acls for callers that have DESCRIBE on the cluster.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/tenant.h"
 #include "kafka/users.h"
@@ -14,7 +14,7 @@ static bool may_see(const struct core *core, const struct query_rows *rows)
                                SECURITY_ACL_DESCRIBE, SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
 }
 
-/* Tenants see users of their own account alone. account null: of no account. */
+/* A user of an account sees only that account's users. account is null for users without one. */
 static bool is_theirs(const struct query_rows *rows, struct slice account)
 {
     const struct security_principal *principal = query_rows_caller(rows)->principal;
@@ -28,7 +28,7 @@ struct walk {
     const struct server_tables *tables;
     struct query_rows *rows;
     struct text scratch;
-    struct slice account; /* of a user whom clients have made; null: none */
+    struct slice account; /* account of the current SCRAM user; may be null */
 };
 
 static bool is_super(const struct broker_guard_options *guard, struct slice name)

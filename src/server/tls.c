@@ -1,10 +1,10 @@
-// Reads the files that TLS needs, and notices when they change.
+// Reads the files that TLS needs, and detects changes to them.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/tls.h"
 
 #include "server/conf_file.h"
 
-#define FILES_SIZE_MAX ((size_t)64 << 20) /* of one listener */
+#define FILES_SIZE_MAX ((size_t)64 << 20) /* per listener */
 
 void server_tls_init(struct server_tls *tls, const char *name)
 {
@@ -85,7 +85,7 @@ static enum err read_key(const struct reader *reader, const struct server_tls *t
     return err ? err : read_text(reader, from->key_file, from->key, &out->key);
 }
 
-/* A private key from a file is not left in freed memory. */
+/* Wipes private keys read from files, so that they do not remain in freed memory. */
 static void forget(const struct server_tls_key *from, const struct security_tls_key *read)
 {
     if (from->certificates_file && read->certificates.data)
