@@ -1,4 +1,4 @@
-// Writes the subjects on which clients acknowledge messages.
+// Builds the reply subjects on which clients acknowledge messages.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/ack_text.h"
 
@@ -45,7 +45,8 @@ static char *before(char *at, uint64_t number)
     return at;
 }
 
-/* digit: the last one of a number behind a dot. False: the number needs one more, and is spoilt. */
+/* Increments a number that follows a dot; `digit` is its last digit. Returns false, leaving the
+ * number invalid, if it needs another digit. */
 static bool increment(char *digit)
 {
     for (; *digit == '9'; digit--)
@@ -56,7 +57,7 @@ static bool increment(char *digit)
     return true;
 }
 
-/* The same for a number above 0. False: its first digit has become 0. */
+/* Decrements a number above 0 in the same way. Returns false if its first digit becomes 0. */
 static bool decrement(char *digit)
 {
     for (; *digit == '0'; digit--)
@@ -64,7 +65,7 @@ static bool decrement(char *digit)
     return --*digit != '0' || digit[-1] != '.';
 }
 
-/* Makes the numbers those of the next message, if each keeps its length. */
+/* Advances the numbers in place to the next message, provided that each keeps its length. */
 static bool count_on(struct jetstream_ack_text *ack, const struct jetstream_delivery *delivery,
                      int64_t time_ms)
 {
@@ -93,13 +94,13 @@ static void set_numbers(struct jetstream_ack_text *ack, const struct jetstream_d
     ack->numbers_size = (size_t)(end - before(at, delivery->count));
 }
 
-/* All behind the consumer's name. */
+/* Returns the part of the subject after the consumer name. */
 static struct slice write_numbers(struct jetstream_ack_text *ack,
                                   const struct jetstream_delivery *delivery, int64_t time_ms)
 {
     if (!count_on(ack, delivery, time_ms))
         set_numbers(ack, delivery, time_ms);
-    ack->last.count = delivery->count; /* one by one, as the caller has just written them */
+    ack->last.count = delivery->count; /* field by field, as the caller has just stored them */
     ack->last.stream_seq = delivery->stream_seq;
     ack->last.consumer_seq = delivery->consumer_seq;
     ack->last.pending = delivery->pending;

@@ -1,4 +1,4 @@
-// The subjects of acknowledgements, one after another, against those that printf makes.
+// Compares consecutive ack subjects with those formatted by printf.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/ack_text.h"
 
@@ -28,7 +28,7 @@ static void go_on(struct jetstream_delivery *delivery)
     delivery->pending--;
 }
 
-/* The subject, and the series behind it; returns the length of the series. */
+/* Checks the subject and the series that follows it. Returns the length of the series. */
 static size_t check(struct jetstream_ack_text *ack, const struct jetstream_delivery *delivery,
                     int64_t time_ms)
 {

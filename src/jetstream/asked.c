@@ -1,4 +1,4 @@
-// Reads the headers with which publishers talk to a stream.
+// Parses the JetStream headers of a published message.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/asked.h"
 
@@ -16,7 +16,7 @@ static bool begins_with(struct slice text, const char *beginning)
     return text.size >= size && memcmp(text.data, beginning, size) == 0;
 }
 
-/* As nats-server: what is no number is one that no sequence has. */
+/* As in nats-server, an invalid number yields a value that matches no sequence. */
 static uint64_t read_sequence(struct slice text)
 {
     uint64_t seq;

@@ -1,4 +1,4 @@
-// What the headers of a published message ask of its stream.
+// The JetStream headers of a published message, parsed.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,7 +6,7 @@
 
 #define JETSTREAM_TTL_NEVER (-1)
 
-/* Texts are empty and numbers 0 where nothing is asked. */
+/* Strings are empty and numbers are 0 for absent headers. */
 struct jetstream_asked {
     struct slice id;              /* Nats-Msg-Id */
     struct slice expected_stream; /* Nats-Expected-Stream */
@@ -15,7 +15,7 @@ struct jetstream_asked {
     struct slice rollup;          /* Nats-Rollup */
     struct slice increment;       /* Nats-Incr */
     struct slice batch;           /* Nats-Batch-Id */
-    struct slice batch_commit;    /* Nats-Batch-Commit; null: not there */
+    struct slice batch_commit;    /* Nats-Batch-Commit; null if absent */
     uint64_t batch_seq;           /* Nats-Batch-Sequence */
     uint64_t expected_seq;
     uint64_t expected_subject_seq;
@@ -25,12 +25,12 @@ struct jetstream_asked {
     bool has_batch_seq;
     bool is_ttl_invalid;
     bool is_marker;    /* Nats-Marker-Reason, or KV-Operation: PURGE */
-    bool has_source;   /* Nats-Stream-Source, which servers alone may set */
-    bool has_schedule; /* Nats-Schedule and the like: schedule.h */
+    bool has_source;   /* Nats-Stream-Source, which only servers may set */
+    bool has_schedule; /* Nats-Schedule and related headers: schedule.h */
 };
 
 void jetstream_asked_read(struct slice header, struct jetstream_asked *out);
-/* Whether it can be the value of Nats-TTL. */
+/* Returns true if `text` is a valid value for Nats-TTL. */
 bool jetstream_asked_is_ttl(struct slice text);
-/* Whether the answer depends on messages before this one. */
+/* Returns true if the outcome of the publish depends on earlier messages. */
 bool jetstream_asked_needs_order(const struct jetstream_asked *asked);

@@ -1,4 +1,4 @@
-// Some successive messages of a stream and their subjects, packed.
+// Bit-packed blocks of consecutive messages and their subjects.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/block.h"
 
@@ -6,19 +6,19 @@
 
 #include "jetstream/memory.h"
 
-/* Only a field that begins with a byte can have more bits. */
+/* A wider field must be byte-aligned. */
 #define ODD_BITS_MAX  56
 #define ROWS_AT_FIRST 16
 
-/* Where the rows of a block come from. */
+/* The layout of a new block, and how its entries map to the block being copied. */
 struct plan {
     uint8_t bits[JETSTREAM_BLOCK_FIELDS];
     size_t rows;
     size_t entries;
     size_t entry_count;
-    uint16_t order[JETSTREAM_BLOCK_MESSAGES]; /* new entries to old ones */
-    uint16_t place[JETSTREAM_BLOCK_MESSAGES]; /* old entries to new ones */
-    uint16_t first[JETSTREAM_BLOCK_MESSAGES]; /* new entries to the rows of their first messages */
+    uint16_t order[JETSTREAM_BLOCK_MESSAGES]; /* new entry to old entry */
+    uint16_t place[JETSTREAM_BLOCK_MESSAGES]; /* old entry to new entry */
+    uint16_t first[JETSTREAM_BLOCK_MESSAGES]; /* new entry to the row of its first message */
 };
 
 static uint8_t bits_of(uint64_t value)
@@ -48,7 +48,7 @@ static struct jetstream_block *make(struct budget *budget, const struct plan *pl
         fields[i].start += is_entry ? (uint32_t)start : 0;
         fields[i].stride = (uint16_t)strides[is_entry];
     }
-    /* 8 more: fields are read as 64 bits */
+    /* Add 8 bytes, because fields are read with 64-bit loads. */
     size_t size = sizeof(struct jetstream_block) + (start + plan->entries * strides[1] + 7) / 8 + 8;
     if (is_optional && budget) {
         if (!budget_try(budget, size, BUDGET_STAYS))
@@ -72,7 +72,7 @@ void jetstream_block_free(struct budget *budget, struct jetstream_block *block)
         jetstream_memory_resize(budget, block, block->size, 0);
 }
 
-/* --- Copies --- */
+/* --- Copying --- */
 
 struct row {
     int64_t time_ms;
@@ -81,7 +81,7 @@ struct row {
     size_t entry;
 };
 
-/* Most rows that are copied are those of the open block, which need no shifts. */
+/* Most copied rows come from the open block and can be read without shifts. */
 static INLINE struct row row_at(const struct jetstream_block *block, size_t row)
 {
     if (block->fields[JETSTREAM_BLOCK_ENTRY].bits != 16)
@@ -92,7 +92,7 @@ static INLINE struct row row_at(const struct jetstream_block *block, size_t row)
                         le32_get(at + 12), at[16] | (size_t)at[17] << 8};
 }
 
-/* Entries that have messages keep their order. */
+/* Selects the entries that have messages, keeping their order. */
 static void plan_entries(struct plan *plan, const struct jetstream_block *block)
 {
     for (size_t i = 0; i < block->entries; i++)
@@ -100,7 +100,7 @@ static void plan_entries(struct plan *plan, const struct jetstream_block *block)
             plan->order[plan->entry_count++] = (uint16_t)i;
 }
 
-/* Brings entries in order of subjects: by each byte of their addresses, the lowest first. */
+/* Sorts the entries by subject address, with a radix sort from the lowest byte. */
 static void sort_entries(struct plan *plan, const struct jetstream_block *block)
 {
     uint32_t keys[JETSTREAM_BLOCK_MESSAGES];
@@ -122,19 +122,19 @@ static void sort_entries(struct plan *plan, const struct jetstream_block *block)
     }
 }
 
-/* Writes fields one after the other. jetstream_block_set() would wait for each store before. */
+/* Writes fields sequentially. jetstream_block_set() would stall on each preceding store. */
 struct writer {
     uint8_t *at;
-    uint64_t bits; /* of the byte at `at` */
+    uint64_t bits; /* contents of the byte at `at` */
     unsigned count;
 };
 
-/* The value fits into the bits. Also clears up to 8 bytes behind the field. */
+/* `value` must fit into `bits`. Also zeroes up to 8 bytes after the field. */
 static INLINE void put(struct writer *writer, uint64_t value, unsigned bits)
 {
     if (bits == 0)
         return;
-    if (bits > ODD_BITS_MAX) { /* it begins with a byte */
+    if (bits > ODD_BITS_MAX) { /* the field is byte-aligned */
         le64_put(writer->at, value);
         writer->at += 8;
         return;
@@ -175,7 +175,7 @@ static void copy_rows(struct jetstream_block *to, struct plan *plan,
     to->rows = to->live = count;
 }
 
-/* After the rows, whose writer reaches into the entries. */
+/* Must run after copy_rows(), whose writer spills into the entries. */
 static void copy_entries(struct jetstream_block *to, const struct plan *plan,
                          const struct jetstream_block *from)
 {
@@ -257,7 +257,7 @@ struct jetstream_block *jetstream_block_pack(struct budget *budget,
     plan.bits[JETSTREAM_BLOCK_ENTRY] = bits_of(plan.entry_count);
     plan.bits[JETSTREAM_BLOCK_SUBJECT] = bits_of(greatest(block, JETSTREAM_BLOCK_SUBJECT, &plan));
     plan.bits[JETSTREAM_BLOCK_NEXT] = 32;
-    /* Without a block before this one now, there will never be one. */
+    /* If no entry has a previous block now, none ever will. */
     plan.bits[JETSTREAM_BLOCK_PREVIOUS] = greatest(block, JETSTREAM_BLOCK_PREVIOUS, &plan) ? 32 : 0;
     plan.bits[JETSTREAM_BLOCK_FIRST] = bits_of(block->live - 1U);
     plan.bits[JETSTREAM_BLOCK_COUNT] = bits_of(greatest(block, JETSTREAM_BLOCK_COUNT, &plan));
@@ -278,9 +278,9 @@ struct jetstream_block *jetstream_block_pack(struct budget *budget,
 
 /* --- Search --- */
 
-/* The first row at which an ascending field has at least this value, which is above that of row 0
- * and at most `last`, that of the last row. Values mostly lie evenly, so that a guess by proportion
- * is near. */
+/* Returns the first row whose ascending field is at least `value`. `value` must be above that of
+ * row 0 and at most `last`, that of the last row. Values are usually evenly spread, so the search
+ * interpolates first. */
 static size_t find(const struct jetstream_block *block, enum jetstream_block_field field,
                    size_t last_row, uint64_t last, uint64_t value)
 {

@@ -1,52 +1,52 @@
-// Some successive messages of a stream and their subjects, each field with as few bits as it needs.
+// A block of consecutive messages and their subjects, with bit-packed fields.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A block has two tables. A row of the first is a message; its entry tells the subject, and
-// JETSTREAM_BLOCK_GONE that the message was removed. A row of the second, an entry, is a subject
-// with its first message and their count in this block, and the numbers of the next and the
-// previous block that have it. Entries are in order of subjects, but for the open block, whose
-// fields are wide and take everything.
+// A block has two tables. The first has one row per message; its entry field identifies the
+// subject, or has all bits set if the message was removed. The second has one row per subject,
+// called an entry: the subject's first message and message count in this block, and the numbers of
+// the next and previous blocks that contain the subject. Entries are sorted by subject, except in
+// the open block, whose fields are wide enough for any value.
 #pragma once
 
 #include "base/budget.h"
 #include "base/endian.h"
 
-#define JETSTREAM_BLOCK_MESSAGES 1024 /* at most */
+#define JETSTREAM_BLOCK_MESSAGES 1024 /* maximum per block */
 
 enum jetstream_block_field {
-    JETSTREAM_BLOCK_TIME,  /* since time_min_ms */
-    JETSTREAM_BLOCK_SEQ,   /* since first_seq; 0 bits: no sequence is missing */
-    JETSTREAM_BLOCK_SIZE,  /* more than size_min */
-    JETSTREAM_BLOCK_ENTRY, /* all bits: the message was removed */
+    JETSTREAM_BLOCK_TIME,  /* relative to time_min_ms */
+    JETSTREAM_BLOCK_SEQ,   /* relative to first_seq; 0 bits: no gaps */
+    JETSTREAM_BLOCK_SIZE,  /* relative to size_min */
+    JETSTREAM_BLOCK_ENTRY, /* all bits set: the message was removed */
     JETSTREAM_BLOCK_MESSAGE_FIELDS,
-    JETSTREAM_BLOCK_SUBJECT = JETSTREAM_BLOCK_MESSAGE_FIELDS, /* the address of its chain */
-    JETSTREAM_BLOCK_NEXT,                                     /* a block's number; 0: none */
-    JETSTREAM_BLOCK_PREVIOUS, /* also a number that is in use no more */
+    JETSTREAM_BLOCK_SUBJECT = JETSTREAM_BLOCK_MESSAGE_FIELDS, /* slab address of its chain */
+    JETSTREAM_BLOCK_NEXT,                                     /* a block number; 0: none */
+    JETSTREAM_BLOCK_PREVIOUS, /* may name a block that no longer exists */
     JETSTREAM_BLOCK_FIRST,    /* row of the first message */
-    JETSTREAM_BLOCK_COUNT,    /* messages; 0: the other fields mean nothing */
+    JETSTREAM_BLOCK_COUNT,    /* messages; 0: the other fields are invalid */
     JETSTREAM_BLOCK_FIELDS,
 };
 
 struct jetstream_block_place {
-    uint32_t start; /* bits from data to the field in row 0 */
+    uint32_t start; /* bit offset in `data` of the field in row 0 */
     uint16_t stride;
     uint16_t bits;
 };
 
 struct jetstream_block {
-    uint64_t first_seq; /* of row 0 */
+    uint64_t first_seq; /* sequence of row 0 */
     int64_t time_min_ms;
     int64_t time_max_ms;
-    uint64_t bytes;   /* of the messages that are there */
-    uint64_t version; /* another one whenever entries get other indexes */
-    size_t size;      /* of this memory */
+    uint64_t bytes;   /* total size of the live messages */
+    uint64_t version; /* changes whenever the entries are renumbered */
+    size_t size;      /* size of this allocation */
     uint32_t number;
     uint32_t size_min;
-    uint32_t span; /* of a packed block: from the first to the last sequence */
+    uint32_t span; /* packed blocks only: last sequence minus first sequence */
     uint16_t rows;
     uint16_t row_capacity;
-    uint16_t live; /* messages that are there */
-    uint16_t low;  /* no message is there below this row */
+    uint16_t live; /* messages not removed */
+    uint16_t low;  /* all rows below this one are removed */
     uint16_t entries;
     uint16_t entry_capacity;
     struct jetstream_block_place fields[JETSTREAM_BLOCK_FIELDS];
@@ -75,10 +75,10 @@ static inline void jetstream_block_set(struct jetstream_block *block,
     le64_put(block->data + bit / 8, others | (value << bit % 8 & mask));
 }
 
-/* Bytes of a row of an open block, whose fields are whole words. */
+/* Row size in bytes of an open block, whose fields are byte-aligned. */
 #define JETSTREAM_BLOCK_OPEN_ROW_SIZE 18
 
-/* Adds a row to an open block that has room for it. */
+/* Appends a row to an open block, which must have room for it. */
 static inline void jetstream_block_append(struct jetstream_block *block, int64_t time_ms,
                                           uint64_t seq, uint32_t size, size_t entry)
 {
@@ -112,7 +112,7 @@ static inline uint32_t jetstream_block_size(const struct jetstream_block *block,
     return block->size_min + (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_SIZE, row);
 }
 
-/* At least block->entries: the message was removed. */
+/* Returns block->entries or more if the message was removed. */
 static inline size_t jetstream_block_entry(const struct jetstream_block *block, size_t row)
 {
     return jetstream_block_get(block, JETSTREAM_BLOCK_ENTRY, row);
@@ -123,23 +123,24 @@ static inline bool jetstream_block_has(const struct jetstream_block *block, size
     return jetstream_block_entry(block, row) < block->entries;
 }
 
-/* An open block with room for `like` and more; like NULL: an empty one. Up to messages_max. NULL:
- * out of memory. */
+/* Creates an open block with the contents of `like` (empty if NULL) and room to grow, for at most
+ * messages_max messages. Returns NULL if out of memory. */
 struct jetstream_block *jetstream_block_open(struct budget *budget,
                                              const struct jetstream_block *like,
                                              uint32_t messages_max);
-/* A small copy without what was removed. is_optional: nobody hears that memory was refused. */
+/* Returns a packed copy without the removed messages. With is_optional, a refusal by the memory
+ * budget is not reported. */
 struct jetstream_block *jetstream_block_pack(struct budget *budget,
                                              const struct jetstream_block *block, bool is_optional);
 void jetstream_block_free(struct budget *budget, struct jetstream_block *block);
 
-/* The first row at or behind seq; block->rows: none. */
+/* Returns the first row at or after `seq`, or block->rows if there is none. */
 size_t jetstream_block_row(const struct jetstream_block *block, uint64_t seq);
-/* The first message of the entry at or behind the row; block->rows: none. */
+/* Returns the entry's first message at or after `row`, or block->rows if there is none. */
 size_t jetstream_block_next(const struct jetstream_block *block, size_t entry, size_t row);
-/* The last message of the entry before the row, which has one. */
+/* Returns the entry's last message before `row`, which must exist. */
 size_t jetstream_block_last(const struct jetstream_block *block, size_t entry, size_t row);
-/* The entry of a subject in a packed block; block->entries: none. */
+/* Returns the entry for a subject in a packed block, or block->entries if there is none. */
 size_t jetstream_block_find(const struct jetstream_block *block, uint32_t subject);
-/* Marks a message as removed; its entry stays as it is. */
+/* Marks a message as removed without updating its entry. */
 void jetstream_block_remove(struct jetstream_block *block, size_t row);

@@ -1,10 +1,10 @@
-// Small pieces of memory: taken from pages one after the other, then from lists by size.
+// A slab allocator: objects are carved from pages and recycled through free lists by size.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/cells.h"
 
 #include "jetstream/memory.h"
 
-#define FIRST_PAGE_SIZE 64 /* cells, at first */
+#define FIRST_PAGE_SIZE 64 /* initial size in cells */
 #define PAGES_MAX       ((uint32_t)1 << (30 - JETSTREAM_CELLS_PAGE_BITS))
 
 void jetstream_cells_init(struct jetstream_cells *cells, struct budget *budget, uint32_t least)
@@ -22,8 +22,8 @@ static size_t page_bytes(const struct jetstream_cells *cells, uint32_t page)
 void jetstream_cells_take_page(struct jetstream_cells *cells, uint32_t page)
 {
     struct jetstream_page *at = &cells->pages[page];
-    at->cells = jetstream_edition_take(&cells->edition, cells->budget, at->edition, at->cells,
-                                       page_bytes(cells, page));
+    at->data = jetstream_edition_take(&cells->edition, cells->budget, at->edition, at->data,
+                                      page_bytes(cells, page));
     at->edition = cells->edition.number;
 }
 
@@ -31,7 +31,7 @@ void jetstream_cells_deinit(struct jetstream_cells *cells)
 {
     for (uint32_t i = 0; i < cells->page_count; i++)
         jetstream_edition_free(&cells->edition, cells->budget, cells->pages[i].edition,
-                               cells->pages[i].cells, page_bytes(cells, i));
+                               cells->pages[i].data, page_bytes(cells, i));
     jetstream_memory_resize(cells->budget, cells->pages,
                             cells->page_capacity * sizeof(*cells->pages), 0);
     *cells = (struct jetstream_cells){.budget = cells->budget,
@@ -57,7 +57,7 @@ static uint32_t pop(struct jetstream_cells *cells, uint32_t count)
     return address;
 }
 
-/* A free piece, else a part of a larger one, else new cells of the page. */
+/* Tries a free object of this size, then splits a larger one, then uses the newest page. */
 static uint32_t find(struct jetstream_cells *cells, uint32_t count)
 {
     if (cells->free[count])
@@ -89,9 +89,9 @@ static bool grow_first_page(struct jetstream_cells *cells)
     uint64_t *page = jetstream_memory_resize(cells->budget, NULL, 0, size * 2);
     if (!page)
         return false;
-    memcpy(page, first->cells, size);
-    jetstream_edition_free(&cells->edition, cells->budget, first->edition, first->cells, size);
-    first->cells = page;
+    memcpy(page, first->data, size);
+    jetstream_edition_free(&cells->edition, cells->budget, first->edition, first->data, size);
+    first->data = page;
     first->edition = cells->edition.number;
     cells->page_size *= 2;
     return true;
@@ -128,7 +128,7 @@ static bool add_page(struct jetstream_cells *cells)
     cells->used = cells->page_count == 0; /* address 0 means none */
     cells->page_size = size;
     cells->pages[cells->page_count++] = (struct jetstream_page){
-        .cells = page, .generation = cells->generation, .edition = cells->edition.number};
+        .data = page, .generation = cells->generation, .edition = cells->edition.number};
     cells->edition.size += size * sizeof(*page);
     return true;
 }

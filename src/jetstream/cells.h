@@ -1,10 +1,10 @@
-// Small pieces of memory with addresses of 30 bits, for millions of them.
+// A slab allocator for millions of small objects with 30-bit addresses.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/edition.h"
 
-/* A cell has 8 bytes. */
+/* Sizes are counted in cells of 8 bytes. */
 enum {
     JETSTREAM_CELLS_PIECE_MAX = 32, /* cells */
     JETSTREAM_CELLS_PAGE_BITS = 9,
@@ -12,60 +12,63 @@ enum {
 };
 
 struct jetstream_page {
-    uint64_t *cells;
-    uint32_t generation; /* for the owner: see jetstream_cells_renew() */
+    uint64_t *data;
+    uint32_t generation; /* for the caller: see jetstream_cells_renew() */
     uint32_t edition;
     struct jetstream_copy copy;
 };
 
 struct jetstream_cells {
     struct budget *budget;
-    struct jetstream_edition edition; /* of the pages, and of who shares it */
+    struct jetstream_edition edition; /* copy-on-write state, also used for the index's blocks */
     struct jetstream_page *pages;
     uint32_t page_count;
     uint32_t page_capacity;
-    uint32_t page_size; /* cells of the newest page: the first one begins small and grows */
-    uint32_t used;      /* cells of the newest page */
-    uint32_t least;     /* cells of the smallest piece */
+    /* size of the newest page in cells; the first page starts small and grows */
+    uint32_t page_size;
+    uint32_t used;  /* cells used in the newest page */
+    uint32_t least; /* minimum object size in cells */
     uint32_t piece_count;
     uint32_t generation;
-    uint64_t sizes;                               /* bit n: there are free pieces of n cells */
-    uint32_t free[JETSTREAM_CELLS_PIECE_MAX + 1]; /* by size, linked through the first cell */
+    uint64_t sizes;                               /* bit n: free list n is not empty */
+    uint32_t free[JETSTREAM_CELLS_PIECE_MAX + 1]; /* free lists by size, linked through cell 0 */
 };
 
 void jetstream_cells_init(struct jetstream_cells *cells, struct budget *budget, uint32_t least);
-/* Frees all pieces. */
+/* Frees all objects. */
 void jetstream_cells_deinit(struct jetstream_cells *cells);
-/* The address of a piece of this many cells; 0: no memory. Pieces may move: only addresses stay. */
+/* Allocates an object of `count` cells and returns its address, or 0 if out of memory. Objects may
+ * move in memory; only their addresses are stable. */
 uint32_t jetstream_cells_take(struct jetstream_cells *cells, uint32_t count);
-/* The same without asking for memory. */
+/* Like jetstream_cells_take(), but never allocates a page. */
 uint32_t jetstream_cells_reuse(struct jetstream_cells *cells, uint32_t count);
 void jetstream_cells_give(struct jetstream_cells *cells, uint32_t address, uint32_t count);
-/* Gives the end of a piece back. */
+/* Shrinks an object to `smaller` cells and frees the rest. */
 void jetstream_cells_cut(struct jetstream_cells *cells, uint32_t address, uint32_t count,
                          uint32_t smaller);
 
-/* No piece at or behind this address was ever taken. */
+/* No object at or after the returned address has ever been allocated. */
 static inline uint32_t jetstream_cells_end(const struct jetstream_cells *cells)
 {
     return cells->page_count ? (cells->page_count - 1) * JETSTREAM_CELLS_PAGE_SIZE + cells->used
                              : 0;
 }
 
-/* The page of a piece gets a generation that it never had. */
+/* Assigns a new, unused generation to the page that holds an object. */
 static inline void jetstream_cells_renew(struct jetstream_cells *cells, uint32_t address)
 {
     cells->pages[address >> JETSTREAM_CELLS_PAGE_BITS].generation = ++cells->generation;
 }
 
-/* To read; jetstream_cells_own() to write, which may move the page: what was read before is old. */
+/* Returns a pointer for reading. To write, use jetstream_cells_own(), which may move the page and
+ * invalidate earlier pointers. */
 static inline void *jetstream_cells_at(const struct jetstream_cells *cells, uint32_t address)
 {
-    return cells->pages[address >> JETSTREAM_CELLS_PAGE_BITS].cells +
+    return cells->pages[address >> JETSTREAM_CELLS_PAGE_BITS].data +
            (address & (JETSTREAM_CELLS_PAGE_SIZE - 1));
 }
 
-/* The page becomes one of the edition. */
+/* Makes the page writable in the current copy-on-write epoch. */
 void jetstream_cells_take_page(struct jetstream_cells *cells, uint32_t page);
 
 static inline void *jetstream_cells_own(struct jetstream_cells *cells, uint32_t address)

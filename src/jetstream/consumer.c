@@ -1,4 +1,4 @@
-// A consumer's life and its next step.
+// Consumer lifecycle and selection of the next step.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer.h"
 
@@ -11,10 +11,10 @@
 #include "jetstream/time.h"
 
 #define MILLISECOND_NS INT64_C(1000000)
-/* Until memory is asked for again. */
+/* Delay before retrying a failed allocation. */
 #define RETRY_NS (100 * MILLISECOND_NS)
 
-/* --- random texts --- */
+/* --- random strings --- */
 
 uint64_t jetstream_consumer_random(struct jetstream_consumer *consumer)
 {
@@ -32,7 +32,7 @@ void jetstream_consumer_random_text(struct jetstream_consumer *consumer, char *o
     out[size - 1] = '\0';
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static int compare_spent(const struct tree_node *a, const struct tree_node *b)
 {
@@ -50,7 +50,7 @@ static void use_waits(struct jetstream_consumer *consumer)
         jetstream_unacked_set_waits(&consumer->unacked, &config->ack_wait_ns, 1);
 }
 
-/* Charges a configuration, whose size a client chooses. */
+/* Charges a configuration to the budget, because the client controls its size. */
 static bool charge(struct budget *budget, const struct jetstream_consumer_config *config)
 {
     return !budget || budget_charge(budget, config->arena.size_total);
@@ -162,7 +162,7 @@ enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
     use_waits(consumer);
     jetstream_consumer_push_start(consumer, now_ns);
     if (!slice_equal(before->deliver_subject, take_config->deliver_subject)) {
-        /* The new subscriber has seen none of them. */
+        /* The new subscriber has not seen the unacknowledged messages: redeliver them. */
         consumer->push.has_subscriber = false;
         for (struct jetstream_unacked_message *message =
                  jetstream_unacked_first(&consumer->unacked);
@@ -218,7 +218,7 @@ bool jetstream_consumer_reset(struct jetstream_consumer *consumer, uint64_t seq,
 
 /* --- the next message --- */
 
-/* Whoever asks for more than the next sequence has the rest looked up. */
+/* Looks up the message in the index if only its sequence is known so far. */
 static void complete(const struct jetstream_consumer *consumer, struct jetstream_next *next)
 {
     if (!next->message.subject.data &&
@@ -244,7 +244,7 @@ int64_t jetstream_consumer_size(const struct jetstream_consumer *consumer,
     return (int64_t)(content + ack);
 }
 
-/* Why no message at all may be sent. */
+/* Returns the reason, if any, that blocks all deliveries. */
 static enum jetstream_hold find_hold(const struct jetstream_consumer *consumer, int64_t now_ns)
 {
     if (now_ns < consumer->pause_until_ns)
@@ -258,7 +258,7 @@ static enum jetstream_hold find_hold(const struct jetstream_consumer *consumer, 
                : JETSTREAM_HOLD_NONE;
 }
 
-/* A message that is to be delivered again. */
+/* Finds the next message to redeliver. */
 static enum jetstream_hold find_again(struct jetstream_consumer *consumer,
                                       struct jetstream_next *out)
 {
@@ -329,7 +329,7 @@ static enum jetstream_hold find_next(struct jetstream_consumer *consumer, uint64
     return JETSTREAM_HOLD_NONE;
 }
 
-/* Replay policy original: messages keep the distances in which they came. */
+/* With replay policy original, messages keep the intervals at which they were published. */
 static bool is_replay_due(struct jetstream_consumer *consumer, const struct jetstream_next *next,
                           int64_t now_ns)
 {
@@ -439,7 +439,7 @@ static enum jetstream_hold try_deliver(struct jetstream_consumer *consumer, uint
 
 /* --- time --- */
 
-/* When the consumer ends for lack of interest. */
+/* Returns the time at which the consumer expires through inactivity. */
 static int64_t inactive_at(const struct jetstream_consumer *consumer)
 {
     const struct jetstream_consumer_config *config = consumer->config;
@@ -447,7 +447,7 @@ static int64_t inactive_at(const struct jetstream_consumer *consumer)
     if (config->inactive_ns <= 0 || (!is_pull && consumer->push.has_subscriber))
         return JETSTREAM_NEVER_NS;
     int64_t at = consumer->active_ns + config->inactive_ns;
-    /* A client may still be at work on what it has. */
+    /* A client may still be processing the messages it has received. */
     if (is_pull && consumer->unacked.count > 0)
         at += consumer->unacked.waits[consumer->unacked.wait_count - 1];
     return at;
@@ -472,7 +472,7 @@ static void tell_pause(struct jetstream_consumer *consumer, int64_t now_ns)
         consumer->pause_until_ns = 0;
 }
 
-/* What time has brought. False: no memory. */
+/* Handles trimming and expired timers before a delivery. Returns false if out of memory. */
 static bool prepare(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     if (consumer->trimmed_seq > 0 && jetstream_consumer_ack_trim(consumer))
@@ -484,12 +484,12 @@ static bool prepare(struct jetstream_consumer *consumer, int64_t now_ns)
     return consumer->unacked.count == 0 || jetstream_consumer_ack_expire(consumer, now_ns);
 }
 
-/* What is due when no message can be delivered. */
+/* Handles the heartbeats and expiries that are due when no message can be delivered. */
 static void tidy(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     enum jetstream_hold hold = consumer->hold;
-    /* While unacknowledged messages hold others up, one-shot requests wait until one of the
-     * requests is due for a heartbeat or its end: clients of nats-server count on it. */
+    /* While max_ack_pending blocks delivery, one-shot requests wait until some request is due for a
+     * heartbeat or expires. Clients of nats-server rely on this. */
     bool is_end = hold == JETSTREAM_HOLD_MESSAGE || hold == JETSTREAM_HOLD_PAUSED ||
                   hold == JETSTREAM_HOLD_FIT ||
                   (hold == JETSTREAM_HOLD_UNACKED && now_ns >= consumer->requests_ns);

@@ -1,4 +1,4 @@
-// What ends a delivery: acknowledgements, deadlines, too many deliveries, removed messages.
+// Handles acknowledgements, ack timeouts, the delivery limit and removed messages.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 
 #define REASON_DELETED "Unacknowledged message was deleted"
 
-/* --- messages that were delivered as often as allowed --- */
+/* --- messages that have reached max_deliver --- */
 
 static struct jetstream_spent *spent_of(const struct tree_node *node)
 {
@@ -59,9 +59,9 @@ void jetstream_consumer_ack_clear(struct jetstream_consumer *consumer)
     spent_trim(consumer, UINT64_MAX);
 }
 
-/* --- the end of a delivery --- */
+/* --- completing a delivery --- */
 
-/* The message is no longer unacknowledged; the floor follows the lowest one. */
+/* Removes the message from the unacknowledged set and advances the ack floor. */
 static void settle(struct jetstream_consumer *consumer, struct jetstream_unacked_message *message)
 {
     bool was_first = message == jetstream_unacked_first(&consumer->unacked);
@@ -85,7 +85,7 @@ bool jetstream_consumer_ack_give_up(struct jetstream_consumer *consumer,
     jetstream_consumer_event_advisory(
         consumer, "ADVISORY.CONSUMER.MAX_DELIVERIES", "advisory.v1.max_deliver",
         ",\"stream_seq\":%" PRIu64 ",\"deliveries\":%" PRIu32, message->seq, message->count);
-    jetstream_unacked_remove(&consumer->unacked, message); /* the floor stays below it */
+    jetstream_unacked_remove(&consumer->unacked, message); /* the ack floor stays below it */
     consumer->version++;
     return true;
 }
@@ -127,7 +127,8 @@ bool jetstream_consumer_ack_expire(struct jetstream_consumer *consumer, int64_t 
     size_t count = 0;
     bool has_memory = true;
     while (has_memory && (message = jetstream_unacked_due(&consumer->unacked, now_ns))) {
-        /* As nats-server: a second and later deliveries end when the next one would begin. */
+        /* As in nats-server, a redelivered message is given up only when its next delivery is
+         * due. */
         int64_t known = MAX((int64_t)message->count - 1, 1);
         if (deliver_max > 0 && known >= deliver_max) {
             has_memory = jetstream_consumer_ack_give_up(consumer, message);
@@ -174,7 +175,7 @@ void jetstream_consumer_ack_until(struct jetstream_consumer *consumer,
     floor->stream_seq = seq;
 }
 
-/* False: the acknowledgement cannot be for this consumer, or there is no memory. */
+/* Returns false if the acknowledgement cannot belong to this consumer, or if out of memory. */
 static bool acknowledge(struct jetstream_consumer *consumer,
                         const struct jetstream_delivery *delivery, int64_t now_ns, bool may_sample)
 {
@@ -197,7 +198,7 @@ static bool acknowledge(struct jetstream_consumer *consumer,
         settle(consumer, message);
     } else if ((spent = jetstream_consumer_spent_find(consumer, seq))) {
         spent_free(consumer, spent);
-    } /* else a reset has gone past it, or it is long done */
+    } /* otherwise a reset skipped the message, or it was already acknowledged */
     jetstream_consumer_event_finished(consumer, seq, seq);
     return true;
 }
@@ -216,7 +217,7 @@ static void refuse(struct jetstream_consumer *consumer, const struct jetstream_d
         ",\"consumer_seq\":%" PRIu64 ",\"stream_seq\":%" PRIu64 ",\"deliveries\":%" PRIu64,
         delivery->consumer_seq, delivery->stream_seq, delivery->count);
     consumer->version++;
-    /* Without memory the message waits for its deadline. */
+    /* If out of memory, the message is redelivered at its ack deadline. */
     if (jetstream_request_nak_delay(options, &delay_ns)) {
         int64_t sent_ns = now_ns - consumer->config->ack_wait_ns + delay_ns;
         (void)!jetstream_unacked_touch(&consumer->unacked, message, sent_ns);
@@ -320,7 +321,7 @@ void jetstream_consumer_purged(struct jetstream_consumer *consumer, uint64_t seq
         settle(consumer, first);
     }
     consumer->next_seq = MAX(consumer->next_seq, seq);
-    if (consumer->delivered.stream_seq + 1 < seq) { /* which next_seq may have passed already */
+    if (consumer->delivered.stream_seq + 1 < seq) { /* next_seq may already be past seq */
         consumer->delivered.stream_seq = seq - 1;
         consumer->ack_floor.stream_seq = seq - 1;
         consumer->ack_floor.consumer_seq = consumer->delivered.consumer_seq;

@@ -1,4 +1,4 @@
-// Reads, compares and writes the configuration of a consumer by one table.
+// Parses, compares and writes consumer configurations, driven by one field table.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_config.h"
 
@@ -8,8 +8,8 @@
 #include "jetstream/consumer_config_form.h"
 
 #define MADE_UP_NAME_SIZE 8
-#define WHOLE_SIZE_MAX    1024 /* longer requests are not kept as they are */
-#define ARENA_SIZE        512  /* most configurations fit, and there may be many */
+#define WHOLE_SIZE_MAX    1024 /* larger requests are not retained verbatim */
+#define ARENA_SIZE        512  /* small, as there may be many; most configurations fit */
 
 #define AT(member)        .offset = offsetof(struct jetstream_consumer_form, member)
 #define MORE(member)      .more = offsetof(struct jetstream_consumer_form, member)
@@ -96,7 +96,7 @@ static const struct jetstream_json_field fields[] = {
     FIELD("priority_policy", CHOICE, NULL, AT(config.priority), CHOICES(priority_policies),
           OMITS_ZERO),
     FIELD("priority_timeout", INT, "time.Duration", AT(config.priority_timeout_ns), OMITS_ZERO),
-    /* only where stored */
+    /* only in the stored form */
     FIELD("made_up_name", TEXT, "string", AT(made_up_name), OMITS_ZERO),
     FIELD("leat_mandate", TEXT, "string", AT(config.mandate), OMITS_ZERO),
 };
@@ -129,7 +129,7 @@ void jetstream_consumer_config_free(struct jetstream_consumer_config *config)
     free(config);
 }
 
-/* The texts of the result lie in a copy of the JSON. */
+/* The strings of the result point into a copy of the JSON. */
 static struct jetstream_consumer_form *read_form(struct slice json,
                                                  const struct jetstream_json_object *object,
                                                  struct jetstream_fault *fault)
@@ -155,7 +155,7 @@ static struct jetstream_consumer_form *read_form(struct slice json,
     return NULL;
 }
 
-/* The name in the subject and those in the body must agree. */
+/* The name in the subject must match the names in the body. */
 static enum jetstream_error check_names(struct jetstream_consumer_form *form,
                                         const struct jetstream_consumer_subject *subject)
 {
@@ -180,7 +180,7 @@ static enum jetstream_error check_names(struct jetstream_consumer_form *form,
     return JETSTREAM_ERROR_NONE;
 }
 
-/* Brings what the form has in parts of its own into the configuration. */
+/* Copies the fields that the request holds separately into the configuration. */
 static bool finish(struct jetstream_consumer_form *form)
 {
     struct jetstream_consumer_config *config = &form->config;
@@ -204,7 +204,7 @@ static bool finish(struct jetstream_consumer_form *form)
     return config->filters;
 }
 
-/* The name must outlive the request. */
+/* Copies or generates the name, which must outlive the request. */
 static bool set_name(struct jetstream_consumer_config *config, uint64_t random)
 {
     static const char letters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -219,7 +219,7 @@ static bool set_name(struct jetstream_consumer_config *config, uint64_t random)
     return config->name.data;
 }
 
-/* The configuration without what else the request had: blanks, say. */
+/* Re-encodes the configuration to drop the rest of the request, such as white space. */
 static struct jetstream_consumer_config *shrink(struct jetstream_consumer_config *take_config)
 {
     struct text text;
@@ -295,7 +295,7 @@ struct jetstream_consumer_config *jetstream_consumer_config_import(struct slice 
     return NULL;
 }
 
-/* The texts and arrays remain those of the configuration. */
+/* The result borrows the configuration's strings and arrays. */
 static struct jetstream_consumer_form form_of(const struct jetstream_consumer_config *config)
 {
     bool has_one = !config->has_filter_list && config->filter_count > 0;

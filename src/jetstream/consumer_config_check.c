@@ -1,4 +1,4 @@
-// Completes and checks the configuration of a consumer, in the order of nats-server.
+// Applies defaults to a consumer configuration and validates it, in nats-server's order.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/subject.h"
 #include "jetstream/consumer_config_form.h"
@@ -34,7 +34,7 @@ static bool refuse_words(struct jetstream_fault *fault, enum jetstream_error err
 
 /* --- Defaults --- */
 
-/* Numbers that must not be below `least`: they become it. */
+/* Raises numbers that are below their minimum, `least`. */
 static bool complete_numbers(struct jetstream_consumer_form *form, struct jetstream_fault *fault)
 {
     struct jetstream_consumer_config *config = &form->config;
@@ -128,7 +128,7 @@ static bool check_names(const struct jetstream_consumer_form *form, struct jetst
     return true;
 }
 
-/* Acknowledgements by answers to flow control. */
+/* Validates ack policy flow_control, in which flow control responses acknowledge messages. */
 static enum jetstream_error check_flow_acks(const struct jetstream_consumer_config *config)
 {
     if (!config->deliver_subject.data)
@@ -267,11 +267,11 @@ static bool check_filters(const struct jetstream_consumer_form *form, struct jet
         return refuse(fault, JETSTREAM_ERROR_CONSUMER_OVERLAPPING_SUBJECT_FILTERS);
     default:
         return refuse_words(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                            "subject filters have too many wildcards to find out if they overlap");
+                            "subject filters have too many wildcards to check for overlap");
     }
 }
 
-/* The place to start belongs to the policies that need one. */
+/* A start position must be set exactly for the deliver policies that need one. */
 static bool check_start(const struct jetstream_consumer_form *form, struct jetstream_fault *fault)
 {
     static const char *const names[] = {

@@ -1,15 +1,15 @@
-// A consumer's configuration as a request has it: with what is checked, but not kept.
+// A consumer configuration as requested, including fields that are validated but not kept.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/consumer_config.h"
 
 struct jetstream_consumer_form {
-    struct jetstream_consumer_config config; /* the first: both are one allocation */
+    struct jetstream_consumer_config config; /* must be first: both share one allocation */
     struct slice stream;
     bool has_config;
     enum jetstream_consumer_action action;
-    bool is_pedantic; /* defaults that change a value are errors */
+    bool is_pedantic; /* a default that would change a value is an error */
     struct slice durable;
     bool has_start_time;
     bool has_pause;
@@ -18,15 +18,15 @@ struct jetstream_consumer_form {
     size_t filter_list_count;
     enum { JETSTREAM_REPLAY_INSTANT, JETSTREAM_REPLAY_ORIGINAL } replay;
     bool is_sourcing;
-    int64_t ack_pending_max;   /* of the account or the server; 0 and -1: no limit */
-    int64_t request_batch_max; /* of the server; 0: no limit */
+    int64_t ack_pending_max;   /* account or server limit; 0 and -1: no limit */
+    int64_t request_batch_max; /* server limit; 0: no limit */
     struct slice made_up_name;
 };
 
-/* Completes and checks a configuration. False: see fault. */
+/* Applies defaults and validates. Returns false and sets `api_error` on error. */
 NODISCARD bool jetstream_consumer_config_check(struct jetstream_consumer_form *form,
                                                const struct jetstream_stream_config *stream,
                                                struct jetstream_fault *fault);
-/* Sets sample_percent from the text that was given. */
+/* Parses sample_frequency into sample_percent. */
 NODISCARD bool jetstream_consumer_config_read_sample(struct jetstream_consumer_config *config,
                                                      struct jetstream_fault *fault);

@@ -1,4 +1,4 @@
-// Fuzz target of consumers' configurations: what is accepted survives being stored.
+// Fuzzes consumer configurations: an accepted one must survive a store and restore.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_config.h"
 #include "wire/nats_json.h"

@@ -1,4 +1,4 @@
-// Tests of consumers' configurations against the answers of nats-server 2.15.1.
+// Tests consumer configurations against the responses of nats-server 2.15.1.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_config.h"
 
@@ -10,7 +10,7 @@
 
 #include "jetstream/json.h"
 
-/* Subjects behind $JS.API.CONSUMER., bodies, and how nats-server refused them. */
+/* Subjects after $JS.API.CONSUMER., request bodies, and nats-server's errors. */
 static const struct row {
     const char *subject;
     const char *body;
@@ -209,7 +209,7 @@ static const struct row {
      "10153 consumer inactive threshold exceeds system limit of 1m0s"},
 };
 
-/* The configurations in nats-server's answers. */
+/* The configurations in nats-server's responses. */
 static const struct row accepted[] = {
     {"CREATE.S.C", "{\"stream_name\":\"S\",\"config\":{}}",
      "{\"name\":\"C\",\"deliver_policy\":\"all\",\"ack_policy\":\"none\",\"max_deliver\":-1,"
@@ -286,8 +286,7 @@ static const struct row accepted[] = {
      "15.1\"}}"},
 };
 
-/* What was added to a durable consumer, and what nats-server said to the second request; NULL: it
- * was done. */
+/* Updates of a durable consumer and nats-server's error for the second request (NULL: accepted). */
 static const struct {
     const char *before;
     const char *after;
@@ -318,7 +317,7 @@ static const struct {
      NULL},
 };
 
-/* The streams of the requests above. */
+/* The streams that the requests above refer to. */
 struct streams {
     struct jetstream_stream_config *limits;
     struct jetstream_stream_config *queue;
@@ -406,7 +405,7 @@ static void completes_as_nats_server_does(void **state)
         text_clear(&text);
         jetstream_consumer_config_write(config, JETSTREAM_METADATA_FULL, &text);
         assert_string_equal(text.data, accepted[i].words);
-        /* What was stored gives the same. */
+        /* The stored form must produce the same output. */
         text_clear(&text);
         jetstream_consumer_config_write(config, JETSTREAM_METADATA_OWN, &text);
         struct jetstream_consumer_config *again =

@@ -1,4 +1,4 @@
-// Steps of a consumer that wait to be carried out: statuses, advisories, finished messages.
+// The queue of a consumer's pending steps: statuses, advisories and finished messages.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 struct jetstream_event {
     struct list node; /* in consumer.events */
     enum jetstream_step_kind kind;
-    struct slice to; /* the texts are behind the struct */
+    struct slice to; /* the strings are stored after the struct */
     struct slice reply;
     struct slice text;
     struct slice type;
@@ -188,7 +188,7 @@ static void finished_rest(struct jetstream_consumer *consumer, size_t capacity_m
     finished->capacity = 0;
 }
 
-/* --- carrying out --- */
+/* --- dequeuing --- */
 
 bool jetstream_consumer_event_next(struct jetstream_consumer *consumer, struct jetstream_step *out)
 {
@@ -197,7 +197,7 @@ bool jetstream_consumer_event_next(struct jetstream_consumer *consumer, struct j
     struct jetstream_finished *finished = &consumer->finished;
     struct list *node = list_first(&consumer->events);
     struct jetstream_event *event = node ? LIST_ENTRY(node, struct jetstream_event, node) : NULL;
-    /* The answer to a double acknowledgement may wait for the removal of its message. */
+    /* The reply to a double ack may have to wait for the removal of its message. */
     if (event && (event->kind != JETSTREAM_STEP_ACKED || finished->at == finished->count)) {
         list_remove(node);
         consumer->shown = event;

@@ -1,4 +1,4 @@
-// A consumer of a small stream for tests: what it does next is told as text.
+// Test fixture: a consumer on a small stream whose steps are rendered as text.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -28,8 +28,8 @@ struct consumer_fixture {
     struct jetstream_stream_config stream;
     struct jetstream_index *index;
     struct jetstream_consumer *consumer;
-    struct jetstream_delivery last;                        /* the last message that was delivered */
-    struct jetstream_delivery deliveries[FIXTURE_SEQ_MAX]; /* the last one of each message */
+    struct jetstream_delivery last;                        /* the most recent delivery */
+    struct jetstream_delivery deliveries[FIXTURE_SEQ_MAX]; /* the latest delivery of each message */
     struct text told;
     int64_t now_ns;
     jetstream_consumer_wants_fn wants;
@@ -58,7 +58,7 @@ static inline void fixture_open(struct consumer_fixture *f)
     text_init(&f->told);
 }
 
-/* A copy with the defaults that matter here. */
+/* Copies a configuration and applies the defaults that the tests need. */
 static inline void fixture_copy(const struct jetstream_consumer_config *config,
                                 struct jetstream_consumer_config **out)
 {
@@ -98,7 +98,7 @@ static inline void fixture_close(struct consumer_fixture *f)
     assert_int_equal(budget_used(&f->budget), 0);
 }
 
-/* What is special in the subject of an advisory. */
+/* Strips the common prefix and suffix from an advisory's subject. */
 static inline struct slice fixture_short(struct slice to)
 {
     static const char start[] = "ADVISORY.CONSUMER.", end[] = ".S.C";
@@ -107,8 +107,8 @@ static inline struct slice fixture_short(struct slice to)
     return slice_make(to.data + sizeof(start) - 1, to.size - sizeof(start) - sizeof(end) + 2);
 }
 
-/* A message as "to seq", with *count when it was delivered before; a status without its last empty
- * line, and its lines divided by "|". */
+/* Renders a message as "to seq", with *count for a redelivery. Renders a status without its final
+ * empty line and with "|" between lines. */
 static inline void fixture_tell(struct consumer_fixture *f, const struct jetstream_step *step)
 {
     struct text *told = &f->told;
@@ -135,7 +135,7 @@ static inline void fixture_tell(struct consumer_fixture *f, const struct jetstre
         text_add_text(told, " acked");
         break;
     case JETSTREAM_STEP_ADVISORY:
-        /* All begin alike. */
+        /* Skip the prefix that all advisories share. */
         text_add_text(told, " ");
         text_add(told, slice_make(step->text.data + strlen(FIXTURE_NAMES),
                                   step->text.size - strlen(FIXTURE_NAMES)));
@@ -150,7 +150,7 @@ static inline void fixture_tell(struct consumer_fixture *f, const struct jetstre
     }
 }
 
-/* All steps until the consumer waits, as lines. */
+/* Runs the consumer until it has no more steps, and returns one line per step. */
 static inline const char *fixture_run(struct consumer_fixture *f)
 {
     struct jetstream_step step;
@@ -161,7 +161,7 @@ static inline const char *fixture_run(struct consumer_fixture *f)
     return f->told.size > 0 ? f->told.data : "";
 }
 
-/* The same at the consumer's next deadline, which is in this time. */
+/* Advances to the consumer's next deadline, which must be `ns` away, and runs it. */
 static inline const char *fixture_wait(struct consumer_fixture *f, int64_t ns)
 {
     assert_int_equal(jetstream_consumer_deadline(f->consumer) - f->now_ns, ns);
@@ -174,7 +174,7 @@ static inline void fixture_pull(struct consumer_fixture *f, const char *reply, c
     jetstream_consumer_pull(f->consumer, slice_text(reply), slice_text(body), f->now_ns);
 }
 
-/* Answers the last delivery of the message. */
+/* Acknowledges the latest delivery of the message. */
 static inline void fixture_ack(struct consumer_fixture *f, uint64_t seq, const char *body,
                                const char *reply)
 {

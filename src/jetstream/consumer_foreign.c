@@ -1,4 +1,4 @@
-// Reads what nats-server knows of a consumer, from JSON and from its own file.
+// Imports nats-server's consumer state from JSON or from its binary state file.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_foreign.h"
 
@@ -14,7 +14,7 @@
 #define FILE_MAGIC    22
 #define FILE_VERSIONS 2
 
-/* Messages that wait for their acknowledgements. */
+/* The unacknowledged messages. */
 struct pending {
     struct jetstream_unacked_message *messages;
     size_t count;
@@ -50,7 +50,7 @@ static void redeliver(struct pending *pending, uint64_t seq, uint64_t count)
     struct jetstream_unacked_message *message =
         pending->count > 0 ? bsearch(&key, pending->messages, pending->count, sizeof(key), compare)
                            : NULL;
-    if (message) /* the others are acknowledged or too old */
+    if (message) /* otherwise it is acknowledged or too old */
         message->count = (uint32_t)MIN(count + 1, (uint64_t)UINT32_MAX / 2);
 }
 
@@ -184,7 +184,7 @@ static int64_t get_signed(struct input *input)
     return value;
 }
 
-/* Version 1 had the next sequences instead of the last ones. */
+/* Version 1 stored the next sequences instead of the last ones. */
 static uint64_t last_of(uint64_t next, uint64_t floor, unsigned version)
 {
     return version == 1 && floor > 1 ? next + floor - 1 : next;

@@ -1,11 +1,11 @@
-// States of consumers as the backups of nats-server have them.
+// Converts consumer state to and from the formats in nats-server's backups.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/consumer.h"
 
-/* Adds the state as JSON, as a backup has it. */
+/* Appends the state as JSON in the backup format. */
 void jetstream_consumer_foreign_write(const struct jetstream_consumer *consumer, struct text *out);
-/* Adds the state as jetstream_consumer_encode() does. is_json: see backup.h. False: it is damaged,
- * or there is no memory. */
+/* Appends the state in the format of jetstream_consumer_encode(). For is_json, see backup.h.
+ * Returns false if the input is corrupt or memory runs out. */
 NODISCARD bool jetstream_consumer_foreign_read(struct slice state, bool is_json, struct text *out);

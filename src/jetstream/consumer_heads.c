@@ -1,15 +1,15 @@
-// Deliver policy last_per_subject: finds the last message of each subject, some in each call.
+// Finds the last message of each subject incrementally, for deliver policy last_per_subject.
 // SPDX-License-Identifier: Apache-2.0
 //
-// While the heads are being found, messages come and go. One that comes is behind them, and is
-// delivered besides; whether one has gone is looked up once the others are in order.
+// Messages may be added and removed during the search. A new message comes after all heads and is
+// delivered normally. Removals are checked once the heads are sorted.
 #include "base/subject.h"
 #include "jetstream/consumer_state.h"
 #include "jetstream/memory.h"
 
 #define STEPS_AT_ONCE 2048
 
-/* --- in parts --------------------------------------------------------------------------------- */
+/* --- incremental search ----------------------------------------------------------------------- */
 
 static bool matches_before(const struct jetstream_consumer_config *config, size_t filter,
                            struct slice subject)
@@ -20,7 +20,7 @@ static bool matches_before(const struct jetstream_consumer_config *config, size_
     return false;
 }
 
-/* Looks at some subjects. False: there are more. */
+/* Scans a batch of subjects. Returns false if more remain. */
 static bool collect(struct jetstream_consumer *consumer)
 {
     const struct jetstream_consumer_config *config = consumer->config;
@@ -45,12 +45,12 @@ static bool collect(struct jetstream_consumer *consumer)
         text_add(&heads->name, subject.name);
         if (!heads->name.failed)
             return false;
-        heads->name.failed = false; /* without memory for the place it goes on at once */
+        heads->name.failed = false; /* no memory to save the position: do not pause */
     }
     return true;
 }
 
-/* Moves a sequence down to its place in the heap, whose greatest one comes first. */
+/* Sifts a sequence down to its place in the max-heap. */
 static void sift(uint64_t *seqs, size_t at, size_t count)
 {
     uint64_t seq = seqs[at];
@@ -64,7 +64,8 @@ static void sift(uint64_t *seqs, size_t at, size_t count)
     seqs[at] = seq;
 }
 
-/* A step of a heap sort, which needs no memory and can stop anywhere. False: it is over. */
+/* Does one step of a heap sort, which needs no memory and can pause anywhere. Returns false when
+ * the sort is complete. */
 static bool sort_one(struct jetstream_heads *heads)
 {
     if (heads->heaped > 0) {
@@ -80,7 +81,7 @@ static bool sort_one(struct jetstream_heads *heads)
     return true;
 }
 
-/* A message that has gone meanwhile. False: all were looked at. */
+/* Checks whether one head was removed during the search. Returns false when all are checked. */
 static bool prove_one(struct jetstream_consumer *consumer)
 {
     struct jetstream_heads *heads = &consumer->heads;
@@ -177,7 +178,7 @@ void jetstream_consumer_heads_free(struct jetstream_consumer *consumer)
     *heads = (struct jetstream_heads){.seqs = NULL};
 }
 
-/* --- in order --------------------------------------------------------------------------------- */
+/* --- the sorted list -------------------------------------------------------------------------- */
 
 static bool are_in_order(const struct jetstream_heads *heads)
 {

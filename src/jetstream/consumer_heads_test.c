@@ -1,4 +1,4 @@
-// Tests of last_per_subject with many subjects: messages come and go while the last are found.
+// Tests last_per_subject with many subjects while messages are added and removed.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_fixture.h"
 
@@ -30,7 +30,7 @@ static uint64_t number_of(struct slice subject)
     return number;
 }
 
-/* What goes is on subjects with an odd number, or at the start of the stream. */
+/* Removes messages only from odd-numbered subjects or from the start of the stream. */
 static void change(struct consumer_fixture *f, struct dice *dice)
 {
     struct jetstream_index_state state;
@@ -49,7 +49,7 @@ static void change(struct consumer_fixture *f, struct dice *dice)
     }
 }
 
-/* All that the consumer delivers: each message is there, and behind the one before. */
+/* Drains the consumer, checking that each message exists and that sequences ascend. */
 static void deliver(struct consumer_fixture *f, uint64_t until, bool seen[SUBJECTS])
 {
     struct jetstream_step step;

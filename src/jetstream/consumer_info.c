@@ -1,4 +1,4 @@
-// What a consumer tells about itself.
+// Reports a consumer's state and the reason why it is not delivering.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
@@ -19,7 +19,7 @@ void jetstream_consumer_state(struct jetstream_consumer *consumer, int64_t now_n
         .delivered = consumer->delivered,
         .ack_floor = consumer->ack_floor,
         .ack_pending = consumer->unacked.count,
-        /* Without redeliveries nothing counts as redelivered. */
+        /* With max_deliver 1, nothing counts as redelivered. */
         .redelivered =
             config->max_deliver == 1 ? 0 : consumer->unacked.redelivered + consumer->spent.count,
         .waiting = consumer->request_count,
@@ -43,21 +43,22 @@ void jetstream_consumer_why(struct jetstream_consumer *consumer, int64_t now_ns,
         jetstream_json_time(out, consumer->pause_until_ns);
         break;
     case JETSTREAM_HOLD_SUBSCRIBER:
-        text_add_format(out, "nobody subscribes to the deliver subject %.*s",
+        text_add_format(out, "the deliver subject %.*s has no subscriber",
                         (int)config->deliver_subject.size,
                         (const char *)config->deliver_subject.data);
         break;
     case JETSTREAM_HOLD_REQUEST:
-        text_add_text(out, "no client asks for messages");
+        text_add_text(out, "no pull request is waiting");
         break;
     case JETSTREAM_HOLD_FIT:
-        text_add_format(out, "%zu requests wait, but the priority policy allows none of them now",
+        text_add_format(out,
+                        "%zu pull requests are waiting, but the priority policy allows none now",
                         consumer->request_count);
         break;
     case JETSTREAM_HOLD_FLOW:
         text_add_format(out,
-                        "%" PRId64 " bytes are sent, and the client has not answered the request "
-                        "for flow control; %" PRId64 " may be sent without",
+                        "%" PRId64 " bytes were sent and the client has not responded to flow "
+                        "control; the window is %" PRId64 " bytes",
                         push->window_used, push->window);
         break;
     case JETSTREAM_HOLD_UNACKED:
@@ -65,19 +66,20 @@ void jetstream_consumer_why(struct jetstream_consumer *consumer, int64_t now_ns,
                         consumer->unacked.count, config->max_ack_pending);
         break;
     case JETSTREAM_HOLD_MESSAGE:
-        text_add_text(out, "all messages are delivered");
+        text_add_text(out, "all messages have been delivered");
         break;
     case JETSTREAM_HOLD_READ:
-        text_add_text(out, "the next message is being read from the disk");
+        text_add_text(out, "the next message is being read from disk");
         break;
     case JETSTREAM_HOLD_DURABLE:
-        text_add_text(out, "the next message is not on the disk yet");
+        text_add_text(out, "the next message is not on disk yet");
         break;
     case JETSTREAM_HOLD_RATE:
-        text_add_format(out, "the rate limit is %" PRIu64 " bits a second", config->rate_limit_bps);
+        text_add_format(out, "the rate limit is %" PRIu64 " bits per second",
+                        config->rate_limit_bps);
         break;
     case JETSTREAM_HOLD_REPLAY:
-        text_add_text(out, "messages are replayed at the speed in which they came");
+        text_add_text(out, "messages are replayed at their original rate");
         break;
     case JETSTREAM_HOLD_MEMORY:
         text_add_text(out, "the memory budget is exhausted");
@@ -90,12 +92,13 @@ const char *jetstream_consumer_fix(struct jetstream_consumer *consumer, int64_t 
     static const char *const fixes[] = {
         [JETSTREAM_HOLD_PAUSED] = "wait until then, or resume it: nats consumer resume",
         [JETSTREAM_HOLD_SUBSCRIBER] = "start the client that subscribes to this subject",
-        [JETSTREAM_HOLD_REQUEST] = "start a client that pulls from the consumer; one that runs "
-                                   "hangs in the work on its last messages",
-        [JETSTREAM_HOLD_FIT] = "look at the priority groups and limits of the clients that ask",
-        [JETSTREAM_HOLD_FLOW] = "look at the client: it is slow, or gone",
-        [JETSTREAM_HOLD_UNACKED] = "look at the clients: they hang in the work on these messages, "
-                                   "or do not acknowledge; max_ack_pending allows more at a time",
+        [JETSTREAM_HOLD_REQUEST] = "start a client that pulls from the consumer; if one is "
+                                   "running, it is stuck processing its last messages",
+        [JETSTREAM_HOLD_FIT] = "check the priority groups and thresholds of the pulling clients",
+        [JETSTREAM_HOLD_FLOW] = "check the client: it is slow or has disconnected",
+        [JETSTREAM_HOLD_UNACKED] =
+            "check the clients: they are stuck processing these messages or do not acknowledge "
+            "them; raise max_ack_pending to allow more at a time",
         [JETSTREAM_HOLD_MEMORY] = "give leatd more memory (--memory), or close connections",
     };
     size_t hold = now_ns < consumer->pause_until_ns ? JETSTREAM_HOLD_PAUSED : consumer->hold;

@@ -1,4 +1,4 @@
-// Random operations on a consumer against a simple model of what each message has gone through.
+// Runs random operations on a consumer and compares it with a simple per-message model.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_fixture.h"
 
@@ -9,9 +9,9 @@
 struct known {
     bool matches;
     bool is_removed;
-    bool is_done; /* acknowledged, or delivered as often as allowed */
+    bool is_done; /* acknowledged, or has reached max_deliver */
     uint64_t count;
-    int64_t due_ns; /* not delivered again before */
+    int64_t due_ns; /* earliest redelivery */
     struct jetstream_delivery delivery;
 };
 
@@ -23,7 +23,7 @@ struct model {
     uint64_t last; /* sequence of the newest message */
     uint64_t first_new;
     uint64_t consumer_seq;
-    uint64_t stretched; /* messages */
+    uint64_t stretched; /* messages delivered in runs */
     struct known messages[MESSAGES_MAX + 1];
 };
 
@@ -71,10 +71,10 @@ static void check_delivery(struct model *m, const struct jetstream_delivery *del
     assert_int_equal(delivery->pending, count_new(m));
     message->count++;
     message->delivery = *delivery;
-    message->due_ns = m->f.now_ns + WAIT_NS - MS; /* the durable state knows milliseconds */
+    message->due_ns = m->f.now_ns + WAIT_NS - MS; /* the durable state has ms precision */
 }
 
-/* The same messages as from jetstream_consumer_next(), perhaps not all. */
+/* A run must yield the same messages as jetstream_consumer_next(), or a prefix of them. */
 static void run_stretch(struct model *m)
 {
     struct jetstream_stretch stretch;
@@ -141,7 +141,7 @@ static void start(struct model *m)
     fixture_start(&m->f, &m->config);
 }
 
-/* The server starts again: only the durable state is left. */
+/* Simulates a restart, which keeps only the durable state. */
 static void restart(struct model *m)
 {
     struct text state, again;
@@ -203,7 +203,7 @@ static void operate(struct model *m)
     }
 }
 
-/* Asks and acknowledges until nothing is left. */
+/* Pulls and acknowledges until no message is left. */
 static void finish(struct model *m)
 {
     for (int i = 0; i < 1000 && (count_new(m) > 0 || count_unacked(m) > 0); i++) {

@@ -1,4 +1,4 @@
-// The priority policy pinned_client: one client has all messages until it stays away.
+// Priority policy pinned_client: one client receives all messages until its pin times out.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_state.h"
 #include "jetstream/json.h"

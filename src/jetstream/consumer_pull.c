@@ -1,4 +1,4 @@
-// Requests that wait for messages: how many each gets, until when, and in which order.
+// Waiting pull requests: their batch limits, expiry and service order.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,21 +9,21 @@
 
 #define CLOCK_STEP_NS   INT64_C(1000000)
 #define PENDING_HEADERS "Nats-Pending-Messages: %" PRId64 "\r\nNats-Pending-Bytes: %" PRId64 "\r\n"
-/* Behind all priorities of requests that name one. */
+/* Sorts after every explicit priority. */
 #define PRIORITY_NONE INT64_MAX
-/* Least time between two questions after all clients, when there is no room for a request. */
+/* Minimum interval between interest checks of all requests while max_waiting is reached. */
 #define CHECK_NS INT64_C(1000000000)
-/* Limit on memory for reading a body. */
+/* Memory limit for parsing a request body. */
 #define REQUEST_SIZE_MAX ((size_t)64 * 1024)
 
 struct jetstream_pull {
     struct list node; /* in consumer.requests */
     size_t size;
     struct slice reply;
-    struct slice group; /* null: none was named */
-    int64_t batch;      /* messages that are still wanted */
-    int64_t delivered;  /* messages */
-    int64_t bytes;      /* limit on what is still wanted; 0: none */
+    struct slice group; /* null if not given */
+    int64_t batch;      /* messages still to deliver */
+    int64_t delivered;  /* messages delivered so far */
+    int64_t bytes;      /* bytes still allowed; 0: no limit */
     int64_t expires_ns; /* JETSTREAM_NEVER_NS: never */
     int64_t heartbeat_ns;
     int64_t heartbeat_at_ns;
@@ -41,7 +41,7 @@ static struct jetstream_pull *pull_of(struct list *node)
     return LIST_ENTRY(node, struct jetstream_pull, node);
 }
 
-/* --- the list --- */
+/* --- the request list --- */
 
 static bool add(struct jetstream_consumer *consumer, const struct jetstream_request_pull *wanted,
                 struct slice reply, int64_t now_ns)
@@ -75,8 +75,8 @@ static bool add(struct jetstream_consumer *consumer, const struct jetstream_requ
         memcpy(group, wanted->group.data, wanted->group.size);
     if (wanted->pin_id.size == JETSTREAM_PIN_SIZE)
         memcpy(request->pin, wanted->pin_id.data, JETSTREAM_PIN_SIZE);
-    /* The clock shows whole milliseconds. Without one more, the end would be there before that of a
-     * client that waits as long. */
+    /* The clock has millisecond resolution. Without one more step, the request could expire before
+     * a client timeout of the same length. */
     int64_t start_ns = now_ns + CLOCK_STEP_NS;
     if (wanted->expires_ns > 0 &&
         __builtin_add_overflow(start_ns, wanted->expires_ns, &request->expires_ns))
@@ -116,7 +116,7 @@ static void drop(struct jetstream_consumer *consumer, struct jetstream_pull *req
     jetstream_consumer_pull_free(consumer, request);
 }
 
-/* Ends the request with a status that says how much of it is left. */
+/* Ends the request with a status that reports its remaining messages and bytes. */
 static void end(struct jetstream_consumer *consumer, struct jetstream_pull *request,
                 const char *status)
 {
@@ -196,7 +196,7 @@ void jetstream_consumer_pull_tidy(struct jetstream_consumer *consumer, bool is_e
             consumer->active_ns = now_ns;
             continue;
         }
-        /* With an expiry it waits for its first message, and only for that one. */
+        /* A no_wait request with an expiry waits for its first message only. */
         if (is_end && request->no_wait &&
             (request->expires_ns == JETSTREAM_NEVER_NS || request->delivered > 0)) {
             jetstream_consumer_event_status(consumer, request->reply, SLICE_NULL,
@@ -213,11 +213,11 @@ void jetstream_consumer_pull_tidy(struct jetstream_consumer *consumer, bool is_e
     }
 }
 
-/* --- a message for a request --- */
+/* --- matching a message to a request --- */
 
 enum fit { FIT_YES, FIT_LATER, FIT_NEVER };
 
-/* Whether the pinned client made the request, or could be pinned. */
+/* Checks whether the request comes from the pinned client, or its client could be pinned. */
 static enum fit fit_pin(const struct jetstream_consumer *consumer,
                         const struct jetstream_pull *request)
 {
@@ -228,7 +228,7 @@ static enum fit fit_pin(const struct jetstream_consumer *consumer,
     return consumer->pin[0] ? FIT_LATER : FIT_YES;
 }
 
-/* Whether enough is pending for a request that helps out. */
+/* Checks whether the backlog reaches the thresholds of an overflow request. */
 static enum fit fit_overflow(struct jetstream_consumer *consumer,
                              const struct jetstream_pull *request,
                              const struct jetstream_next *next)
@@ -245,7 +245,7 @@ static enum fit fit_overflow(struct jetstream_consumer *consumer,
     return FIT_LATER;
 }
 
-/* Requests of one priority take turns. */
+/* Requests of equal priority are served round-robin. */
 static void requeue(struct jetstream_consumer *consumer, struct jetstream_pull *request)
 {
     struct list *at = request->node.next;
@@ -317,7 +317,7 @@ void jetstream_consumer_pull_served(struct jetstream_consumer *consumer,
                                     const struct jetstream_stretch *stretch, size_t count,
                                     int64_t now_ns)
 {
-    /* Whole rounds leave the order as it is, and all but the last end no request. */
+    /* Full rounds leave the order unchanged, and only the last round can complete a request. */
     size_t rounds = MAX(count / stretch->to_count, (size_t)1) - 1;
     for (struct list *node = consumer->requests.next; rounds > 0 && node != &consumer->requests;
          node = node->next) {
@@ -331,7 +331,7 @@ void jetstream_consumer_pull_served(struct jetstream_consumer *consumer,
     }
 }
 
-/* Whether the message fits into what is left of the request's bytes, which are taken. */
+/* Deducts the message from the request's remaining bytes. Returns false if it does not fit. */
 static bool take_bytes(const struct jetstream_consumer *consumer, struct jetstream_pull *request,
                        struct jetstream_next *next)
 {
@@ -348,7 +348,7 @@ bool jetstream_consumer_pull_take(struct jetstream_consumer *consumer, struct je
                                   int64_t now_ns, struct jetstream_step *out)
 {
     size_t passed = 0;
-    /* Who was told that a request is over hears it before the next message. */
+    /* A queued status that ends a request must be sent before the next message. */
     while (passed < consumer->request_count && list_empty(&consumer->events)) {
         struct jetstream_pull *request = pull_of(consumer->requests.next);
         if (now_ns >= request->expires_ns) {
@@ -372,9 +372,9 @@ bool jetstream_consumer_pull_take(struct jetstream_consumer *consumer, struct je
     return false;
 }
 
-/* --- a new request --- */
+/* --- new requests --- */
 
-/* False: the configuration does not allow the request; out says why. */
+/* Returns false, with the status in `out`, if the request exceeds the consumer's limits. */
 static bool check_limits(const struct jetstream_consumer_config *config,
                          const struct jetstream_request_pull *wanted, struct text *out)
 {
@@ -397,7 +397,7 @@ static bool has_group(const struct jetstream_consumer_config *config, struct sli
     return false;
 }
 
-/* NULL: the request fits the consumer's priority policy. */
+/* Returns NULL if the request is valid for the consumer's priority policy, else a status. */
 static const char *check_priority(struct jetstream_consumer *consumer,
                                   const struct jetstream_request_pull *wanted, int64_t now_ns)
 {
@@ -425,7 +425,7 @@ static const char *check_priority(struct jetstream_consumer *consumer,
     return NULL;
 }
 
-/* A request that does not wait; NULL: it may join the others. */
+/* Checks a no_wait request. Returns NULL if it may be queued, else a status. */
 static const char *check_no_wait(struct jetstream_consumer *consumer,
                                  const struct jetstream_request_pull *wanted, int64_t now_ns)
 {
@@ -441,7 +441,7 @@ static const char *check_no_wait(struct jetstream_consumer *consumer,
     return available < asked ? "408 Requests Pending" : NULL;
 }
 
-/* NULL: the request has joined the others, or is not answered. */
+/* Queues the request, or returns an error status. NULL means that no status is sent. */
 static const char *enter(struct jetstream_consumer *consumer, struct slice reply,
                          const struct jetstream_request_pull *wanted, int64_t now_ns)
 {
@@ -460,7 +460,7 @@ static const char *enter(struct jetstream_consumer *consumer, struct slice reply
     consumer->active_ns = now_ns;
     if (consumer->request_count < waiting_max && add(consumer, wanted, reply, now_ns))
         return NULL;
-    /* A client with heartbeats would ask again at once, so it hears nothing. */
+    /* A client that uses heartbeats would retry at once, so it gets no status. */
     return wanted->heartbeat_ns > 0 ? NULL : "409 Exceeded MaxWaiting";
 }
 

@@ -1,4 +1,4 @@
-// Tests of pull requests and priority groups; most were first asked of nats-server 2.15.
+// Tests pull requests and priority groups; most expectations come from nats-server 2.15.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_fixture.h"
 
@@ -30,7 +30,7 @@ static void requests_take_turns(void **state)
     fixture_close(&f);
 }
 
-/* Passes up to count_max messages of the next stretch, and notes who gets which. */
+/* Delivers up to count_max messages of the next run and records which request gets each. */
 static void pass_stretch(struct consumer_fixture *f, uint64_t durable_seq, size_t count_max,
                          struct text *order)
 {
@@ -44,7 +44,7 @@ static void pass_stretch(struct consumer_fixture *f, uint64_t durable_seq, size_
     jetstream_consumer_stretch_pass(f->consumer, &stretch, count, f->now_ns);
 }
 
-/* Those that follow each other without a step between them go the same way. */
+/* A delivery run serves the requests in the same order as single steps. */
 static void requests_take_turns_in_a_stretch(void **state)
 {
     struct consumer_fixture f;
@@ -105,7 +105,7 @@ static void requests_expire(void **state)
     assert_string_equal(fixture_run(&f), "");
     assert_non_null(strstr(fixture_wait(&f, 100 * MS), "Heartbeat"));
     assert_string_equal(fixture_wait(&f, 300 * MS), "a" TIMEOUT("1", "0"));
-    /* A late message does not revive it. */
+    /* A late message does not revive an expired request. */
     fixture_pull(&f, "a", "{\"batch\":1,\"expires\":1000000}");
     assert_string_equal(fixture_run(&f), "");
     f.now_ns += 2 * MS;
@@ -120,21 +120,21 @@ static void some_requests_do_not_wait(void **state)
     open_consumer(
         &f, 3,
         &(struct jetstream_consumer_config){.ack = JETSTREAM_ACK_EXPLICIT, .max_ack_pending = 2});
-    /* Not the end of the stream, but of what the client may have. */
+    /* Delivery stops at max_ack_pending, not at the end of the stream. */
     fixture_pull(&f, "a", "{\"batch\":9,\"no_wait\":true}");
     assert_string_equal(fixture_run(&f), "a 1\na 2");
     fixture_ack(&f, 1, "", "");
     assert_string_equal(fixture_run(&f), "a 3");
     fixture_ack(&f, 2, "", "");
     assert_string_equal(fixture_run(&f), "a 404 No Messages");
-    /* With an expiry it waits for its first message. */
+    /* With an expiry, the request waits for its first message. */
     fixture_pull(&f, "b", "{\"batch\":9,\"no_wait\":true,\"expires\":1000000000}");
     assert_string_equal(fixture_run(&f), "");
     fixture_publish(&f, "s.1", 5);
     assert_string_equal(fixture_run(&f), "b 4");
     fixture_ack(&f, 3, "", "");
     assert_string_equal(fixture_run(&f), "b 404 No Messages");
-    /* Others have asked for all that there is. */
+    /* Other requests already cover all available messages. */
     fixture_ack(&f, 4, "", "");
     jetstream_consumer_pause(f.consumer, f.now_ns + SECOND);
     fixture_run(&f);
@@ -181,7 +181,7 @@ static void requests_have_limits(void **state)
     fixture_pull(&f, "c", "1");
     fixture_pull(&f, "d", "{\"batch\":1,\"expires\":1000000000,\"idle_heartbeat\":100000000}");
     assert_string_equal(fixture_run(&f), "c 409 Exceeded MaxWaiting");
-    /* Room is made when it is needed. */
+    /* Expired requests are removed when their slot is needed. */
     f.now_ns += 2 * MS;
     fixture_pull(&f, "c", "1");
     assert_string_equal(fixture_run(&f), "b" TIMEOUT("1", "0"));
@@ -206,7 +206,7 @@ static void bytes_are_limited(void **state)
     fixture_pull(&f, "a", "{\"batch\":3,\"max_bytes\":100}");
     assert_string_equal(fixture_run(&f), "a 409 Message Size Exceeds MaxBytes|"
                                          "Nats-Pending-Messages: 3|Nats-Pending-Bytes: 100");
-    /* 811 is what nats-server says. */
+    /* nats-server also reports 811. */
     fixture_pull(&f, "b", "{\"batch\":2,\"max_bytes\":1000}");
     assert_string_equal(fixture_run(&f), "b 1\nb 2\nb 409 Batch Completed|"
                                          "Nats-Pending-Messages: 0|Nats-Pending-Bytes: 811");
@@ -249,7 +249,7 @@ static void unused_consumers_end(void **state)
     assert_string_equal(fixture_run(&f), "a 1");
     assert_string_equal(fixture_wait(&f, 30 * SECOND), "a 1*2");
     assert_string_equal(fixture_run(&f), "");
-    /* The client may still be at work on the message. */
+    /* The client may still be processing the message. */
     assert_string_equal(fixture_wait(&f, 30 * SECOND), "");
     assert_string_equal(fixture_wait(&f, 5 * SECOND), "expired");
     fixture_close(&f);
@@ -307,7 +307,7 @@ static void one_client_is_pinned(void **state)
     f.now_ns += SECOND / 2;
     fixture_pull(&f, "d", body);
     assert_string_equal(fixture_run(&f), "d 3 pinned");
-    /* Whoever waits is next when the client stays away. */
+    /* When the pin times out, a waiting client is pinned next. */
     told = fixture_wait(&f, SECOND);
     assert_memory_equal(told, "UNPINNED \"group\":\"g\",\"reason\":\"timeout\"\nb 4 pinned\nPINNED",
                         57);
@@ -344,7 +344,7 @@ static void lower_numbers_go_first(void **state)
     fixture_close(&f);
 }
 
-/* The next step, whose subject has lost its subscriber. */
+/* Takes the next step and reports that its subject has no subscriber. */
 static void deliver_to_nobody(struct consumer_fixture *f, uint64_t seq, uint64_t count)
 {
     struct jetstream_step step;

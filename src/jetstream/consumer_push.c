@@ -1,4 +1,4 @@
-// Push consumers: their subscriber, flow control, heartbeats and rate limit.
+// Push consumers: subscriber interest, flow control, heartbeats and the rate limit.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
@@ -6,7 +6,7 @@
 
 #define WINDOW_MAX   (INT64_C(32) * 1024 * 1024)
 #define WINDOW_FIRST (WINDOW_MAX / 16)
-/* Limit on a burst when the stream has none on messages: nats-server's max_payload. */
+/* Burst limit if the stream has no max_msg_size: nats-server's max_payload. */
 #define BURST_DEFAULT (INT64_C(1) << 20)
 #define BURST_MAX     (INT64_C(1) << 30)
 #define SECOND_NS     INT64_C(1000000000)
@@ -63,7 +63,7 @@ bool jetstream_consumer_push_may(struct jetstream_consumer *consumer, struct jet
 
 /* --- flow control --- */
 
-/* Ack policy flow_control: the limit on unacknowledged messages is reached. */
+/* Returns true if a consumer with ack policy flow_control has reached max_ack_pending. */
 static bool is_full(const struct jetstream_consumer *consumer)
 {
     int64_t pending_max = consumer->config->max_ack_pending;
@@ -103,7 +103,7 @@ void jetstream_consumer_push_sent(struct jetstream_consumer *consumer, struct je
     if (push->window == 0)
         return;
     int64_t size = jetstream_consumer_size(consumer, next);
-    /* nats-server counts the deliver subject here instead of the message's. */
+    /* Here nats-server counts the deliver subject instead of the message's subject. */
     size += (int64_t)consumer->config->deliver_subject.size - (int64_t)next->message.subject.size;
     push->window_used += size;
     if (push->flow_id[0] == '\0' && (push->window_used > push->window / 2 || is_full(consumer)))

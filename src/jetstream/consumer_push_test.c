@@ -1,4 +1,4 @@
-// Tests of push consumers, and of where consumers begin.
+// Tests push consumers and start positions.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_fixture.h"
 
@@ -65,7 +65,7 @@ static void clients_control_the_flow(void **state)
                                                       .heartbeat_ns = SECOND,
                                                       .flow_control = true});
     jetstream_consumer_interest(f.consumer, true, f.now_ns);
-    /* Asked at half of 2 MiB, stopped behind it. */
+    /* Flow control is requested at half of the 2 MiB window; delivery stops past the window. */
     for (int i = 0; i < 5; i++)
         fixture_publish(&f, "s.1", 600 * 1024);
     assert_string_equal(fixture_run(&f), "d 1\nd 2\nd 100 FlowControl Request\nd 3\nd 4");
@@ -158,7 +158,7 @@ static void replay_keeps_distances(void **state)
     fixture_close(&f);
 }
 
-/* Everything that a new consumer delivers without waiting. */
+/* Returns everything that a new consumer delivers without waiting. */
 static const char *deliveries(struct consumer_fixture *f,
                               const struct jetstream_consumer_config *config)
 {
@@ -258,7 +258,7 @@ static void configuration_can_change(void **state)
     fixture_publish(&f, "s.2", 5);
     assert_non_null(strstr(fixture_run(&f), "PAUSE \"paused\":true"));
     jetstream_consumer_interest(f.consumer, true, f.now_ns);
-    /* The new subscriber has not seen the others. */
+    /* The new subscriber has not seen the earlier messages. */
     assert_non_null(strstr(fixture_wait(&f, SECOND), "\ne 1*2\ne 2*2\ne 3*2\ne 5"));
     assert_string_equal(fixture_wait(&f, 2 * SECOND), "e 1*3\ne 2*3\ne 3*3\ne 5*2");
     fixture_close(&f);
@@ -279,21 +279,21 @@ static void reasons_are_given(void **state)
         &f, 3,
         &(struct jetstream_consumer_config){.ack = JETSTREAM_ACK_EXPLICIT, .max_ack_pending = 2});
     fixture_run(&f);
-    assert_string_equal(why(&f), "no client asks for messages");
+    assert_string_equal(why(&f), "no pull request is waiting");
     fixture_pull(&f, "a", "9");
     assert_false(jetstream_consumer_next(f.consumer, 0, f.now_ns, &step));
-    assert_string_equal(why(&f), "the next message is not on the disk yet");
+    assert_string_equal(why(&f), "the next message is not on disk yet");
     fixture_run(&f);
     assert_string_equal(why(&f), "2 messages are unacknowledged, max_ack_pending is 2");
     fixture_ack(&f, 1, "", "");
     fixture_ack(&f, 2, "", "");
     fixture_run(&f);
-    assert_string_equal(why(&f), "all messages are delivered");
+    assert_string_equal(why(&f), "all messages have been delivered");
     jetstream_consumer_pause(f.consumer, f.now_ns + SECOND);
     assert_string_equal(why(&f), "the consumer is paused until \"2027-01-15T08:00:01Z\"");
     fixture_start(&f, &(struct jetstream_consumer_config){.deliver_subject = slice_text("d")});
     fixture_run(&f);
-    assert_string_equal(why(&f), "nobody subscribes to the deliver subject d");
+    assert_string_equal(why(&f), "the deliver subject d has no subscriber");
     fixture_close(&f);
 }
 

@@ -1,22 +1,22 @@
-// The durable state of a consumer.
+// Encodes and decodes the durable state of a consumer.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Byte 0 is the version, 1. All else are unsigned LEB128 numbers; a "difference" is zigzag-coded:
-//   next_seq            messages from here on were never delivered
+// Byte 0 is the version, 1. All other fields are unsigned LEB128; differences are zigzag-coded:
+//   next_seq            first sequence not yet delivered
 //   delivered           consumer_seq, stream_seq
 //   ack_floor           consumer_seq, stream_seq
-//   pause_until         ms since 1970; 0: not paused
-//   heads_until         with deliver policy last_per_subject: only the last message of each subject
-//                       is delivered up to this one; 0: all are
+//   pause_until         ms since the Unix epoch; 0: not paused
+//   heads_until         deliver policy last_per_subject: up to this sequence, only the last
+//                       message of each subject is delivered; 0: all messages are
 //   count, runs         unacknowledged messages
-//   count, runs         messages that were delivered as often as allowed
-// A run is a range of sequences whose deliveries were alike, so that a batch costs a few bytes:
-//   gap                 sequences between the run before and this one
+//   count, runs         messages that have reached max_deliver
+// A run is a range of sequences with the same delivery state, so a batch takes only a few bytes:
+//   gap                 sequences between the previous run and this one
 //   size                messages - 1
-//   deliveries          * 2, + 1 when the messages are to be delivered again at once
-// and for unacknowledged messages:
-//   consumer_seq        difference to the one that follows the run before; it grows with each
-//   message sent                difference in ms to the run before
+//   deliveries          count * 2, + 1 if the messages are queued for redelivery
+// Runs of unacknowledged messages also have:
+//   consumer_seq        difference from the end of the previous run; increases by 1 per message
+//   sent                difference in ms from the previous run
 #include "base/varint.h"
 #include "jetstream/consumer_state.h"
 
@@ -46,7 +46,7 @@ static void put_difference(struct text *out, int64_t value)
     text_add(out, slice_make(bytes, varint_i64_put(bytes, value)));
 }
 
-/* before: the run that was written last, all 0 at first. */
+/* `before` is the previous run, or all zeros for the first. */
 static void put_run(struct text *out, const struct run *before, const struct run *run,
                     bool is_unacked)
 {
@@ -175,7 +175,7 @@ static int64_t get_difference(struct input *input)
     return input->is_bad ? 0 : value;
 }
 
-/* Replaces *run by the next one; its messages are below seq_end. */
+/* Decodes the next run into *run. Its messages must be below seq_end. */
 static void get_run(struct input *input, struct run *run, uint64_t seq_end, bool is_unacked)
 {
     uint64_t gap = get(input), more = get(input), count = get(input);
@@ -197,7 +197,7 @@ static void get_run(struct input *input, struct run *run, uint64_t seq_end, bool
     run->is_queued = count % 2;
 }
 
-/* Messages that the stream does not have any more are left out. */
+/* Skips messages that are no longer in the stream. */
 static enum err restore_runs(struct jetstream_consumer *consumer, struct input *input,
                              uint64_t first_seq, bool is_unacked)
 {

@@ -1,4 +1,4 @@
-// Fuzz target of a consumer's durable state: what is restored is written again and compared.
+// Fuzzes a consumer's durable state: restored state is encoded again and compared.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -45,7 +45,7 @@ static struct jetstream_consumer *make_consumer(struct jetstream_index *index,
     return consumer;
 }
 
-/* Delivers and acknowledges what is left. */
+/* Delivers and acknowledges the remaining messages. */
 static void use(struct jetstream_consumer *consumer)
 {
     struct jetstream_step step;

@@ -1,4 +1,4 @@
-// Tests of a consumer's durable state: its size, and what happens when it is damaged.
+// Tests a consumer's durable state: its size, and the handling of corruption.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_fixture.h"
 
@@ -14,7 +14,7 @@ static struct text encode(struct consumer_fixture *f)
     return text;
 }
 
-/* Messages in every state: acknowledged, waiting, to be delivered again, given up, new. */
+/* Creates messages in every state: acknowledged, pending, to be redelivered, exhausted, new. */
 static void open_used(struct consumer_fixture *f)
 {
     fixture_open(f);
@@ -95,7 +95,7 @@ static void batches_cost_few_bytes(void **state)
     text = encode(&f);
     assert_true(text.size < 32);
     text_deinit(&text);
-    /* The worst case: every second one is acknowledged. */
+    /* Worst case: every second message is acknowledged. */
     struct jetstream_delivery delivery = {.count = 1};
     for (uint64_t seq = 2; seq <= 2000; seq += 2) {
         delivery.stream_seq = delivery.consumer_seq = seq;

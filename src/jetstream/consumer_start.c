@@ -1,4 +1,4 @@
-// Where a consumer begins, and which message it delivers next for the first time.
+// Finds a consumer's start position and the next message for a first delivery.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_state.h"
 
@@ -52,7 +52,7 @@ bool jetstream_consumer_count_some(struct jetstream_consumer *consumer, int64_t 
     return false;
 }
 
-/* --- the start --- */
+/* --- the start position --- */
 
 static uint64_t first_wanted(const struct jetstream_consumer *consumer,
                              const struct jetstream_index_state *state)
@@ -99,7 +99,7 @@ void jetstream_consumer_start_at_heads(struct jetstream_consumer *consumer)
     if (consumer->heads.count > 0) {
         uint64_t first = jetstream_consumer_first_new(consumer);
         consumer->next_seq = first > 0 ? first : consumer->next_seq;
-    } else { /* as nats-server: behind what is there, but for one message */
+    } else { /* as in nats-server: start at the stream's last sequence */
         jetstream_consumer_heads_free(consumer);
         consumer->next_seq = until;
     }

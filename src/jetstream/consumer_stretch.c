@@ -1,8 +1,8 @@
-// First deliveries that follow each other with nothing between them.
+// Delivery runs: consecutive first deliveries with no other step between them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_state.h"
 
-/* Whether each message needs more than a sequence and a request. */
+/* Returns true if each delivery needs more than a sequence and a request. */
 static bool is_special(const struct jetstream_consumer *consumer)
 {
     const struct jetstream_consumer_config *config = consumer->config;
@@ -12,7 +12,7 @@ static bool is_special(const struct jetstream_consumer *consumer)
            config->priority != JETSTREAM_PRIORITY_NONE || tells_end;
 }
 
-/* Whether jetstream_consumer_next() has something else to do first. */
+/* Returns true if jetstream_consumer_next() has other work to do first. */
 static bool has_other_steps(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     return !list_empty(&consumer->events) || consumer->finished.at < consumer->finished.count ||
@@ -51,7 +51,7 @@ void jetstream_consumer_stretch_pass(struct jetstream_consumer *consumer,
     if (count == 0)
         return;
     jetstream_consumer_pull_served(consumer, stretch, count, now_ns);
-    /* The last delivery overwrites all that the others leave, but for these. */
+    /* Only these effects of the earlier deliveries survive the last one. */
     size_t others = count - 1;
     for (size_t i = 0; i < others && consumer->config->ack != JETSTREAM_ACK_NONE; i++)
         jetstream_unacked_add(&consumer->unacked, first->stream_seq + i, first->consumer_seq + i,

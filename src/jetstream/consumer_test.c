@@ -1,4 +1,4 @@
-// Tests of acknowledgements, redelivery and positions; most were first asked of nats-server 2.15.
+// Tests acknowledgements, redelivery and positions, mostly as observed on nats-server 2.15.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer_fixture.h"
 
@@ -72,7 +72,7 @@ static void deliveries_are_limited(void **state)
     assert_string_equal(fixture_wait(&f, 30 * SECOND), "");
     assert_string_equal(fixture_state(&f), "delivered 4/2 floor 0/0 unacked 2 redelivered 2 "
                                            "waiting 0 pending 0");
-    /* As nats-server notices it: when somebody asks. */
+    /* Like nats-server, the consumer notices this at the next pull. */
     fixture_pull(&f, "a", "2");
     assert_string_equal(fixture_run(&f), "MAX_DELIVERIES \"stream_seq\":1,\"deliveries\":2\n"
                                          "MAX_DELIVERIES \"stream_seq\":2,\"deliveries\":2");
@@ -115,7 +115,7 @@ static void refused_messages_come_again_at_once(void **state)
                         "MSG_NAKED \"consumer_seq\":1,\"stream_seq\":1,\"deliveries\":1\nr acked");
     fixture_pull(&f, "b", "4");
     assert_string_equal(fixture_run(&f), "b 3*2\nb 1*2\nb 5\nb 6");
-    /* What is acknowledged in between does not come. */
+    /* A message that is acknowledged in the meantime is not redelivered. */
     fixture_ack(&f, 3, "-NAK", "");
     fixture_ack(&f, 5, "-NAK", "");
     fixture_ack(&f, 3, "", "");
@@ -141,7 +141,7 @@ static void refusals_can_delay(void **state)
     fixture_ack(&f, 1, "-NAK {\"delay\":100000000}", "");
     assert_non_null(strstr(fixture_run(&f), "MSG_NAKED"));
     assert_string_equal(fixture_wait(&f, 100 * MS), "a 1*2");
-    /* The delay is in place of the first deadline, as nats-server counts. */
+    /* As in nats-server, the delay replaces the first deadline. */
     fixture_ack(&f, 1, "-NAK {\"delay\":100000000}", "");
     fixture_run(&f);
     assert_string_equal(fixture_wait(&f, 600 * MS), "a 1*3");
@@ -168,7 +168,7 @@ static void acknowledgements_say_more(void **state)
     fixture_ack(&f, 3, "+TERM why not", "e");
     assert_string_equal(fixture_run(&f), "MSG_TERMINATED \"consumer_seq\":3,\"stream_seq\":3,"
                                          "\"deliveries\":1,\"reason\":\"why not\"\ne acked");
-    /* Anything else is answered, and does nothing. */
+    /* Any other body gets a reply and has no effect. */
     fixture_ack(&f, 5, "foo", "f");
     assert_string_equal(fixture_run(&f), "f acked");
     assert_string_equal(fixture_state(&f), "delivered 6/6 floor 4/4 unacked 2 redelivered 0 "
@@ -196,7 +196,7 @@ static void one_acknowledgement_is_for_all_before(void **state)
     fixture_pull(&f, "b", "3");
     assert_string_equal(fixture_run(&f), "b 6");
     assert_string_equal(fixture_wait(&f, 30 * SECOND), "b 4*2\nb 5*2");
-    /* An older delivery than the last one counts, too. */
+    /* An ack for an earlier delivery also counts. */
     fixture_ack(&f, 4, "", "");
     f.deliveries[6].consumer_seq = 6;
     fixture_ack(&f, 6, "", "");

@@ -1,4 +1,4 @@
-// Reads patterns of schedules, and searches the next second that matches their fields.
+// Parses schedule patterns and searches for the next second that matches their fields.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/cron.h"
 
@@ -14,7 +14,7 @@
 
 enum field { SECOND, MINUTE, HOUR, DAY, MONTH, WEEKDAY };
 
-/* A bit for each value that matches. */
+/* One bit for each matching value. */
 struct times {
     uint64_t fields[FIELD_COUNT];
 };
@@ -22,7 +22,7 @@ struct times {
 static const struct {
     uint64_t min;
     uint64_t max;
-    const char *names; /* three letters each, from min on */
+    const char *names; /* three letters each, starting at min */
 } ranges[FIELD_COUNT] = {
     {0, 59, ""},
     {0, 59, ""},
@@ -32,9 +32,9 @@ static const struct {
     {0, 6, "sunmontuewedthufrisat"},
 };
 
-/* --- reading ---------------------------------------------------------------------------------- */
+/* --- parsing ---------------------------------------------------------------------------------- */
 
-/* Cuts the text at the byte; false: it is not there. */
+/* Splits the string at the first `at`. Returns false if there is none. */
 static bool cut(struct slice text, char at, struct slice *out_left, struct slice *out_right)
 {
     const uint8_t *found = text.size > 0 ? memchr(text.data, at, text.size) : NULL;
@@ -44,7 +44,7 @@ static bool cut(struct slice text, char at, struct slice *out_left, struct slice
     return found != NULL;
 }
 
-/* Digits, also with a "+" before them. */
+/* Parses digits with an optional leading "+". */
 static bool read_number(struct slice text, uint64_t *out)
 {
     if (text.size > 1 && text.data[0] == '+')
@@ -64,7 +64,7 @@ static bool read_value(struct slice text, enum field field, uint64_t *out)
     return read_number(text, out);
 }
 
-/* "5", "5-10", "*", each also with "/2". */
+/* Parses "5", "5-10" or "*", each with an optional step such as "/2". */
 static bool read_range(struct slice text, enum field field, uint64_t *bits)
 {
     struct slice range, step_text, low, high;
@@ -125,14 +125,14 @@ static bool read_fields(struct slice text, struct times *out)
     }
 }
 
-/* --- the next time ---------------------------------------------------------------------------- */
+/* --- searching -------------------------------------------------------------------------------- */
 
 static bool matches(const struct times *times, enum field field, int value)
 {
     return times->fields[field] >> value & 1;
 }
 
-/* Both the day of the month and that of the week, where one of them is "*"; else one is enough. */
+/* If the day of the month or of the week is "*", both must match; otherwise either is enough. */
 static bool matches_day(const struct times *times, const struct tm *date)
 {
     bool is_day = matches(times, DAY, date->tm_mday);
@@ -141,7 +141,7 @@ static bool matches_day(const struct times *times, const struct tm *date)
     return needs_both ? is_day && is_weekday : is_day || is_weekday;
 }
 
-/* From this second on; false: none within five years. */
+/* Finds the first match at or after at_s. Returns false if there is none within five years. */
 static bool find(const struct times *times, const struct jetstream_zone *zone, int64_t at_s,
                  int64_t *out_s)
 {

@@ -1,4 +1,4 @@
-// When a message schedule is due: "@at <time>", "@every 5m", "@daily", "0 30 9 * * mon-fri".
+// Evaluates schedule patterns: "@at <time>", "@every 5m", "@daily", "0 30 9 * * mon-fri".
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,7 +11,8 @@ enum jetstream_cron {
     JETSTREAM_CRON_REPEATED,
 };
 
-/* The next time after after_ns, ns since 1970. Where now_ns is later already, a repeated schedule
- * skips what it has missed. zone: of the fields of a cron pattern; NULL: UTC. */
+/* Computes the next due time after after_ns, in ns since the Unix epoch. If now_ns is already
+ * later, a repeating schedule skips the missed times. `zone` applies to cron fields; NULL means
+ * UTC. */
 enum jetstream_cron jetstream_cron_next(struct slice pattern, const struct jetstream_zone *zone,
                                         int64_t after_ns, int64_t now_ns, int64_t *out_ns);

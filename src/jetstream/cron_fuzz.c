@@ -1,4 +1,4 @@
-// Fuzz target of patterns of schedules: the next time comes later.
+// Fuzzes schedule patterns: the next due time must be in the future.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/cron.h"
 

@@ -1,4 +1,4 @@
-// Tests of when schedules are due.
+// Tests the due times of schedule patterns.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/cron.h"
 
@@ -50,7 +50,7 @@ static void finds_the_next_time(void **state)
         {"0 0 0 31 * *", "2026-12-31T00:00:00Z"},
         {"0 0 0 1 1-12/2 *", "2027-01-01T00:00:00Z"},
         {"0 0 0 1 2-12/2 *", "2027-02-01T00:00:00Z"},
-        {"0 0 0 30 * fri", "2026-12-25T00:00:00Z"}, /* one of both days is enough */
+        {"0 0 0 30 * fri", "2026-12-25T00:00:00Z"}, /* either day field may match */
         {"0 0 0 */2 * fri", "2026-12-25T00:00:00Z"},
         {"0 0 0 * * 5", "2026-12-25T00:00:00Z"},
     };

@@ -1,4 +1,4 @@
-// Adds numbers digit by digit, as on paper.
+// Adds decimal strings digit by digit.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/decimal.h"
 
@@ -31,8 +31,8 @@ static bool is_smaller(struct slice a, struct slice b)
     return a.size != b.size ? a.size < b.size : slice_compare(a, b) < 0;
 }
 
-/* Adds digits to those that end at end, or subtracts them; the result has room and is not negative.
- */
+/* Adds `digits` to the number that ends at `end`, or subtracts them. The result must fit and must
+ * not be negative. */
 static void combine(char *end, struct slice digits, bool subtracts)
 {
     int carry = 0;

@@ -1,4 +1,4 @@
-// Tests of whole numbers of any size.
+// Tests arbitrary-precision addition.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/decimal.h"
 
@@ -36,7 +36,7 @@ static void adds(void **state)
     expect_sum("-100000000000000000000000000000000", "1", "-99999999999999999999999999999999");
 }
 
-/* Against the machine's own numbers. */
+/* Compares with native integer arithmetic. */
 static void adds_as_the_machine_does(void **state)
 {
     static const long long numbers[] = {0,  1,   -1,  9,    -9,    10,     -10,

@@ -1,4 +1,4 @@
-// Copies pieces of an index that have to stay as they are.
+// Copies the pieces of an index that must not be modified in place.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/edition.h"
 
@@ -21,7 +21,7 @@ void *jetstream_edition_take(struct jetstream_edition *edition, struct budget *b
     edition->size += size;
     if (!jetstream_edition_keeps(edition, number, memory))
         return memory;
-    if (!edition->is_leaving) { /* it is mapped */
+    if (!edition->is_leaving) { /* the piece is mapped */
         if (number == 0)        /* the kernel copies whole pages */
             budget_overhead_round(&edition->written, edition->written.size + size);
         return memory;

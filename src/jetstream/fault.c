@@ -1,4 +1,4 @@
-// Descriptions of errors, and their JSON.
+// Formats API errors and writes them as JSON.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/fault.h"
 
@@ -43,7 +43,7 @@ void jetstream_fault_format(struct jetstream_fault *fault, enum jetstream_error 
     int size = close ? snprintf(fault->words, sizeof(fault->words), "%.*s%s%s", (int)(open - words),
                                 words, part, close + 1)
                      : snprintf(fault->words, sizeof(fault->words), "%s", part);
-    CHECK(size >= 0); /* what is too long is cut */
+    CHECK(size >= 0); /* a long description is truncated */
 }
 
 const char *jetstream_fault_words(const struct jetstream_fault *fault)

@@ -1,4 +1,4 @@
-// Errors of the JetStream API with nats-server's numbers and texts.
+// JetStream API errors with nats-server's codes and descriptions.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -12,20 +12,20 @@ enum jetstream_error {
     JETSTREAM_ERROR_COUNT,
 };
 
-/* Why a request is refused. */
+/* The reason why a request is rejected. */
 struct jetstream_fault {
     enum jetstream_error error;
-    char words[256]; /* the whole description; empty: the table's */
+    char words[256]; /* the full description; empty: the default from error.def */
 };
 
-/* Sets the error with the table's description. */
+/* Sets the error with its default description. */
 void jetstream_fault_set(struct jetstream_fault *fault, enum jetstream_error error);
-/* Sets the error; format replaces the part of the table's description in braces, such as {err}. */
+/* Sets the error. `format` replaces the placeholder in its description, such as {err}. */
 void jetstream_fault_format(struct jetstream_fault *fault, enum jetstream_error error,
                             const char *format, ...) PRINTF_LIKE(3, 4);
-/* Adds {"code":404,"err_code":10059,"description":"stream not found"}. */
+/* Appends {"code":404,"err_code":10059,"description":"stream not found"}. */
 void jetstream_fault_write(const struct jetstream_fault *fault, struct text *out);
-/* The description. */
+/* Returns the description. */
 const char *jetstream_fault_words(const struct jetstream_fault *fault);
-/* The HTTP-like status: 404. */
+/* Returns the HTTP-like status, such as 404. */
 unsigned jetstream_fault_status(const struct jetstream_fault *fault);

@@ -1,11 +1,11 @@
 // Subject filters over the index of a stream.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A filter remembers its verdict on each subject, two bits at the subject's address, in pages like
-// those of the chains; a page is void when one of its chains has become another subject. For a
-// whole block it makes a mask of the entries that match. A literal filter follows the chain of its
-// subject instead. The count of messages from a sequence on is kept, and changed by what was
-// removed, added and passed since.
+// A filter caches its verdict (match or not) for each subject as two bits at the subject's address,
+// in pages parallel to the slab's pages. A page is invalidated when one of its chains is reused for
+// another subject. To scan a whole block, the filter builds a mask of the matching entries; a
+// literal filter follows its subject's chain instead. The count of messages from a sequence on is
+// cached, and adjusted for the messages removed, added and consumed since.
 #include "jetstream/filter.h"
 
 #include <stdlib.h>
@@ -18,19 +18,19 @@ enum {
     VERDICT_UNKNOWN,
     VERDICT_NO,
     VERDICT_YES,
-    /* A chain has at least 4 cells: one verdict for so many. */
+    /* One verdict per 4 cells, the minimum size of a chain. */
     VERDICT_WORDS = JETSTREAM_CELLS_PAGE_SIZE / 4 / 32,
-    /* So many messages are looked at before the mask of their block is made. */
+    /* Rows tested individually before a mask is built for their block. */
     ROWS_WITHOUT_MASK = 32,
-    /* Blocks that are counted at once. */
+    /* Blocks counted per call. */
     BLOCKS_AT_ONCE = 16,
-    /* Fewer subjects than that are summed up instead. */
+    /* Up to this many subjects, their counts are summed instead. */
     SUBJECTS_FEW = 32768,
-    /* Messages that are looked at ahead of a reader. */
+    /* Maximum look-ahead of a run, in messages. */
     RUN_MAX = 64,
-    /* Up to this number of filters with wildcards are tested one by one. */
+    /* Up to this many wildcard patterns are tested one by one. */
     TEXTS_FEW = 4,
-    /* Branches that a search has postponed; each halves the texts that it continues with. */
+    /* Depth of the search stack; each level at least halves the remaining patterns. */
     BRANCHES_MAX = 64,
 };
 
@@ -41,19 +41,19 @@ struct verdicts {
 
 struct jetstream_filter {
     struct jetstream_index *index;
-    size_t size; /* of this memory */
+    size_t size; /* size of this allocation */
     size_t count;
-    size_t literal_count; /* texts without wildcards, which come first, in order */
-    bool is_literal;      /* there is one text, and it has none */
-    uint32_t subject;     /* of a literal filter: its chain during a call; 0: none */
+    size_t literal_count; /* patterns without wildcards, which are sorted first */
+    bool is_literal;      /* there is a single pattern, without wildcards */
+    uint32_t subject;     /* literal filter: its chain during a call; 0: none */
     struct verdicts *pages;
     size_t page_count;
-    uint64_t mask_version; /* of the block with the mask */
-    size_t mask_entries;   /* those looked at */
+    uint64_t mask_version; /* version of the block that the mask is for */
+    size_t mask_entries;   /* entries covered by the mask */
     uint64_t mask[JETSTREAM_BLOCK_MESSAGES / 64];
-    uint64_t empty_from; /* no message matches from here */
-    uint64_t empty_to;   /* to before here */
-    uint64_t counted;    /* messages that match from count_from to before count_to */
+    uint64_t empty_from; /* no message matches in [empty_from, empty_to) */
+    uint64_t empty_to;
+    uint64_t counted;    /* matching messages in [count_from, count_to) */
     uint64_t count_from; /* 0: not counted */
     uint64_t count_to;
     uint64_t log_seen;
@@ -112,9 +112,9 @@ void jetstream_filter_free(struct jetstream_filter *filter)
     jetstream_memory_resize(budget, filter, filter->size, 0);
 }
 
-/* --- Verdicts --- */
+/* --- Matching subjects --- */
 
-/* Sorted texts whose first `at` bytes are the same, and match the subject up to rest. */
+/* Sorted patterns that share their first `at` bytes and match the subject up to `rest`. */
 struct branch {
     const struct slice *texts;
     size_t count;
@@ -122,7 +122,7 @@ struct branch {
     struct slice rest;
 };
 
-/* The number of texts that continue with less than piece, or also with piece. */
+/* Counts the patterns whose continuation sorts before `piece`, or equals it if with_equal. */
 static size_t count_below(const struct branch *branch, struct slice piece, bool with_equal)
 {
     size_t low = 0, high = branch->count;
@@ -139,7 +139,7 @@ static size_t count_below(const struct branch *branch, struct slice piece, bool 
     return low;
 }
 
-/* The texts that continue with piece. */
+/* Returns the patterns that continue with `piece`. */
 static struct branch narrow(const struct branch *branch, struct slice piece, struct slice rest)
 {
     size_t low = count_below(branch, piece, false);
@@ -147,7 +147,7 @@ static struct branch narrow(const struct branch *branch, struct slice piece, str
                            branch->at + piece.size, rest};
 }
 
-/* Whether a text ends with the token. */
+/* Returns true if a pattern ends with the token. */
 static bool ends_with(const struct branch *branch, struct slice token)
 {
     size_t low = count_below(branch, token, false);
@@ -155,7 +155,7 @@ static bool ends_with(const struct branch *branch, struct slice token)
            memcmp(branch->texts[low].data + branch->at, token.data, token.size) == 0;
 }
 
-/* Follows the subject's tokens, and "*" for each of them, through sorted texts. */
+/* Searches sorted patterns token by token, trying both the subject's token and "*". */
 static bool matches_any(const struct slice *texts, size_t count, struct slice name)
 {
     struct branch stack[BRANCHES_MAX];
@@ -207,7 +207,7 @@ static bool judge(const struct jetstream_filter *filter, uint32_t subject)
                        name);
 }
 
-/* Memory for the verdicts on a page of chains; NULL: none, and the filter does without. */
+/* Allocates the verdict cache for a page of chains. On NULL the filter works without it. */
 static NOINLINE struct verdicts *make_page(struct jetstream_filter *filter, size_t page)
 {
     struct budget *budget = filter->index->budget;
@@ -229,7 +229,7 @@ static NOINLINE struct verdicts *make_page(struct jetstream_filter *filter, size
     return filter->pages[page].words ? &filter->pages[page] : NULL;
 }
 
-/* Whether messages of the subject match. It has some, or is still in the log. */
+/* Returns true if the subject matches. It must have messages or still be in the removal log. */
 static bool matches(struct jetstream_filter *filter, uint32_t subject)
 {
     if (filter->count == 0)
@@ -284,7 +284,7 @@ static void make_mask(struct jetstream_filter *filter, const struct jetstream_bl
     }
 }
 
-/* How many messages of the whole block match. */
+/* Counts the matching messages of a whole block. */
 static uint64_t count_block(struct jetstream_filter *filter, const struct jetstream_block *block)
 {
     uint64_t count = 0;
@@ -316,7 +316,7 @@ static bool row_matches(struct jetstream_filter *filter, const struct jetstream_
     return matches(filter, subject_of(block, entry));
 }
 
-/* Messages that match from row `from` to before row `to`. */
+/* Counts the matching messages in rows [from, to). */
 static uint64_t count_rows(struct jetstream_filter *filter, const struct jetstream_block *block,
                            size_t from, size_t to)
 {
@@ -331,7 +331,7 @@ static uint64_t count_rows(struct jetstream_filter *filter, const struct jetstre
     return count;
 }
 
-/* --- Questions --- */
+/* --- Queries --- */
 
 bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq)
 {
@@ -343,7 +343,7 @@ bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq)
            row_matches(filter, block, row);
 }
 
-/* The first message that matches at or behind seq, in this block or a later one; 0: none. */
+/* Returns the first matching message at or after `seq`, or 0 if there is none. */
 static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
@@ -363,14 +363,14 @@ static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
     return 0;
 }
 
-/* The same for a literal filter whose subject has a message there. */
+/* The same for a literal filter whose subject has a message at or after `seq`. */
 static uint64_t follow(const struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
     uint64_t first = jetstream_index_first(index, filter->subject);
     if (seq <= first)
         return first;
-    /* A reader comes from seq - 1, so that the block of this message often has the subject. */
+    /* The reader has usually just read seq - 1, so that block is likely to have the subject. */
     size_t place = jetstream_index_place(index, seq - 1);
     for (;;) {
         const struct jetstream_block *block = index->blocks[place].block;
@@ -389,7 +389,7 @@ static uint64_t follow(const struct jetstream_filter *filter, uint64_t seq)
     }
 }
 
-/* The chain of a literal filter's subject; NULL: no message has it. */
+/* Returns the chain of a literal filter's subject, or NULL if the subject has no messages. */
 static const struct jetstream_chain *chain_of(const struct jetstream_filter *filter)
 {
     const struct jetstream_chain *chain =
@@ -441,7 +441,7 @@ uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq)
     return 0;
 }
 
-/* Messages that match from one sequence to before another. */
+/* Counts the matching messages in [from, to). */
 static uint64_t count_range(struct jetstream_filter *filter, uint64_t from, uint64_t to)
 {
     const struct jetstream_index *index = filter->index;
@@ -459,7 +459,7 @@ static uint64_t count_range(struct jetstream_filter *filter, uint64_t from, uint
     return count;
 }
 
-/* All messages of the subjects that match. */
+/* Sums the message counts of all matching subjects. */
 static uint64_t count_all(const struct jetstream_filter *filter)
 {
     const struct jetstream_subjects *subjects = &filter->index->subjects;
@@ -474,7 +474,8 @@ static uint64_t count_all(const struct jetstream_filter *filter)
     return count;
 }
 
-/* Whether the subjects tell the count: no message is before seq, or none with the subject. */
+/* Returns true if the per-subject counts give the result: no message, or none with the filter's
+ * subject, precedes `seq`. */
 static bool is_in_subjects(const struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
@@ -485,7 +486,7 @@ static bool is_in_subjects(const struct jetstream_filter *filter, uint64_t seq)
            seq <= jetstream_block_seq(first, first->low);
 }
 
-/* Without subjects the shorter side is looked at: the other one may not be in memory. */
+/* Without filters, scans only the shorter side of `seq`; the other may not be in memory. */
 static uint64_t count_from(struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
@@ -497,7 +498,7 @@ static uint64_t count_from(struct jetstream_filter *filter, uint64_t seq)
     return count_range(filter, seq, index->next_seq);
 }
 
-/* Brings the count up to date with removals, and with messages before `to`. */
+/* Updates the count with the logged removals and with the new messages before `to`. */
 static void refresh(struct jetstream_filter *filter, uint64_t to)
 {
     const struct jetstream_index *index = filter->index;
@@ -511,7 +512,7 @@ static void refresh(struct jetstream_filter *filter, uint64_t to)
     filter->count_to = to;
 }
 
-/* Whether the count is right but for what came and went since. */
+/* Returns true if the cached count only needs the additions and removals since. */
 static bool is_known(const struct jetstream_filter *filter, uint64_t seq)
 {
     return filter->count_from > 0 && filter->log_seen >= filter->index->log_start &&
@@ -524,7 +525,7 @@ uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq)
     begin(filter);
     if (seq >= index->next_seq || (filter->is_literal && !chain_of(filter)))
         return 0;
-    /* Else it is less work to count anew. */
+    /* Update the cached count only if that is cheaper than recounting. */
     uint64_t ahead = index->next_seq - seq;
     if (is_known(filter, seq) && seq - filter->count_from <= ahead &&
         index->log_end - filter->log_seen <= ahead) {
@@ -539,7 +540,7 @@ uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq)
     return filter->counted;
 }
 
-/* Some blocks behind a sequence: fewer if each subject is compared with many texts. */
+/* Returns a sequence a few blocks after `seq`; fewer if there are many wildcard patterns. */
 static uint64_t some_behind(const struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;

@@ -1,4 +1,4 @@
-// A reader's subject filters over the index of a stream: the next, last and count of messages.
+// A reader's subject filters over a stream's index: next match, last match and count.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,34 +6,34 @@
 
 struct jetstream_filter;
 
-/* Messages without a gap, as they were when a reader without filters found them. */
+/* A range of consecutive live messages, cached by a reader that has no filters. */
 struct jetstream_run {
     uint64_t next;     /* sequence */
-    uint64_t end;      /* every message from next to before it is there */
+    uint64_t end;      /* all messages in [next, end) exist */
     uint64_t pending;  /* messages from next to the end of the stream */
-    uint64_t messages; /* of the stream, when pending was right */
-    uint64_t removals; /* that the index knew of */
+    uint64_t messages; /* the stream's message count when pending was computed */
+    uint64_t removals; /* the index's removal count at that time */
 };
 
-/* Subject filters of a reader (none: every message). Literal or with wildcards; a message that
- * several match counts once. Texts are copied. NULL: out of memory. */
+/* Creates a filter from literal or wildcard subjects, which are copied. With no subjects, every
+ * message matches; a message that matches several counts once. Returns NULL if out of memory. */
 struct jetstream_filter *jetstream_filter_new(struct jetstream_index *index,
                                               const struct slice *filters, size_t count);
 void jetstream_filter_free(struct jetstream_filter *filter);
 bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq);
-/* The first matching message at or after seq / the last one at or before seq; 0: none. */
+/* Return the first match at or after `seq`, or the last at or before it; 0 if there is none. */
 uint64_t jetstream_filter_next(struct jetstream_filter *filter, uint64_t seq);
 uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq);
-/* The number of matching messages from seq on. Repeated calls with the same or a greater seq cost
- * what has changed since, not the length of the stream. */
+/* Returns the number of matching messages from `seq` on. For repeated calls with the same or a
+ * higher `seq`, the cost depends on the changes since, not on the length of the stream. */
 uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq);
-/* Counts some of a long stream's messages from seq on, and goes on there at the next call. True:
- * jetstream_filter_count() costs little now. */
+/* Counts part of a long stream from `seq` on, resuming at the next call. Returns true once
+ * jetstream_filter_count() is cheap. */
 bool jetstream_filter_count_some(struct jetstream_filter *filter, uint64_t seq);
-/* Whether the reader has no filters, and the message is there: *run, which the caller keeps, then
- * begins with it. Costs next to nothing while a reader goes from one message to the next. */
+/* Returns true if the reader has no filters and message `seq` exists; *run, which the caller keeps,
+ * then starts at it. Almost free while a reader advances one message at a time. */
 bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq, struct jetstream_run *run);
-/* The reader has had the message. */
+/* Advances the run past a message that the reader has consumed. */
 static inline void jetstream_filter_run_pass(struct jetstream_run *run, uint64_t seq)
 {
     run->pending -= run->next == seq;

@@ -1,4 +1,4 @@
-// Tests of subject filters: what they find, and counts that stay right.
+// Tests subject filters: their matches, and their counts as the index changes.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/filter.h"
 
@@ -58,7 +58,7 @@ static void finds_next_last_and_count(void **state)
     jetstream_index_free(index);
 }
 
-/* More removals than the log keeps, then few. */
+/* First more removals than the log holds, then only a few. */
 static void counts_follow_removals_at_any_place(void **state)
 {
     struct jetstream_index *index = make();
@@ -78,7 +78,7 @@ static void counts_follow_removals_at_any_place(void **state)
     jetstream_index_free(index);
 }
 
-/* A subject that takes the place of a removed one does not inherit its verdict. */
+/* A subject that reuses the address of a removed one does not inherit its cached verdict. */
 static void verdicts_end_with_their_subject(void **state)
 {
     struct jetstream_index *index = make();
@@ -101,7 +101,7 @@ static void verdicts_end_with_their_subject(void **state)
     jetstream_index_free(index);
 }
 
-/* A reader goes from message to message, while others are removed and added. */
+/* A reader advances message by message while others are removed and added. */
 static void runs_know_what_changed(void **state)
 {
     struct jetstream_index *index = make();
@@ -113,7 +113,7 @@ static void runs_know_what_changed(void **state)
     assert_false(jetstream_filter_run(some, 1, &none));
     for (uint64_t seq = 1; seq <= last; seq++) {
         struct jetstream_message message;
-        if (seq % 100 == 70) /* ahead, behind, and further ahead than a run */
+        if (seq % 100 == 70) /* ahead of the reader, behind it, and past the run */
             (void)jetstream_index_remove(index, seq * 7 % 3 ? seq + seq % 90 : seq - 20);
         if (seq % 40 == 3 && seq < MESSAGES) {
             message = (struct jetstream_message){.seq = ++last, .subject = slice_text("new")};

@@ -1,4 +1,4 @@
-// Which messages of a stream still count: changes and questions.
+// The index of a stream's live messages: updates and queries.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index.h"
 
@@ -7,7 +7,7 @@
 #include "jetstream/memory.h"
 #include "os/map.h"
 
-/* Blocks with fewer rows are not worth another copy. */
+/* Blocks with fewer rows are not worth repacking. */
 #define ROWS_WORTH_PACKING 4
 
 static const struct jetstream_block *open_block(const struct jetstream_index *index)
@@ -35,7 +35,7 @@ struct jetstream_block *jetstream_index_own(struct jetstream_index *index, size_
     return at->block;
 }
 
-/* A new block of this edition. */
+/* Installs a new block in the current copy-on-write epoch. */
 static void set_block(struct jetstream_index *index, size_t place, struct jetstream_block *block)
 {
     edition_of(index)->size += block->size;
@@ -43,7 +43,7 @@ static void set_block(struct jetstream_index *index, size_t place, struct jetstr
         .first_seq = block->first_seq, .block = block, .edition = edition_of(index)->number};
 }
 
-/* Does not look at memory that is the file's. */
+/* Frees a block without touching mapped memory. */
 static void free_block(struct jetstream_index *index, size_t place)
 {
     const struct jetstream_index_block *at = &index->blocks[place];
@@ -55,7 +55,7 @@ static void start_block(struct jetstream_index *index, struct jetstream_block *b
 {
     block->rows = block->entries = block->low = 0;
     block->first_seq = index->next_seq;
-    block->time_max_ms = INT64_MAX; /* until it has a message: times grow from block to block */
+    block->time_max_ms = INT64_MAX; /* while empty, so that block times ascend */
     block->version = ++index->versions;
     set_block(index, index->block_end - 1, block);
 }
@@ -126,7 +126,7 @@ uint32_t jetstream_index_size(size_t subject_size, size_t header_size, size_t pa
     return (uint32_t)MIN(size, UINT32_MAX);
 }
 
-/* --- Places --- */
+/* --- Block lookup --- */
 
 size_t jetstream_index_place(const struct jetstream_index *index, uint64_t seq)
 {
@@ -135,7 +135,7 @@ size_t jetstream_index_place(const struct jetstream_index *index, uint64_t seq)
     size_t high = index->block_end - 1;
     if (blocks[high].first_seq <= seq)
         return high;
-    /* blocks[high] begins behind seq. Full blocks make the first guess a good one. */
+    /* blocks[high] starts after seq. The first guess assumes full blocks. */
     if (seq > blocks[low].first_seq) {
         size_t guess = low + (size_t)MIN((seq - blocks[low].first_seq) / index->block_messages,
                                          high - low - 1);
@@ -156,7 +156,7 @@ size_t jetstream_index_place(const struct jetstream_index *index, uint64_t seq)
     return low;
 }
 
-/* Numbers grow by one from block to block, also beyond UINT32_MAX; removed blocks leave gaps. */
+/* Block numbers are consecutive and wrap around; removed blocks leave gaps. */
 size_t jetstream_index_numbered(const struct jetstream_index *index, uint32_t number)
 {
     size_t low = index->block_start;
@@ -225,7 +225,7 @@ static bool reserve_place(struct jetstream_index *index)
     return true;
 }
 
-/* The open block is packed, its memory is used for the next one. */
+/* Packs the open block and reuses its memory for the next one. */
 static bool seal(struct jetstream_index *index)
 {
     if (!reserve_place(index))
@@ -243,7 +243,7 @@ static bool seal(struct jetstream_index *index)
     return true;
 }
 
-/* The open block gets rid of what was removed, or more room. */
+/* Rebuilds the open block to drop removed messages or to grow it. */
 static bool renew_open(struct jetstream_index *index)
 {
     size_t place = index->block_end - 1;
@@ -261,7 +261,7 @@ static bool renew_open(struct jetstream_index *index)
     return true;
 }
 
-/* Room for one more message in the open block. */
+/* Makes room for one more message in the open block. */
 static bool reserve(struct jetstream_index *index, uint64_t seq)
 {
     const struct jetstream_block *block = open_block(index);
@@ -277,7 +277,7 @@ static bool reserve(struct jetstream_index *index, uint64_t seq)
     return true;
 }
 
-/* The open block's entry for a subject, which it has not yet. */
+/* Adds an entry to the open block for a subject that has none there yet. */
 static size_t add_entry(struct jetstream_index *index, struct jetstream_block *open,
                         uint32_t subject, size_t row)
 {
@@ -370,7 +370,7 @@ static void drop_block(struct jetstream_index *index, size_t place)
     }
 }
 
-/* The place of the block before this one in a subject's chain; SIZE_MAX: it is the first. */
+/* Returns the position of the previous block in a subject's chain, or SIZE_MAX if none. */
 static size_t place_before(const struct jetstream_index *index, const struct jetstream_block *block,
                            size_t entry, uint32_t subject)
 {
@@ -385,7 +385,7 @@ static size_t place_before(const struct jetstream_index *index, const struct jet
     return is_there ? place : SIZE_MAX;
 }
 
-/* The subject has no message in this block any more: its chain leaves the block out. */
+/* Unlinks a block from the chain of a subject that has no messages left in it. */
 static void unchain(struct jetstream_index *index, const struct jetstream_block *block,
                     size_t entry, uint32_t subject)
 {
@@ -394,7 +394,7 @@ static void unchain(struct jetstream_index *index, const struct jetstream_block 
     size_t place = place_before(index, block, entry, subject);
     struct jetstream_block *before = place == SIZE_MAX ? NULL : jetstream_index_own(index, place);
     const struct jetstream_block *open = open_block(index);
-    /* Only the open block hears that it is the first now: that is cheap, and lets it be smaller. */
+    /* Only the open block is marked as the new first: that is cheap and lets it pack smaller. */
     if (next && (before || next == open->number)) {
         struct jetstream_block *behind =
             jetstream_index_own(index, jetstream_index_numbered(index, next));
@@ -413,7 +413,7 @@ static void unchain(struct jetstream_index *index, const struct jetstream_block 
             jetstream_block_seq(before, jetstream_block_last(before, last, before->rows));
 }
 
-/* Removes a message from its subject's chain; it is already gone from its block. */
+/* Removes a message from its subject's chain, after its removal from the block. */
 static void leave_chain(struct jetstream_index *index, struct jetstream_block *block, size_t row,
                         size_t entry)
 {
@@ -436,7 +436,7 @@ static void leave_chain(struct jetstream_index *index, struct jetstream_block *b
     jetstream_index_note(index, jetstream_block_seq(block, row), subject);
 }
 
-/* After a removal: a block without messages goes, one with few is packed again. */
+/* After a removal, drops an empty block or repacks a sparse one. */
 static void tidy(struct jetstream_index *index, size_t place)
 {
     const struct jetstream_block *block = index->blocks[place].block;
@@ -494,7 +494,7 @@ static void trim_block(struct jetstream_index *index)
 {
     const struct jetstream_block *block = index->blocks[index->block_start].block;
     for (size_t i = block->low; i < block->rows && index->filter_count > 0; i++)
-        if (jetstream_block_has(block, i)) /* filters know how many there are */
+        if (jetstream_block_has(block, i)) /* filters keep counts */
             jetstream_index_note(index, jetstream_block_seq(block, i),
                                  (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_SUBJECT,
                                                                jetstream_block_entry(block, i)));
@@ -551,7 +551,7 @@ uint64_t jetstream_index_trim(struct jetstream_index *index, uint64_t seq)
     if (index->has_steps)
         jetstream_index_steps_note(index, JETSTREAM_INDEX_STEP_TRIM, seq);
     bool has_steps = index->has_steps;
-    index->has_steps = false; /* one is enough */
+    index->has_steps = false; /* the trim record covers all removals */
     if (seq >= index->next_seq && before > 0)
         clear(index);
     while (index->messages > 0) {
@@ -572,7 +572,7 @@ uint64_t jetstream_index_trim(struct jetstream_index *index, uint64_t seq)
     return before - index->messages;
 }
 
-/* --- Questions --- */
+/* --- Queries --- */
 
 bool jetstream_index_get(const struct jetstream_index *index, uint64_t seq,
                          struct jetstream_message *out)

@@ -1,4 +1,4 @@
-// Special ways to add a message: beyond the budget, and without a search for its subject.
+// Variants of adding a message: beyond the budget, and without a subject lookup.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index_state.h"
 #include "jetstream/index_steps.h"
@@ -6,7 +6,7 @@
 enum err jetstream_index_add_always(struct jetstream_index *index,
                                     const struct jetstream_message *message)
 {
-    /* A budget without a limit counts what the call allocates and frees. */
+    /* A temporary unlimited budget measures what the call allocates and frees. */
     const size_t before = SIZE_MAX / 2;
     struct budget *budget = index->budget;
     struct budget unlimited;
@@ -33,7 +33,7 @@ bool jetstream_index_add_again(struct jetstream_index *index, uint64_t seq, uint
         open->live == 0 || seq - open->first_seq > UINT32_MAX)
         return false;
     struct jetstream_chain *chain = jetstream_subjects_own(&index->subjects, subject);
-    if (chain->count < 2 || chain->last_seq != seq - 1) /* the second one has more to note */
+    if (chain->count < 2 || chain->last_seq != seq - 1) /* the second message sets known_first */
         return false;
     if (index->has_steps)
         jetstream_index_steps_again(index, size);

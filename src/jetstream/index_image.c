@@ -1,24 +1,25 @@
-// Cuts an index into the pieces that its file has and those it needs, and makes one from a file.
+// Captures the clean and dirty pieces of an index, and restores an index from a file.
 // SPDX-License-Identifier: Apache-2.0
 //
-// All numbers are little-endian; VERSION of shelf.c changes with the layout.
+// All numbers are little-endian. Any layout change must also change VERSION in shelf.c.
 //
 // Head, 232 bytes: messages u64, their bytes u64, next_seq u64, last_ms i64, subject_count u64,
-// versions u64, root of the tree of subjects u64, sizes u64 and free u32[33] (free cells: cells.h),
+// versions u64, root of the subject tree u64, sizes u64 and free u32[33] (free lists: cells.h),
 // block_messages u32, page_count u32, page_size u32 (of the last page, in cells), used u32 (cells
-// of the last page), piece_count u32 (of cells), is_timely u32, block_count u32, unused_count u32,
-// names_count u32 (pages of long names: 0 in files of earlier versions, which refuse another
-// number: their directory has no such pieces). What the fields mean: index_state.h, cells.h.
+// of the last page), piece_count u32 (slab objects), is_timely u32, block_count u32, unused_count
+// u32, names_count u32 (pages of long subjects; earlier versions write 0 and reject any other
+// value, because their directory has no such pieces). See index_state.h and cells.h for the meaning
+// of the fields.
 //
-// A page has 512 cells of 8 bytes, the last one page_size; its cells are free ones, nodes of the
-// tree (subjects.c) or chains (subjects.h): last_seq u64, first_block u32, count u32, open_entry
-// u16, name_size u16, name. Instead of a name of more than 232 bytes the chain has its place: page
-// of names u32, byte u32. names.c has these pages.
+// A page has 512 cells of 8 bytes; the last page has page_size cells. Cells are free, or hold tree
+// nodes (subjects.c) or chains (subjects.h): last_seq u64, first_block u32, count u32, open_entry
+// u16, name_size u16, name. For a name of more than 232 bytes, the chain holds its location
+// instead: page u32, byte offset u32. names.c manages those pages.
 //
-// A block (block.h), 144 bytes and data: first_seq u64, time_min_ms i64, time_max_ms i64, bytes
+// A block (block.h) has 144 bytes plus data: first_seq u64, time_min_ms i64, time_max_ms i64, bytes
 // u64, version u64, size u64, number u32, size_min u32, span u32, rows u16, row_capacity u16, live
 // u16, low u16, entries u16, entry_capacity u16; for each of the 9 fields start u32, stride u16,
-// bits u16; data, in which the fields lie as bits.
+// bits u16; then the bit-packed data.
 #include "jetstream/index_image.h"
 
 #include <stddef.h>
@@ -37,7 +38,7 @@ _Static_assert(JETSTREAM_BLOCK_FIELDS == 9, "layout of the file");
 _Static_assert(offsetof(struct jetstream_block, fields) == 72, "layout of the file");
 
 #define ENDED_AT_ONCE     1024 /* pieces */
-#define WRITTEN_FOR_ADDED 4    /* bytes of pieces for a byte of messages */
+#define WRITTEN_FOR_ADDED 4    /* maximum bytes of pieces per byte of new messages */
 
 static size_t page_bytes(const struct jetstream_index_head *head, size_t page)
 {
@@ -45,7 +46,7 @@ static size_t page_bytes(const struct jetstream_index_head *head, size_t page)
            sizeof(uint64_t);
 }
 
-/* --- cut -------------------------------------------------------------------------------------- */
+/* --- capturing an image ----------------------------------------------------------------------- */
 
 bool jetstream_index_cut_is_cheap(const struct jetstream_index *index)
 {
@@ -55,7 +56,7 @@ bool jetstream_index_cut_is_cheap(const struct jetstream_index *index)
     return size <= index->added * WRITTEN_FOR_ADDED;
 }
 
-/* Memory that is the file's cannot be written: such pieces are new without being of the edition. */
+/* A mapped piece keeps its epoch, so it is also dirty if it has no location in the file. */
 static bool is_new(const struct jetstream_edition *edition, uint32_t number,
                    const struct jetstream_copy *copy)
 {
@@ -75,7 +76,7 @@ void jetstream_index_cut_anew(struct jetstream_index *index)
     struct jetstream_cells *cells = &index->subjects.cells;
     struct jetstream_names *names = &index->subjects.names;
     for (size_t i = 0; i < cells->page_count; i++)
-        renew(&cells->edition, cells->pages[i].cells, &cells->pages[i].edition,
+        renew(&cells->edition, cells->pages[i].data, &cells->pages[i].edition,
               &cells->pages[i].copy);
     for (size_t i = index->block_start; i < index->block_end; i++)
         renew(&cells->edition, index->blocks[i].block, &index->blocks[i].edition,
@@ -110,7 +111,7 @@ static struct jetstream_index_head head_of(const struct jetstream_index *index)
     return head;
 }
 
-/* Whether the subject at this place of the log of removals is there for the log alone. */
+/* Returns true if the subject at this position of the removal log is kept only for the log. */
 static bool is_unused(const struct jetstream_index *index, uint64_t at)
 {
     uint32_t subject = index->log[at % index->log_capacity].subject;
@@ -156,13 +157,13 @@ static void fill(const struct jetstream_index *index, struct jetstream_index_cut
     const struct jetstream_cells *cells = &index->subjects.cells;
     const struct jetstream_names *names = &index->subjects.names;
     struct jetstream_index_piece *piece = cut->pieces;
-    struct jetstream_index_new *new = cut->news;
+    struct jetstream_index_dirty *new = cut->news;
     for (size_t i = 0; i < cells->page_count; i++, piece++) {
         *piece = (struct jetstream_index_piece){.copy = cells->pages[i].copy};
         if (!is_new(&cells->edition, cells->pages[i].edition, &cells->pages[i].copy))
             continue;
         piece->copy = (struct jetstream_copy){.size = (uint32_t)page_bytes(&cut->head, i)};
-        *new ++ = (struct jetstream_index_new){i, cells->pages[i].cells};
+        *new ++ = (struct jetstream_index_dirty){i, cells->pages[i].data};
     }
     for (size_t i = index->block_start; i < index->block_end; i++, piece++) {
         const struct jetstream_index_block *at = &index->blocks[i];
@@ -170,7 +171,7 @@ static void fill(const struct jetstream_index *index, struct jetstream_index_cut
         if (!is_new(&cells->edition, at->edition, &at->copy))
             continue;
         piece->copy = (struct jetstream_copy){.size = (uint32_t)at->block->size};
-        *new ++ = (struct jetstream_index_new){(size_t)(piece - cut->pieces), at->block};
+        *new ++ = (struct jetstream_index_dirty){(size_t)(piece - cut->pieces), at->block};
     }
     for (size_t i = 0; i < names->count; i++, piece++) {
         const struct jetstream_names_page *at = &names->pages[i];
@@ -178,7 +179,7 @@ static void fill(const struct jetstream_index *index, struct jetstream_index_cut
         if (!is_new(&cells->edition, at->edition, &at->copy))
             continue;
         piece->copy = (struct jetstream_copy){.size = at->size};
-        *new ++ = (struct jetstream_index_new){(size_t)(piece - cut->pieces), at->bytes};
+        *new ++ = (struct jetstream_index_dirty){(size_t)(piece - cut->pieces), at->bytes};
     }
     uint32_t *unused = cut->unused;
     for (uint64_t i = index->log_start; i < index->log_end && index->log_capacity > 0; i++)
@@ -210,17 +211,17 @@ bool jetstream_index_cut(struct jetstream_index *index, struct jetstream_index_c
     return true;
 }
 
-/* --- the end of a cut ------------------------------------------------------------------------- */
+/* --- ending an image -------------------------------------------------------------------------- */
 
-/* The place of a block that is still in the index, with the same memory; SIZE_MAX: it is not. */
+/* Returns the position of a block that is still in the index at the same address, or SIZE_MAX. */
 static size_t place_of(const struct jetstream_index *index, const struct jetstream_block *block)
 {
     size_t place = jetstream_index_numbered(index, block->number);
     return place != SIZE_MAX && index->blocks[place].block == block ? place : SIZE_MAX;
 }
 
-/* A piece that nobody has written to since the cut is as the file has it, or belongs to the next.
- */
+/* A piece not modified since the capture becomes clean, or moves to the next image if not
+ * written. */
 static void settle(struct jetstream_edition *edition, const struct jetstream_copy *copy,
                    uint32_t *number, struct jetstream_copy *out)
 {
@@ -231,19 +232,19 @@ static void settle(struct jetstream_edition *edition, const struct jetstream_cop
     edition->size += copy->unit > 0 ? 0 : copy->size;
 }
 
-/* False: the index does not have the piece any more. */
-static bool settle_page(struct jetstream_index *index, const struct jetstream_index_new *new,
+/* Returns false if the piece is no longer in the index. */
+static bool settle_page(struct jetstream_index *index, const struct jetstream_index_dirty *new,
                         const struct jetstream_copy *copy)
 {
     struct jetstream_cells *cells = &index->subjects.cells;
     struct jetstream_page *page = new->piece < cells->page_count ? &cells->pages[new->piece] : NULL;
-    if (!page || page->cells != new->memory)
+    if (!page || page->data != new->memory)
         return false;
     settle(&cells->edition, copy, &page->edition, &page->copy);
     return true;
 }
 
-static bool settle_block(struct jetstream_index *index, const struct jetstream_index_new *new,
+static bool settle_block(struct jetstream_index *index, const struct jetstream_index_dirty *new,
                          const struct jetstream_copy *copy)
 {
     size_t place = place_of(index, new->memory);
@@ -253,7 +254,7 @@ static bool settle_block(struct jetstream_index *index, const struct jetstream_i
     return at;
 }
 
-static bool settle_names(struct jetstream_index *index, const struct jetstream_index_new *new,
+static bool settle_names(struct jetstream_index *index, const struct jetstream_index_dirty *new,
                          size_t number, const struct jetstream_copy *copy)
 {
     const struct jetstream_names *names = &index->subjects.names;
@@ -265,7 +266,7 @@ static bool settle_names(struct jetstream_index *index, const struct jetstream_i
 }
 
 static bool settle_piece(struct jetstream_index *index, const struct jetstream_index_head *head,
-                         const struct jetstream_index_new *new, const struct jetstream_copy *copy)
+                         const struct jetstream_index_dirty *new, const struct jetstream_copy *copy)
 {
     size_t names_from = (size_t)head->page_count + head->block_count;
     if (new->piece < head->page_count)
@@ -280,10 +281,10 @@ bool jetstream_index_cut_end(struct jetstream_index *index, struct jetstream_ind
 {
     size_t end = MIN(cut->ended + ENDED_AT_ONCE, cut->new_count);
     for (; cut->ended < end; cut->ended++) {
-        const struct jetstream_index_new *new = &cut->news[cut->ended];
+        const struct jetstream_index_dirty *new = &cut->news[cut->ended];
         struct jetstream_copy copy = cut->pieces[new->piece].copy;
         copy.unit = is_written ? copy.unit : 0;
-        if (!index || !settle_piece(index, &cut->head, new, &copy)) /* what is mapped stays */
+        if (!index || !settle_piece(index, &cut->head, new, &copy)) /* mapped memory is not freed */
             jetstream_edition_free(&cut->edition, cut->budget, 0, (void *)(uintptr_t) new->memory,
                                    copy.size);
     }
@@ -295,9 +296,9 @@ bool jetstream_index_cut_end(struct jetstream_index *index, struct jetstream_ind
     return true;
 }
 
-/* --- into a new mapping ----------------------------------------------------------------------- */
+/* --- remapping -------------------------------------------------------------------------------- */
 
-/* The memory of a piece from now on. copy.size is the size of a piece that is mapped or stored. */
+/* Returns the piece's new address. extent.size is the size of a mapped or stored piece. */
 static void *remap(struct jetstream_index *index, const uint8_t *mapped, void *memory,
                    uint32_t *number, struct jetstream_copy copy)
 {
@@ -322,11 +323,11 @@ void jetstream_index_remap(struct jetstream_index *index, const void *mapped, si
     CHECK(!edition->is_leaving);
     for (size_t i = 0; i < cells->page_count; i++) {
         struct jetstream_page *at = &cells->pages[i];
-        at->cells = remap(index, mapped, at->cells, &at->edition, at->copy);
+        at->data = remap(index, mapped, at->data, &at->edition, at->copy);
     }
     for (size_t i = index->block_start; i < index->block_end; i++) {
         struct jetstream_index_block *at = &index->blocks[i];
-        if (at->edition == edition->number) /* a look at other blocks may cost a read */
+        if (at->edition == edition->number) /* touching other blocks may cause a disk read */
             at->copy.size = (uint32_t)at->block->size;
         at->block = remap(index, mapped, at->block, &at->edition, at->copy);
     }
@@ -342,9 +343,9 @@ void jetstream_index_remap(struct jetstream_index *index, const void *mapped, si
     edition->mapped_size = size;
 }
 
-/* --- from a file ------------------------------------------------------------------------------ */
+/* --- restoring -------------------------------------------------------------------------------- */
 
-/* NULL: the file has no such bytes. */
+/* Returns NULL if the piece is outside the file. */
 static void *piece_in(const struct jetstream_index_piece *piece, const uint8_t *mapped, size_t size)
 {
     uint64_t start = (uint64_t)piece->copy.unit * JETSTREAM_INDEX_UNIT;
@@ -369,7 +370,7 @@ static bool restore_pages(struct jetstream_cells *cells, const struct jetstream_
         if (!page || piece->copy.size != page_bytes(head, cells->page_count))
             return false;
         cells->pages[cells->page_count] = (struct jetstream_page){
-            .cells = page, .generation = cells->generation, .copy = piece->copy};
+            .data = page, .generation = cells->generation, .copy = piece->copy};
     }
     cells->page_size = head->page_size;
     cells->used = head->used;

@@ -1,13 +1,13 @@
-// An index as pieces of a file: cut from memory as it is at one moment, and used again from there.
+// Captures a point-in-time image of an index for a checkpoint file, and restores an index from it.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/edition.h"
 #include "jetstream/index.h"
 
-#define JETSTREAM_INDEX_UNIT 4096 /* bytes: pieces begin at multiples */
+#define JETSTREAM_INDEX_UNIT 4096 /* bytes; the alignment of pieces in the file */
 
-/* What is not in a piece: index_image.c has the layout. */
+/* The state that is not stored in pieces. index_image.c documents the layout. */
 struct jetstream_index_head {
     uint64_t messages;
     uint64_t bytes;
@@ -37,46 +37,49 @@ static inline size_t jetstream_index_head_pieces(const struct jetstream_index_he
 struct jetstream_index_piece {
     struct jetstream_copy copy;
     uint32_t zero;
-    uint64_t first_seq; /* of a block; else 0 */
+    uint64_t first_seq; /* for blocks; otherwise 0 */
 };
 
-/* A piece that the file does not have yet: whoever writes it sets its copy. */
-struct jetstream_index_new {
+/* A piece that is not in the file yet. The writer sets the piece's extent. */
+struct jetstream_index_dirty {
     size_t piece;
     const void *memory;
 };
 
-/* An index as it was at one moment. Until its end the memory of the pieces stays. */
+/* A point-in-time image of an index. The memory of its pieces is stable until the image is
+ * ended. */
 struct jetstream_index_cut {
     struct budget *budget;
-    struct jetstream_edition edition; /* of the index, before */
+    struct jetstream_edition edition; /* the index's state before the capture */
     struct jetstream_index_head head;
-    struct jetstream_index_piece *pieces; /* pages, blocks, pages of long names */
+    struct jetstream_index_piece *pieces; /* slab pages, blocks, pages of long subjects */
     size_t count;
-    struct jetstream_index_new *news;
+    struct jetstream_index_dirty *news;
     size_t new_count;
-    uint32_t *unused; /* subjects without messages, of which filters may still ask */
-    size_t ended;     /* so many of the news */
+    uint32_t *unused; /* subjects without messages, kept only for filters */
+    size_t ended;     /* dirty pieces already processed by _end() */
 };
 
-/* Whether the next cut writes little in comparison with the messages since the last one. */
+/* Returns true if the next image would write little, relative to the messages added since the
+ * last. */
 bool jetstream_index_cut_is_cheap(const struct jetstream_index *index);
-/* The file is lost: the next cut has all pieces. Not during a cut. */
+/* Marks all pieces dirty after the file was lost. Must not be called while an image exists. */
 void jetstream_index_cut_anew(struct jetstream_index *index);
-/* One at a time. False: out of memory. */
+/* Captures an image; only one can exist at a time. Returns false if out of memory. */
 NODISCARD bool jetstream_index_cut(struct jetstream_index *index, struct jetstream_index_cut *out);
-/* Ends the cut for some pieces; call it again until it returns true: then it is freed. index NULL:
- * it was freed meanwhile. is_written: the file has all pieces; else the next cut has them again. */
+/* Releases a batch of the image's pieces. Call it until it returns true; the image is then freed.
+ * `index` is NULL if the index was freed meanwhile. is_written means that all pieces reached the
+ * file; otherwise the next image includes them again. */
 bool jetstream_index_cut_end(struct jetstream_index *index, struct jetstream_index_cut *cut,
                              bool is_written);
-/* After the end of a cut that was written: pieces that are as the file has them lie in this mapping
- * of the file from now on, and their memory is freed. The mapping replaces the one before, and goes
- * with the index. mapped NULL: no effect. */
+/* Moves all clean pieces into a new mapping of the file and frees their memory. Call it after a
+ * written image has ended. The mapping replaces the previous one and is owned by the index. Does
+ * nothing if `mapped` is NULL. */
 void jetstream_index_remap(struct jetstream_index *index, const void *mapped, size_t size);
 
-/* The index of a cut whose head, pieces and unused subjects were read again, with the pieces in
- * memory that os_map() has made. That goes with the index. NULL: out of memory, or not of a cut;
- * the mapped memory is still the caller's. */
+/* Restores an index from an image whose head, pieces and unused subjects were read from the file.
+ * The pieces stay in the mapping from os_map(), which the index then owns. Returns NULL if out of
+ * memory or if the image is invalid; the caller then still owns the mapping. */
 struct jetstream_index *jetstream_index_restore(struct budget *budget,
                                                 const struct jetstream_index_cut *cut,
                                                 const void *mapped, size_t size);

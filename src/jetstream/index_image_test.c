@@ -1,4 +1,4 @@
-// Tests of cuts: an index from its file is what it was at the cut, and goes on in the same way.
+// Tests index images: a restored index equals the captured one and behaves the same afterwards.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index_image.h"
 
@@ -17,7 +17,7 @@
 #define LONGEST  600
 #define UNITS    20000
 
-/* --- a disk of pieces that never lets go of one ----------------------------------------------- */
+/* --- a fake disk that never frees a piece ----------------------------------------------------- */
 
 struct disk {
     uint8_t *bytes;
@@ -46,7 +46,7 @@ static const void *disk_map(const struct disk *disk, size_t *out_size)
     return memory;
 }
 
-/* --- what an index says ----------------------------------------------------------------------- */
+/* --- query results ---------------------------------------------------------------------------- */
 
 static uint64_t mix(uint64_t sum, uint64_t value)
 {
@@ -60,7 +60,7 @@ static uint64_t mix_text(uint64_t sum, struct slice text)
     return sum;
 }
 
-/* A sum over all answers. */
+/* A checksum over the results of all queries. */
 static uint64_t sum_of(const struct jetstream_index *index)
 {
     struct jetstream_index_state state;
@@ -96,7 +96,7 @@ static uint64_t below(struct dice *dice, uint64_t count)
     return (dice->state >> 33) % count;
 }
 
-/* The same change to both. */
+/* Applies the same change to both indexes. */
 static void change(struct dice *dice, struct jetstream_index *a, struct jetstream_index *b,
                    uint64_t *next)
 {
@@ -104,7 +104,7 @@ static void change(struct dice *dice, struct jetstream_index *a, struct jetstrea
     uint64_t kind = below(dice, 1000);
     struct jetstream_index *both[] = {a, b};
     uint64_t seq = below(dice, *next) + 1;
-    /* Every third name is too long to lie beside its chain. */
+    /* Every third subject is too long to be stored inline in its chain. */
     unsigned number = (unsigned)below(dice, SUBJECTS);
     int width = number % 3 ? 1 : 233 + (int)number;
     (void)snprintf(name, sizeof(name), "subject.%0*u", width, number);
@@ -124,7 +124,7 @@ static void change(struct dice *dice, struct jetstream_index *a, struct jetstrea
         *next = message.seq + 1;
 }
 
-/* An index with cuts, some of which fail, and restarts; and one without. */
+/* Compares an index that has checkpoints (some failing) and restarts with a plain index. */
 static void run(uint64_t seed)
 {
     struct dice dice = {seed};
@@ -199,7 +199,7 @@ static void an_index_is_what_it_was_at_the_cut(void **state)
         run(seed);
 }
 
-/* The changes since a cut, made again, give the same index; also in two parts. */
+/* Replaying the deltas since an image gives the same index, also in two parts. */
 static void steps_lead_from_a_cut_to_the_end(uint64_t seed)
 {
     struct dice dice = {seed};
@@ -230,7 +230,7 @@ static void steps_lead_from_a_cut_to_the_end(uint64_t seed)
         jetstream_index_skip_to(other, next);
         assert_true(jetstream_index_steps_take(index, &steps));
         if (part == 0 && seed % 2)
-            continue; /* those of the second part follow them */
+            continue; /* the deltas of the second part are appended */
         assert_int_equal(jetstream_index_steps_apply(again, text_slice(&steps)), ERR_OK);
         text_clear(&steps);
         assert_int_equal(sum_of(again), sum_of(index));

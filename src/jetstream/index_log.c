@@ -1,4 +1,4 @@
-// The last removals from an index, for filters that know a count.
+// A log of an index's recent removals, from which filters update their counts.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index_state.h"
 
@@ -6,10 +6,10 @@
 
 #define LOG_AT_FIRST 32
 #define LOG_MAX      65536
-/* A filter that comes too late counts anew; the log is long enough to make that rare. */
+/* A filter that falls behind the log must recount; the log is sized to make that rare. */
 #define MESSAGES_PER_REMOVAL 64
 
-/* Forgets the oldest removal, and the subject that had its last message there. */
+/* Drops the oldest removal, and its subject if that was the subject's last message. */
 static void forget(struct jetstream_index *index)
 {
     uint32_t subject = index->log[index->log_start % index->log_capacity].subject;

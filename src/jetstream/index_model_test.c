@@ -1,4 +1,4 @@
-// Model test: whatever comes and goes, the index and its filters say what a plain array says.
+// Model test: under random changes, the index and its filters must agree with a plain array.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/filter.h"
 
@@ -30,21 +30,21 @@ struct model_filter {
     struct slice texts[2];
     char text[2][64];
     size_t count;
-    uint64_t seq; /* where its reader is */
+    uint64_t seq; /* position of its reader */
     bool matches[NAMES];
 };
 
 struct model {
     struct budget budget;
-    bool is_poor; /* most changes find little memory */
+    bool is_poor; /* most changes run short of memory */
     uint64_t random;
     struct jetstream_index *index;
-    struct model_message messages[MESSAGES]; /* those that count */
+    struct model_message messages[MESSAGES]; /* the live messages */
     size_t count;
     uint64_t next_seq;
     int64_t last_ms;
     char texts[NAMES][NAME_SIZE];
-    struct slice names[NAMES]; /* in order */
+    struct slice names[NAMES]; /* sorted */
     struct model_filter filters[FILTERS];
     unsigned refusals;
 };
@@ -139,7 +139,7 @@ static void trim(struct model *model, uint64_t seq)
     assert_int_equal(jetstream_index_trim(model->index, seq), count);
 }
 
-/* history 0: no limit; else the number of messages that the subject keeps. */
+/* `history` is the number of messages that the subject keeps; 0 means no limit. */
 static void add(struct model *model, uint32_t name, uint64_t history)
 {
     if (model->count == MESSAGES)
@@ -207,7 +207,7 @@ static void renew_filter(struct model *model, struct model_filter *filter)
     assert_true(filter->filter || model->budget.size_max < SIZE_MAX / 2);
 }
 
-/* --- What must be equal --- */
+/* --- Comparisons --- */
 
 static void check_state(struct model *model)
 {
@@ -263,7 +263,7 @@ static void check_time(struct model *model)
     assert_int_equal(jetstream_index_at_time(model->index, time_ms), seq);
 }
 
-/* Whether the subject is in use, and what is to be said of it. */
+/* Returns true if the subject is in use, and fills in its expected state. */
 static bool expect_subject(const struct model *model, size_t name, struct jetstream_subject *out)
 {
     *out = (struct jetstream_subject){.name = model->names[name]};
@@ -351,11 +351,11 @@ static void check_filter(struct model *model, struct model_filter *filter)
         filter->seq = pick_seq(model);
 }
 
-/* --- The run --- */
+/* --- The test loop --- */
 
 struct habits {
-    uint64_t names;   /* in use */
-    uint64_t history; /* of a subject */
+    uint64_t names;   /* subjects in use */
+    uint64_t history; /* messages kept per subject */
     uint64_t removals;
 };
 

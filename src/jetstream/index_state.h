@@ -1,13 +1,14 @@
-// What index.c and filter.c know of an index.
+// The internal state of an index, shared by index.c and filter.c.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Messages lie in blocks, in order; the last block is open, the others are packed. The messages of
-// a subject are found by its chain: the first block that has it, and in each block the next one. So
-// a removal costs what lies in its block, whatever lies between two messages of a subject.
+// Messages are stored in order in blocks; the last block is open and the others are packed. A
+// subject's messages are found through its chain, which names the first block that contains the
+// subject; each block links to the next. The cost of a removal therefore depends on the size of its
+// block, not on the distance between two messages of a subject.
 //
-// While there are filters, the last removals are kept in a log: a filter that knows a count changes
-// it by what was removed and added since. A subject whose last message was removed stays until the
-// log forgets this message, because filters ask for its name.
+// While filters exist, recent removals are kept in a log, from which a filter updates its cached
+// count. A subject whose last message was removed is kept until that removal leaves the log,
+// because filters still need its name.
 #pragma once
 
 #include "base/text.h"
@@ -16,8 +17,8 @@
 #include "jetstream/subjects.h"
 
 struct jetstream_index_block {
-    uint64_t first_seq;            /* no message of the block is before it */
-    struct jetstream_block *block; /* to read; jetstream_index_own() to write */
+    uint64_t first_seq;            /* lower bound for the block's sequences */
+    struct jetstream_block *block; /* read-only; write through jetstream_index_own() */
     uint32_t edition;
     struct jetstream_copy copy;
 };
@@ -30,48 +31,50 @@ struct jetstream_removal {
 struct jetstream_index {
     struct budget *budget;
     struct jetstream_subjects subjects;
-    struct jetstream_index_block *blocks; /* from block_start on; all but the last have messages */
+    struct jetstream_index_block *blocks; /* from block_start on; only the last may be empty */
     size_t block_start;
     size_t block_end;
     size_t block_capacity;
     uint32_t block_messages;
     uint64_t messages;
     uint64_t bytes;
-    uint64_t added; /* bytes of the messages since the last cut (index_image.h) */
+    uint64_t added; /* bytes of messages added since the last image (index_image.h) */
     uint64_t next_seq;
     int64_t last_ms;
     uint64_t subject_count;
-    uint64_t versions;      /* of blocks */
-    bool is_timely;         /* no message is older than one before it */
-    uint32_t known_subject; /* one with more than one message, the first of which is known */
+    uint64_t versions;      /* counter for block versions */
+    bool is_timely;         /* message timestamps never decrease */
+    uint32_t known_subject; /* a subject with several messages; known_first caches its first */
     uint64_t known_first;
     size_t filter_count;
-    struct jetstream_removal *log; /* removal n is at n % capacity, a power of two; 0: no filters */
+    /* ring with a power-of-two capacity, which is 0 without filters */
+    struct jetstream_removal *log;
     size_t log_capacity;
     uint64_t log_start;
     uint64_t log_end;
-    struct text steps; /* has_steps: what has changed since the last cut (index_steps.h) */
+    struct text steps; /* if has_steps: the changes since the last image (index_steps.h) */
     struct budget_overhead steps_overhead;
     bool has_steps;
 };
 
-/* Frees the index, but not the memory that is its file's. */
+/* Frees the index without unmapping its file. */
 void jetstream_index_release(struct jetstream_index *index);
-/* The place in blocks of the last block that begins at or before seq; block_start: also none. */
+/* Returns the position in `blocks` of the last block that starts at or before `seq`, or block_start
+ * if there is none. */
 size_t jetstream_index_place(const struct jetstream_index *index, uint64_t seq);
-/* The place of the block with this number; SIZE_MAX: it is no more. */
+/* Returns the position of the block with this number, or SIZE_MAX if it no longer exists. */
 size_t jetstream_index_numbered(const struct jetstream_index *index, uint32_t number);
-/* The block there, to write to. What was read of it before may be old. */
+/* Returns the block at `place` for writing. May invalidate earlier pointers to it. */
 struct jetstream_block *jetstream_index_own(struct jetstream_index *index, size_t place);
-/* The entry of a subject; block->entries: none. */
+/* Returns the block's entry for a subject, or block->entries if there is none. */
 size_t jetstream_index_entry(const struct jetstream_index *index,
                              const struct jetstream_block *block, uint32_t subject);
-/* The sequence of the first message of a subject that has one. */
+/* Returns the first sequence of a subject, which must have messages. */
 uint64_t jetstream_index_first(const struct jetstream_index *index, uint32_t subject);
-/* Filters come and go. False: out of memory. */
+/* Register and unregister a filter. Registering returns false if out of memory. */
 NODISCARD bool jetstream_index_join(struct jetstream_index *index);
 void jetstream_index_leave(struct jetstream_index *index);
-/* A message was removed; its subject's chain is up to date. */
+/* Logs the removal of a message. Its subject's chain must already be updated. */
 void jetstream_index_note(struct jetstream_index *index, uint64_t seq, uint32_t subject);
-/* Empties the log: every filter has to count anew. */
+/* Empties the removal log, which forces every filter to recount. */
 void jetstream_index_forget(struct jetstream_index *index);

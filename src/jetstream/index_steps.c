@@ -1,9 +1,9 @@
-// Notes the changes of an index, and makes them again.
+// Records and replays the changes of an index.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index_steps.h"
 
 #define NAMED             ((uint32_t)JETSTREAM_INDEX_STEP_NAMED)
-#define SIZE_MAX_OF_STEPS ((size_t)64 << 20) /* bytes: more are not worth their memory */
+#define SIZE_MAX_OF_STEPS ((size_t)64 << 20) /* bytes; more are not worth the memory */
 
 struct step {
     uint32_t what;
@@ -17,7 +17,7 @@ struct named {
 };
 _Static_assert(sizeof(struct step) == 12 && sizeof(struct named) == 28, "layout of the file");
 
-/* --- notes ------------------------------------------------------------------------------------ */
+/* --- recording -------------------------------------------------------------------------------- */
 
 void jetstream_index_steps_start(struct jetstream_index *index)
 {
@@ -86,9 +86,9 @@ void jetstream_index_steps_note(struct jetstream_index *index, enum jetstream_in
     add(index, &step, sizeof(step));
 }
 
-/* --- the same again --------------------------------------------------------------------------- */
+/* --- replay ----------------------------------------------------------------------------------- */
 
-/* The subject of a message that is there; 0: it is not. */
+/* Returns the subject of a live message, or 0 if the message does not exist. */
 static uint32_t subject_at(const struct jetstream_index *index, uint64_t seq)
 {
     const struct jetstream_block *block = index->blocks[jetstream_index_place(index, seq)].block;
@@ -113,7 +113,7 @@ static enum err add_next(struct jetstream_index *index, const struct step *step)
         .subject = jetstream_subjects_name(&index->subjects,
                                            jetstream_subjects_at(&index->subjects, subject)),
     };
-    index->subjects.recent = subject; /* so that nobody searches for it */
+    index->subjects.recent = subject; /* avoids the subject lookup */
     return jetstream_index_add(index, &message);
 }
 
@@ -135,13 +135,13 @@ static enum err add_named(struct jetstream_index *index, struct slice *steps)
     return jetstream_index_add(index, &message);
 }
 
-/* What a step needs lies in places that lead to each other, all of them far from the processor. It
- * is asked for many steps at once: the processor waits for several places as long as for one. */
+/* Replaying one delta follows a chain of dependent cache misses. Prefetching for this many deltas
+ * at once overlaps the misses. */
 #define AHEAD 64
 
 struct ahead {
     size_t count;
-    uint64_t seqs[AHEAD]; /* of the messages before, on the same subjects */
+    uint64_t seqs[AHEAD]; /* the previous message on each delta's subject */
     size_t entries[AHEAD];
     const struct jetstream_block *blocks[AHEAD];
 };
@@ -153,7 +153,7 @@ static void ask_for(const struct jetstream_block *block, enum jetstream_block_fi
     __builtin_prefetch(block->data + (place->start + row * place->stride) / 8);
 }
 
-/* The messages of the next steps; those that are not there yet are left out. */
+/* Finds the messages that the next deltas refer to, skipping any not yet in the index. */
 static void find_ahead(const struct jetstream_index *index, struct slice steps, struct ahead *out)
 {
     struct step step;

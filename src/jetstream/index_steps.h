@@ -1,27 +1,27 @@
-// The changes of an index since a cut, as few bytes: made again, they lead from the cut to today.
+// Compact delta records of an index's changes since its last image, for replay at startup.
 // SPDX-License-Identifier: Apache-2.0
 //
-// All numbers are little-endian. A step has 12 bytes: what u32, a u32, b u32. what below 2^31: the
-// next message, whose subject is that of the message so many sequences before it; a: its size, b:
-// milliseconds since the newest message, i32. Others have bit 31:
-//   2^31      a message: a is its size, b the size of its subject; then seq u64, time i64, subject
-//   2^31 + 1  the message a + 2^32 * b was removed
-//   2^31 + 2  all messages below that sequence were
-//   2^31 + 3  the next message has at least that sequence
+// All numbers are little-endian. A delta has 12 bytes: what u32, a u32, b u32. If `what` is below
+// 2^31, the delta adds the next message, with the subject of the message `what` sequences earlier;
+// a is its size and b (i32) the milliseconds since the newest message. Otherwise:
+//   2^31      add a message: a is its size, b its subject size; seq u64, time i64, subject follow
+//   2^31 + 1  remove the message with sequence a + 2^32 * b
+//   2^31 + 2  remove all messages below that sequence
+//   2^31 + 3  skip to that sequence
 #pragma once
 
 #include "base/text.h"
 #include "jetstream/index_state.h"
 
-/* The index begins to take notes, with none. */
+/* Starts recording, with an empty buffer. */
 void jetstream_index_steps_start(struct jetstream_index *index);
-/* Moves the notes since the last call to the end of *out. False: some are missing, and the next cut
- * must have pieces. */
+/* Moves the deltas since the last call to the end of *out. Returns false if some were lost; the
+ * next checkpoint must then write an image. */
 NODISCARD bool jetstream_index_steps_take(struct jetstream_index *index, struct text *out);
-/* Makes the changes again. ERR_CORRUPT: they do not fit the index. ERR_NO_MEMORY. */
+/* Replays deltas. Returns ERR_CORRUPT if they do not fit the index, or ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_index_steps_apply(struct jetstream_index *index, struct slice steps);
 
-/* For index.c, if index->has_steps, before the change. chain: of the message's subject. */
+/* Called by index.c before an add if index->has_steps. `chain` is that of the message's subject. */
 void jetstream_index_steps_add(struct jetstream_index *index,
                                const struct jetstream_message *message,
                                const struct jetstream_chain *chain);

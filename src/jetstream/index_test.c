@@ -1,4 +1,4 @@
-// Tests of the index of a stream: sizes, places, limits of what it takes.
+// Tests a stream's index: sizes, positions and limits.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index.h"
 
@@ -33,7 +33,7 @@ static void expect_subject(const struct jetstream_index *index, const char *name
     assert_int_equal(subject.last_seq, last_seq);
 }
 
-/* Five messages for which nats-server 2.15.1 says 380 bytes. */
+/* nats-server 2.15.1 reports 380 bytes for these five messages. */
 static void sizes_are_those_of_nats_server(void **state)
 {
     assert_int_equal(jetstream_index_size(3, 0, 5), 38);

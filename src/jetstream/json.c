@@ -1,4 +1,4 @@
-// Writes texts and times of JSON responses.
+// Writes the strings and times of JSON responses.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/json.h"
 
@@ -9,8 +9,8 @@
 
 #define ESCAPE_SIZE 6 /* \u003c */
 
-/* The size of the character that ends before `end` if Go escapes it and text_add_json() does not,
- * or 0. The text is UTF-8. */
+/* Returns the size of the UTF-8 character that ends before `end` if Go escapes it and
+ * text_add_json() does not; otherwise 0. */
 static size_t special_size(const uint8_t *start, const uint8_t *end)
 {
     if (end[-1] == '<' || end[-1] == '>' || end[-1] == '&')
@@ -34,7 +34,7 @@ void jetstream_json_text(struct text *out, struct slice text)
     }
     if (out->failed)
         return;
-    /* From the end, so that each byte moves once. */
+    /* Work backwards, so that each byte moves once. */
     uint8_t *data = (uint8_t *)out->data;
     for (size_t to = out->size; to > from;) {
         size_t size = special_size(data + start, data + from);
@@ -51,7 +51,7 @@ void jetstream_json_text(struct text *out, struct slice text)
     }
 }
 
-/* With zeros in front; ten times as quick as printf: each message that is read back has a time. */
+/* Zero-pads a number. Ten times as fast as printf, and every message read back has a time. */
 static void add_number(struct text *out, unsigned number, size_t digits, const char *behind)
 {
     char text[10];
@@ -91,7 +91,7 @@ void jetstream_json_time(struct text *out, int64_t time_ns)
     }
 }
 
-#define QUOTE_SIZE_MAX 160 /* of the text */
+#define QUOTE_SIZE_MAX 160 /* bytes of input */
 
 void jetstream_json_quote(struct text *out, struct slice text)
 {

@@ -1,7 +1,7 @@
-// Finds out why a text is not JSON, in the words of Go's encoding/json.
+// Describes a JSON syntax error with the messages of Go's encoding/json.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The reader itself only knows that an input is not valid: this runs after it has failed.
+// The tokenizer only reports that its input is invalid; this scanner runs afterwards to find why.
 #include "jetstream/json.h"
 #include "jetstream/json_read.h"
 #include "wire/nats_json.h"
@@ -21,7 +21,7 @@ struct scan {
     enum state state;
     unsigned depth;
     uint64_t objects; /* bit n: the open value at depth n is an object */
-    const char *flaw; /* why the byte at `at` is wrong; the text may also end there */
+    const char *flaw; /* why the byte at `at` is invalid; the input may also end there */
 };
 
 static int peek(const struct scan *scan)
@@ -160,7 +160,7 @@ static bool scan_close(struct scan *scan)
     return true;
 }
 
-/* What follows a value: a comma or the end of what it lies in. */
+/* A value is followed by a comma or by the end of its container. */
 static bool scan_next(struct scan *scan)
 {
     bool in_object = scan->objects >> (scan->depth - 1) & 1;
@@ -204,7 +204,7 @@ static void skip_blanks(struct scan *scan)
         scan->at++;
 }
 
-/* Adds 'x' as Go writes a byte, which it takes for a character. */
+/* Appends 'x' as Go quotes a byte, which it treats as a code point. */
 static void quote_byte(struct text *out, uint8_t byte)
 {
     uint8_t utf8[2] = {(uint8_t)(0xc0 | byte >> 6), (uint8_t)(0x80 | (byte & 0x3f))};

@@ -1,4 +1,4 @@
-// Reads JSON objects by tables, with the rules and the errors of Go's encoding/json.
+// Table-driven parsing of JSON objects, with the rules and errors of Go's encoding/json.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/json_read.h"
 
@@ -9,15 +9,15 @@
 #include "jetstream/time.h"
 #include "wire/nats_json.h"
 
-#define LEVELS_MAX 4 /* of objects in tables */
+#define LEVELS_MAX 4 /* maximum nesting of the tables */
 
 struct reader {
     struct wire_nats_json json;
     const struct jetstream_json_object *root;
     struct arena *arena;
     struct diag *diag;
-    bool has_error;  /* the first one is in diag */
-    bool is_refused; /* a type with a rule of its own found an error: it comes before the others */
+    bool has_error;  /* the first error is in diag */
+    bool is_refused; /* a custom unmarshaler failed; its error takes precedence */
     struct {
         const struct jetstream_json_object *object;
         const struct jetstream_json_field *field;
@@ -35,7 +35,7 @@ static void set_error(struct reader *reader, const struct text *words)
     reader->has_error = true;
 }
 
-/* An error of a type that reads its values itself. */
+/* Reports the error of a type that has a custom unmarshaler in Go. */
 static void refuse(struct reader *reader, const char *words, struct slice raw)
 {
     struct text text;
@@ -67,7 +67,7 @@ static const char *kind_name(enum wire_nats_json_kind kind)
     }
 }
 
-/* The value has another type than go_type. number: it is out of range, or null. */
+/* Reports a value that does not fit go_type. `number` is the out-of-range number, or null. */
 static void mismatch(struct reader *reader, const struct wire_nats_json_token *token,
                      struct slice number, const char *go_type)
 {
@@ -93,7 +93,7 @@ static void mismatch(struct reader *reader, const struct wire_nats_json_token *t
     text_deinit(&text);
 }
 
-/* A text, bool or number. */
+/* Reads a string, bool or number. */
 static enum err read_scalar(struct reader *reader, enum jetstream_json_kind kind,
                             const char *go_type, const struct wire_nats_json_token *token,
                             void *out)
@@ -129,8 +129,7 @@ static enum err read_scalar(struct reader *reader, enum jetstream_json_kind kind
     return wire_nats_json_skip(&reader->json, token);
 }
 
-/* Counts the values of the array or object that has just begun; a copy of the reader looks ahead.
- */
+/* Counts the values of the array or object just opened, using a copy of the tokenizer. */
 static enum err count_values(struct wire_nats_json json, size_t *out)
 {
     size_t count = 0;
@@ -170,7 +169,7 @@ static enum err read_array(struct reader *reader, const struct jetstream_json_fi
         return err;
     *(void **)(out + field->offset) = items;
     *(size_t *)(out + field->more) = count;
-    return wire_nats_json_next(&reader->json, &token); /* the end */
+    return wire_nats_json_next(&reader->json, &token); /* the closing bracket */
 }
 
 static int compare_pairs(const void *a, const void *b)
@@ -181,7 +180,7 @@ static int compare_pairs(const void *a, const void *b)
     return order ? order : left < right ? -1 : left > right;
 }
 
-/* Sorts the pairs by name; of those with one name the last remains. */
+/* Sorts the pairs by name, keeping the last of any duplicates. */
 static enum err sort_pairs(struct jetstream_pair *pairs, size_t *count)
 {
     struct jetstream_pair **order = calloc(*count + 1, sizeof(struct jetstream_pair *));
@@ -230,10 +229,10 @@ static enum err read_pairs(struct reader *reader, const struct jetstream_json_fi
         return err;
     *(struct jetstream_pair **)(out + field->offset) = pairs;
     *(size_t *)(out + field->more) = count;
-    return wire_nats_json_next(&reader->json, &token); /* the end */
+    return wire_nats_json_next(&reader->json, &token); /* the closing brace */
 }
 
-/* An object as a structure of its own. */
+/* Reads an object into a separate struct. */
 static enum err read_item(struct reader *reader, const struct jetstream_json_object *object,
                           const struct wire_nats_json_token *token, void *out)
 {
@@ -266,10 +265,10 @@ static enum err read_list(struct reader *reader, const struct jetstream_json_fie
         return err;
     *(void **)(out + field->offset) = items;
     *(size_t *)(out + field->more) = count;
-    return is_one ? ERR_OK : wire_nats_json_next(&reader->json, &token); /* the end */
+    return is_one ? ERR_OK : wire_nats_json_next(&reader->json, &token); /* the closing bracket */
 }
 
-/* The text of the value, quotes included; it is skipped. */
+/* Skips the value and returns its raw JSON, including quotes. */
 static enum err read_raw(struct reader *reader, const struct wire_nats_json_token *token,
                          struct slice *out)
 {
@@ -335,7 +334,7 @@ static enum err read_time(struct reader *reader, const struct jetstream_json_fie
     return wire_nats_json_skip(&reader->json, token);
 }
 
-/* Whether the value asks for something. */
+/* Sets *out if the value is not null, false, zero or empty. */
 static enum err read_any(struct reader *reader, const struct wire_nats_json_token *token, bool *out)
 {
     size_t count = 0;
@@ -354,7 +353,7 @@ static bool is_array(const struct jetstream_json_field *field)
            field->kind == JETSTREAM_JSON_LIST;
 }
 
-/* An array, a map or an object: null empties it. */
+/* Reads an array, map or object; null empties it. */
 static enum err read_open(struct reader *reader, const struct jetstream_json_field *field,
                           const struct wire_nats_json_token *token, uint8_t *out)
 {
@@ -421,7 +420,7 @@ static bool equal_folded(struct slice key, const char *name)
     return at == key.size && !name[at];
 }
 
-/* The exact name comes first, then one in another case. */
+/* Prefers an exact match, then a case-insensitive one. */
 static const struct jetstream_json_field *find_field(const struct jetstream_json_object *object,
                                                      struct slice key)
 {
@@ -436,7 +435,7 @@ static const struct jetstream_json_field *find_field(const struct jetstream_json
     return NULL;
 }
 
-/* The value of a member that is in no table. */
+/* Skips the value of an unknown member. */
 static enum err skip_unknown(struct reader *reader, struct slice key)
 {
     struct wire_nats_json_token token;
@@ -525,7 +524,7 @@ enum err jetstream_json_read(struct slice json, const struct jetstream_json_obje
     return ERR_OK;
 }
 
-/* Whether the object has such a member: *json stands behind its name then. */
+/* Returns true if the object has the member; *json is then positioned after its name. */
 static bool find_member(struct wire_nats_json *json, struct slice object, const char *name)
 {
     struct wire_nats_json_token token;

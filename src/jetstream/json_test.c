@@ -1,4 +1,4 @@
-// Tests of texts, times and errors in JSON responses.
+// Tests strings, times and errors in JSON responses.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/json.h"
 

@@ -1,4 +1,4 @@
-// Writes and compares structures by the tables that read them.
+// Writes and compares structs, using the same tables as the parser.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/json.h"
 #include "jetstream/json_read.h"
@@ -134,7 +134,7 @@ static bool equal_array(const struct jetstream_json_field *field, const uint8_t 
         return false;
     if (field->kind == JETSTREAM_JSON_INTS)
         return count == 0 || memcmp(left, right, count * sizeof(int64_t)) == 0;
-    /* A pair is two texts. */
+    /* A pair is two slices. */
     if (field->kind == JETSTREAM_JSON_PAIRS)
         count *= 2;
     for (size_t i = 0; i < count; i++) {
@@ -144,7 +144,7 @@ static bool equal_array(const struct jetstream_json_field *field, const uint8_t 
     return true;
 }
 
-_Static_assert(sizeof(struct jetstream_pair) == 2 * sizeof(struct slice), "compared as texts");
+_Static_assert(sizeof(struct jetstream_pair) == 2 * sizeof(struct slice), "compared as slices");
 
 static bool equal_list(const struct jetstream_json_field *field, const uint8_t *a, const uint8_t *b)
 {

@@ -1,27 +1,27 @@
-// Reads and writes the file of a stream's checkpoint, in steps that leave helper threads free.
+// Reads and writes a stream's checkpoint file, in short steps that do not tie up a worker thread.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The file is a shelf (shelf.c) with this directory, all numbers little-endian:
-//   number of runs u32, size of the rest u32
+// The file is a shadow file (shelf.c) with this directory; all numbers are little-endian:
+//   number of runs u32, size of the remaining state u32
 //   head of the index, 232 bytes (index_image.c)
-//   for each piece of the index, 24 bytes: unit u32, size u32, CRC-32C u32, 0 u32, first_seq u64 of
-//     a block; first pages, then blocks, then pages of names
-//   for each run 24 bytes: unit u32, size u32, CRC-32C u32, kind u32, newest i64
-//   for each unused subject u32
-//   the rest (checkpoint_rest.c)
-// One whose head is zeros has no pieces, but a run of kind 4: the directory that has them, whose
-// own runs and rest count no more.
+//   for each piece of the index, 24 bytes: unit u32, size u32, CRC-32C u32, 0 u32, first_seq u64
+//     (blocks only); slab pages come first, then blocks, then pages of long subjects
+//   for each run, 24 bytes: unit u32, size u32, CRC-32C u32, kind u32, newest i64
+//   for each unused subject, u32
+//   the remaining state (checkpoint_rest.c)
+// A directory whose head is all zeros lists no pieces. It has a run of kind 4 instead, which refers
+// to the directory that lists them; the runs and remaining state of that one are obsolete.
 //
-// After a start the file's name ends with `-` until all of it was checked, and each start that
-// finds it so adds one. One that finds `----` checks the file first: damage cannot end the server
-// for ever.
+// From startup until the whole file is verified, its name ends with `-`, and each startup that
+// finds it unverified appends another. A startup that finds `----` verifies the file before using
+// it, so that a corrupt file cannot crash the server indefinitely.
 #include "jetstream/ledger.h"
 
 #include <stdlib.h>
 
-#define STEP_SIZE   ((size_t)8 << 20) /* bytes written or checked at once */
+#define STEP_SIZE   ((size_t)8 << 20) /* bytes written or verified per step */
 #define STEP_PIECES 4096
-#define MAP_SIZE    ((size_t)1 << 20) /* bytes of new pieces that are worth a new mapping */
+#define MAP_SIZE    ((size_t)1 << 20) /* bytes of new pieces that justify a new mapping */
 
 struct top {
     uint32_t run_count;
@@ -33,7 +33,7 @@ _Static_assert(sizeof(struct jetstream_notes) == 24, "layout of the file");
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-/* What of the directory comes next; NULL: it ends before. */
+/* Takes the next `count` items from the directory. Returns NULL if it is too short. */
 static const void *take(struct slice *rest, size_t count, size_t size)
 {
     const void *at = rest->data;
@@ -43,7 +43,7 @@ static const void *take(struct slice *rest, size_t count, size_t size)
     return at;
 }
 
-/* What a directory with the right checksum has. */
+/* The parts of a directory whose checksum is valid. */
 struct parts {
     const struct top *top;
     const struct jetstream_index_piece *pieces;
@@ -64,7 +64,7 @@ static bool split(struct slice left, struct parts *out)
     return out->pieces && out->runs && out->unused && left.size == top->rest_size;
 }
 
-/* The directory that has the pieces: this one, or the one that a run names. */
+/* Finds the directory that lists the pieces: either the current directory or a run's target. */
 static bool find_image(struct jetstream_ledger *ledger, struct parts *parts)
 {
     ledger->image = ledger->shelf.directory;
@@ -91,7 +91,7 @@ static bool list_pieces(struct jetstream_ledger *ledger)
     return true;
 }
 
-/* The cut points into the directory that has the pieces. */
+/* Parses the directory. The image points into the directory that lists the pieces. */
 static bool parse(struct jetstream_ledger *ledger)
 {
     struct parts parts;
@@ -121,7 +121,7 @@ static bool parse(struct jetstream_ledger *ledger)
     return list_pieces(ledger);
 }
 
-/* Tells the shelf which of its room is in use. */
+/* Marks all pieces that are in use in the shadow file. */
 static enum err mark_all(struct jetstream_ledger *ledger)
 {
     enum err err = jetstream_shelf_mark(&ledger->shelf, &ledger->image);
@@ -153,7 +153,7 @@ static void give_up(struct jetstream_ledger *ledger, enum err err)
     jetstream_ledger_remove(ledger);
 }
 
-/* The file gets the name that tells how often it was used without being checked. */
+/* Finds the file and renames it to count one more startup without verification. */
 static bool find(struct jetstream_ledger *ledger)
 {
     size_t name = JETSTREAM_LEDGER_NAMES;
@@ -233,10 +233,10 @@ static bool is_old(const struct jetstream_ledger *ledger, const struct jetstream
     case JETSTREAM_NOTES_STEPS:
         return has_pieces && run->newest < ledger->steps_from;
     }
-    return true; /* of the directory before */
+    return true; /* the previous directory's image reference */
 }
 
-/* Writes the fresh runs; those that are of no use any more go. */
+/* Writes the pending runs and drops obsolete ones. */
 static enum err write_runs(struct jetstream_ledger *ledger, bool has_pieces)
 {
     size_t kept = 0;
@@ -270,7 +270,7 @@ static enum err write_runs(struct jetstream_ledger *ledger, bool has_pieces)
     return err;
 }
 
-/* The directory has the pieces, or names the one that has them. */
+/* Writes a directory that lists the pieces or refers to the directory that does. */
 static enum err publish(struct jetstream_ledger *ledger, bool has_pieces)
 {
     const struct jetstream_index_cut *cut = &ledger->cut;
@@ -316,7 +316,7 @@ static enum err write_step(struct jetstream_ledger *ledger)
         return ERR_NO_MEMORY;
     for (size_t size = 0; ledger->done < cut->new_count && count < STEP_PIECES && size < STEP_SIZE;
          count++) {
-        const struct jetstream_index_new *new = &cut->news[ledger->done++];
+        const struct jetstream_index_dirty *new = &cut->news[ledger->done++];
         parts[count] = (struct jetstream_shelf_part){new->memory, &cut->pieces[new->piece].copy};
         size += cut->pieces[new->piece].copy.size;
         ledger->unmapped_size += cut->pieces[new->piece].copy.size;
@@ -326,7 +326,7 @@ static enum err write_step(struct jetstream_ledger *ledger)
     return err;
 }
 
-/* Of a new file, whose folder may be new, too. */
+/* Creates a new file, and its parent directory if necessary. */
 static enum err make_file(struct jetstream_ledger *ledger)
 {
     struct os *os = ledger->os;
@@ -342,14 +342,14 @@ static enum err make_file(struct jetstream_ledger *ledger)
     return jetstream_shelf_open(&ledger->shelf, os, ledger->names[0].data, &directory);
 }
 
-/* A checkpoint must not take the room that messages need. */
+/* A checkpoint must not use disk space that messages need. */
 static bool has_room(const struct jetstream_ledger *ledger)
 {
     struct os_space space;
     uint64_t size = 0;
     for (size_t i = 0; i < ledger->cut.new_count; i++)
         size += ledger->cut.pieces[ledger->cut.news[i].piece].copy.size;
-    char *end = strrchr(ledger->names[0].data, '/'); /* the folder may not be there yet */
+    char *end = strrchr(ledger->names[0].data, '/'); /* the directory may not exist yet */
     *end = 0;
     char *folder = strrchr(ledger->names[0].data, '/');
     *folder = 0;
@@ -358,7 +358,7 @@ static bool has_room(const struct jetstream_ledger *ledger)
     return error < 0 || space.free_bytes / 4 > size + space.total_bytes / 100;
 }
 
-/* The check of a start's pieces needs their room, which a new mapping gives up. */
+/* Remapping must wait for the startup verification, because it frees the old pieces' space. */
 static void map_again(struct jetstream_ledger *ledger)
 {
     if (ledger->unmapped_size < MAP_SIZE || ledger->unchecked_count > 0 || ledger->is_last)
@@ -369,7 +369,7 @@ static void map_again(struct jetstream_ledger *ledger)
         ledger->unmapped_size = 0;
 }
 
-/* What is fresh, which is little; or else some pieces. */
+/* Writes the pending runs, which are small, or else a batch of pieces. */
 static enum err write_next(struct jetstream_ledger *ledger)
 {
     bool has_pieces = !ledger->has_fresh;
@@ -381,7 +381,7 @@ static enum err write_next(struct jetstream_ledger *ledger)
     ledger->has_fresh = false;
     if (ledger->is_published)
         err = publish(ledger, has_pieces);
-    else if (!err) /* so that the last sync is not a long one */
+    else if (!err) /* keeps the final sync short */
         (void)ledger->os->ops->fdatasync(ledger->os, ledger->shelf.fd);
     if (!err && has_pieces && ledger->is_over)
         map_again(ledger);
@@ -395,12 +395,13 @@ void jetstream_ledger_write(struct jetstream_ledger *ledger)
     if (ledger->err)
         return;
     ledger->err = write_next(ledger);
-    if (ledger->err) { /* nobody knows what the file has now */
+    if (ledger->err) { /* the file's contents are now unknown */
         ledger->is_over = true;
         ledger->is_published = false;
         jetstream_shelf_close(&ledger->shelf);
         jetstream_ledger_remove(ledger);
-    } else if (ledger->is_over && ledger->is_last) { /* the run has used all that it needed */
+    } else if (ledger->is_over && ledger->is_last) {
+        /* the file has lasted until a clean shutdown */
         set_checked(ledger);
     }
 }

@@ -1,11 +1,11 @@
-// Growing memory that is charged to the budget.
+// Memory allocation that is charged to the budget.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/memory.h"
 
 #include <malloc.h>
 #include <stdlib.h>
 
-#define TRIM_SHARE 32 /* of the memory */
+#define TRIM_SHARE 32 /* trim after this fraction of the budget is released */
 
 void *jetstream_memory_resize(struct budget *budget, void *memory, size_t size_before, size_t size)
 {

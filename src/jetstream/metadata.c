@@ -1,4 +1,4 @@
-// Adds the server's own names to metadata, and removes them.
+// Adds the server's keys to metadata, and removes them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/metadata.h"
 

@@ -1,17 +1,17 @@
-// Metadata of streams and consumers, to which the server adds what it is and what they require.
+// Stream and consumer metadata, to which the server adds its version and the required API level.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/json_read.h"
 
-#define JETSTREAM_METADATA_VERSION  "2.15.1" /* the release of nats-server that the API is like */
-#define JETSTREAM_METADATA_LEVEL    5        /* of its API */
+#define JETSTREAM_METADATA_VERSION  "2.15.1" /* the nats-server release whose API is implemented */
+#define JETSTREAM_METADATA_LEVEL    5        /* its API level */
 #define JETSTREAM_METADATA_SIZE_MAX ((size_t)128 * 1024)
 
 enum jetstream_metadata {
     JETSTREAM_METADATA_FULL,     /* with _nats.level, _nats.req.level and _nats.ver */
-    JETSTREAM_METADATA_REQUIRED, /* with _nats.req.level alone: in lists */
-    JETSTREAM_METADATA_OWN,      /* for jetstream_stream_config_restore() */
+    JETSTREAM_METADATA_REQUIRED, /* with _nats.req.level only, for listings */
+    JETSTREAM_METADATA_OWN,      /* the stored form, for jetstream_stream_config_restore() */
 };
 
 /* Sorted by name. */
@@ -20,11 +20,11 @@ struct jetstream_metadata_list {
     size_t count;
 };
 
-/* Removes the names that the server sets. */
+/* Removes the keys that the server sets. */
 void jetstream_metadata_strip(struct jetstream_metadata_list *list);
-/* The size that counts for the limit, with the required level that is stored. */
+/* Returns the size that counts toward the limit, including the stored required level. */
 size_t jetstream_metadata_size(const struct jetstream_metadata_list *list);
-/* Adds the server's names to a copy, which the caller frees. level: the required one, a text.
- * False: out of memory. */
+/* Replaces the list with a copy that includes the server's keys; the caller frees it. `level` is
+ * the required API level. Returns false if out of memory. */
 NODISCARD bool jetstream_metadata_extend(struct jetstream_metadata_list *list,
                                          enum jetstream_metadata metadata, const char *level);

@@ -1,17 +1,17 @@
-// Long subjects: added at the end of a page, moved out of pages that have few left.
+// Long subjects are appended to a page, and moved out of pages that become sparse.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A page, numbers little-endian: used u32 (bytes, with this), live u32 (bytes of names that count);
-// then the names, each at a multiple of 8: the address of its chain u32 (0: the name is gone),
-// size u32, bytes.
+// Page layout, little-endian: used u32 (bytes, including this header), live u32 (bytes of live
+// names). The names follow, each aligned to 8 bytes: address of its chain u32 (0: removed), size
+// u32, bytes.
 #include "jetstream/names.h"
 
 #include "jetstream/memory.h"
 #include "jetstream/subjects.h"
 
-#define FIRST_PAGE_SIZE 1024  /* bytes: many streams have a single long subject */
-#define PAGE_SIZE       16384 /* a name that is larger has a page for itself */
-#define SPARSE          4     /* a page with a quarter of it in use, or less, is given up */
+#define FIRST_PAGE_SIZE 1024  /* small, as many streams have only one long subject */
+#define PAGE_SIZE       16384 /* a larger name gets a page of its own */
+#define SPARSE          4     /* a page is evacuated when at most a quarter is in use */
 
 struct page {
     uint32_t used;
@@ -29,7 +29,7 @@ static uint32_t size_of(uint32_t name_size)
     return (uint32_t)sizeof(struct name) + (name_size + 7) / 8 * 8;
 }
 
-/* To write to the page, which may move. */
+/* Returns the page for writing, which may move it. */
 static struct page *own(struct jetstream_subjects *subjects, uint32_t page)
 {
     struct jetstream_names_page *at = &subjects->names.pages[page];
@@ -101,12 +101,12 @@ bool jetstream_names_add(struct jetstream_subjects *subjects, uint32_t chain, st
     return true;
 }
 
-/* The page has no names any more; the last one gets its place. */
+/* Frees an empty page and moves the last page into its slot. */
 static void drop(struct jetstream_subjects *subjects, uint32_t page)
 {
     struct jetstream_names *names = &subjects->names;
     uint32_t last = names->count - 1;
-    if (page != last) { /* who writes the last page to the file looks for it in its old place */
+    if (page != last) { /* a running checkpoint expects the last page in its old slot */
         const struct page *moved = own(subjects, last);
         for (uint32_t at = sizeof(*moved); at < moved->used;) {
             const struct name *name = name_at((struct page *)(uintptr_t)moved, at);
@@ -128,7 +128,7 @@ static void drop(struct jetstream_subjects *subjects, uint32_t page)
         jetstream_names_free(subjects);
 }
 
-/* Moves what is left to the current page; the rest stays where memory is short. */
+/* Moves the remaining names to the current page. Stops early if out of memory. */
 static void empty(struct jetstream_subjects *subjects, uint32_t page)
 {
     struct page *from = own(subjects, page);

@@ -1,4 +1,4 @@
-// Subjects that are too long to lie beside their chains: packed into pages of their own.
+// Stores subjects that are too long to fit inline in their chains in separate pages.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,10 +7,10 @@
 
 struct jetstream_subjects;
 
-#define JETSTREAM_NAMES_HEAD_SIZE 8 /* bytes, of a page and of a name */
+#define JETSTREAM_NAMES_HEAD_SIZE 8 /* header size in bytes, of a page and of a name */
 
 struct jetstream_names_page {
-    uint8_t *bytes; /* layout: names.c */
+    uint8_t *bytes; /* see names.c for the layout */
     uint32_t size;
     uint32_t edition;
     struct jetstream_copy copy;
@@ -20,22 +20,22 @@ struct jetstream_names {
     struct jetstream_names_page *pages;
     uint32_t count;
     uint32_t capacity;
-    uint32_t current; /* the page that gets the next names */
+    uint32_t current; /* the page to which names are appended */
 };
 
-/* Where a name is: its chain has this, and moves with the name. */
+/* The location of a name. It is stored in the chain and updated when the name moves. */
 struct jetstream_names_place {
     uint32_t page;
-    uint32_t at; /* the name's head */
+    uint32_t at; /* byte offset of the name's header */
 };
 
-/* Copies the name, which becomes that of the chain at this address. False: out of memory. */
+/* Copies a name and assigns it to the chain at this address. Returns false if out of memory. */
 NODISCARD bool jetstream_names_add(struct jetstream_subjects *subjects, uint32_t chain,
                                    struct slice name);
-/* Needs no memory. Other names may move. */
+/* Cannot fail. Other names may move. */
 void jetstream_names_remove(struct jetstream_subjects *subjects,
                             struct jetstream_names_place place);
-/* Frees all names, but not the memory that is the file's. */
+/* Frees all names, except for mapped memory. */
 void jetstream_names_free(struct jetstream_subjects *subjects);
 
 static inline const uint8_t *jetstream_names_at(const struct jetstream_names *names,

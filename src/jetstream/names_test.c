@@ -1,4 +1,4 @@
-// Tests of long subjects: each stays what it is, wherever it moves, and leaves no memory behind.
+// Tests long subjects: names survive being moved, and no memory leaks.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/names.h"
 
@@ -11,7 +11,7 @@
 
 #define NAMES 2000
 
-/* Name n is one byte, again and again, with n before it. */
+/* Name n is the number n followed by one repeated byte. */
 static struct slice name_of(uint32_t number, uint8_t *out)
 {
     size_t size = 233 + (number % 97 == 0 ? UINT16_MAX - 233 : number % 700);
@@ -43,7 +43,7 @@ static void long_names_stay_what_they_are(void **state)
         addresses[i] = jetstream_subjects_add(&subjects, name_of(i, memory));
         assert_int_not_equal(addresses[i], 0);
     }
-    for (uint32_t turn = 0; turn < 9; turn++) { /* nine in ten go, from all pages */
+    for (uint32_t turn = 0; turn < 9; turn++) { /* removes nine in ten, from all pages */
         for (uint32_t i = turn; i < NAMES; i += 10) {
             jetstream_subjects_remove(&subjects, addresses[i]);
             addresses[i] = 0;

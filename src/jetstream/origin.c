@@ -1,4 +1,4 @@
-// Checks mirrors and sources in the configuration of a stream, in the order of nats-server.
+// Validates the mirror and sources of a stream configuration, in nats-server's order.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/origin.h"
 
@@ -38,7 +38,7 @@ void jetstream_origin_key(const struct jetstream_origin *origin, struct text *ou
 
 /* --- checks ----------------------------------------------------------------------------------- */
 
-/* What a mirror and a source are refused with. */
+/* The error codes, which differ between mirrors and sources. */
 struct errors {
     enum jetstream_error name;
     enum jetstream_error filters;
@@ -82,14 +82,14 @@ static bool is_consumer_fine(const struct jetstream_origin *origin)
 static bool overlap(const struct jetstream_mapping *a, const struct jetstream_mapping *b,
                     const struct errors *errors)
 {
-    /* nats-server compares texts: an empty one has no subject in common with another. */
+    /* nats-server compares strings, so an empty filter overlaps only another empty one. */
     if (a->source.size == 0 || b->source.size == 0)
         return a->source.size == b->source.size;
     return errors == &mirror_errors ? subject_collide(a->source, b->source)
                                     : subject_is_subset(a->source, b->source);
 }
 
-/* True: no two mappings overlap. False: they must be compared in pairs. */
+/* Returns true if no two transforms overlap, or false if they must be compared pairwise. */
 static bool are_disjoint(const struct jetstream_origin *origin, const struct errors *errors)
 {
     struct slice *sources = calloc(origin->mapping_count + 1, sizeof(*sources));
@@ -124,7 +124,7 @@ static bool check_mappings(const struct jetstream_origin *origin, const struct e
     return true;
 }
 
-/* What this server cannot do yet. */
+/* Rejects the options that this server does not support yet. */
 static bool check_supported(const struct jetstream_origin *origin, const char *of,
                             struct jetstream_fault *fault)
 {
@@ -169,13 +169,13 @@ static bool check_mirror(const struct jetstream_stream_config *config,
     return check_supported(mirror, "mirror", fault);
 }
 
-/* The keys of the sources that were checked so far. */
+/* The keys of the sources validated so far. */
 struct keys {
     struct map set;
     struct arena arena;
 };
 
-/* Adds the source's key. True: an earlier source has it, or there is no memory. */
+/* Adds the source's key. Returns true if it is a duplicate, or if out of memory. */
 static bool is_double(struct keys *keys, const struct jetstream_origin *source)
 {
     struct text text;

@@ -1,4 +1,4 @@
-// Where a mirror or a source of a stream takes its messages from.
+// The configuration of a stream's mirror or source.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,20 +9,20 @@ struct jetstream_account;
 struct jetstream_stream_config;
 struct jetstream_stream_form;
 
-/* Which subjects are taken, and what they are called then. */
+/* A subject transform: which subjects are copied, and how they are renamed. */
 struct jetstream_mapping {
-    struct slice source; /* a filter; empty: all */
-    struct slice target; /* empty: the same subject */
+    struct slice source; /* a filter; empty: all subjects */
+    struct slice target; /* empty: the subject is unchanged */
 };
 
 /* nats-server's StreamSource. */
 struct jetstream_origin {
-    struct slice name; /* of a stream */
+    struct slice name; /* name of the origin stream */
     uint64_t start_seq;
-    int64_t start_ns; /* has_start */
+    int64_t start_ns; /* valid if has_start */
     bool has_start;
-    bool has_external; /* another domain or account */
-    bool has_consumer; /* a consumer that is there already */
+    bool has_external; /* the origin is in another domain or account */
+    bool has_consumer; /* uses an existing consumer */
     struct slice filter;
     struct jetstream_mapping *mappings;
     size_t mapping_count;
@@ -32,14 +32,14 @@ struct jetstream_origin {
     struct slice consumer_deliver;
 };
 
-/* Adds what tells two sources of a stream apart: "<stream> <filters> <targets>". */
+/* Appends the key that identifies a source within its stream: "<stream> <filters> <targets>". */
 void jetstream_origin_key(const struct jetstream_origin *origin, struct text *out);
-/* Checks mirror and sources as nats-server does before it looks at other streams. False: see fault.
- */
+/* Validates the mirror and sources as nats-server does before it looks at other streams. Returns
+ * false and sets `api_error` on error. */
 NODISCARD bool jetstream_origin_check(const struct jetstream_stream_form *form,
                                       struct jetstream_fault *fault);
-/* Checks them against the streams of the account; a mirror inherits mirror_direct. config: from
- * jetstream_stream_config_read(). False: see fault. */
+/* Validates them against the account's streams; a mirror inherits mirror_direct. `config` must come
+ * from jetstream_stream_config_read(). Returns false and sets `api_error` on error. */
 NODISCARD bool jetstream_origin_fit(const struct jetstream_account *account,
                                     struct jetstream_stream_config *config,
                                     struct jetstream_fault *fault);

@@ -1,4 +1,4 @@
-// Checks mirrors and sources against the streams that they name.
+// Validates mirrors and sources against their origin streams.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -14,9 +14,9 @@ static const struct jetstream_stream_config *config_of(const struct jetstream_ac
     return stream ? stream->config : NULL;
 }
 
-/* --- circles ---------------------------------------------------------------------------------- */
+/* --- cycles ----------------------------------------------------------------------------------- */
 
-/* Configurations on the way from a stream to its origins, and theirs. */
+/* The configurations reached from a stream by following its origins transitively. */
 struct visit {
     const struct jetstream_account *account;
     const struct jetstream_stream_config **configs;
@@ -32,7 +32,7 @@ static bool is_visited(const struct visit *visit, size_t count, struct slice nam
     return false;
 }
 
-/* False: no memory. */
+/* Returns false if out of memory. */
 static bool visit_add(struct visit *visit, struct slice name)
 {
     const struct jetstream_stream_config *config = config_of(visit->account, name);
@@ -60,7 +60,7 @@ static bool takes_subjects_of(const struct jetstream_origin *source,
     return source->filter.size == 0;
 }
 
-/* Whether messages of the configuration at `at` come back to a stream before it. */
+/* Returns true if the configuration at `at` takes messages from itself or an earlier stream. */
 static bool closes_circle(const struct visit *visit, size_t at)
 {
     const struct jetstream_stream_config *config = visit->configs[at];
@@ -97,7 +97,7 @@ static const char *find_circle(const struct jetstream_account *account,
     return why;
 }
 
-/* --- all -------------------------------------------------------------------------------------- */
+/* --- validation ------------------------------------------------------------------------------- */
 
 static bool takes_all_sizes(const struct jetstream_stream_config *config,
                             const struct jetstream_stream_config *origin)
@@ -106,7 +106,7 @@ static bool takes_all_sizes(const struct jetstream_stream_config *config,
            config->max_msg_size >= origin->max_msg_size;
 }
 
-/* A mirror answers DIRECT.GET for its origin if that does so itself. */
+/* A mirror serves DIRECT.GET for its origin if the origin allows direct gets. */
 static bool inherit_direct(struct jetstream_stream_config *config,
                            const struct jetstream_stream_config *origin,
                            struct jetstream_fault *fault)

@@ -1,33 +1,34 @@
-// Finds overlapping subjects: sorted by tokens they are a tree, which a subject with "*" walks.
+// Finds overlapping subjects by walking each wildcard subject through a token-sorted list.
 // SPDX-License-Identifier: Apache-2.0
 //
-// No algorithm does this in linear time for all lists: "*.a1", "*.a2", ... against "b1.*", "b2.*",
-// ... has to try each pair. The number of steps is therefore limited.
+// Sorted by tokens, the list acts as a tree. No algorithm is linear for all lists: comparing
+// "*.a1", "*.a2", ... with "b1.*", "b2.*", ... has to try every pair. The number of steps is
+// therefore limited.
 #include "jetstream/overlap.h"
 
 #include <stdlib.h>
 
 #include "base/subject.h"
 
-#define STEPS_MIN      1000000 /* allowed for any list */
+#define STEPS_MIN      1000000 /* allowed for a list of any size */
 #define STEPS_PER_ITEM 16
-#define PAIRS_MAX      64 /* which are tried one by one */
+#define PAIRS_MAX      64 /* up to this many pairs are compared directly */
 
 struct item {
     struct slice subject;
     size_t index; /* in the caller's list */
 };
 
-/* Subjects whose first `at` bytes are the same; another token of each begins there. */
+/* Subjects that share their first `at` bytes, after which each has another token. */
 struct range {
     size_t low;
     size_t high;
     size_t at;
-    size_t query_at; /* the place in the subject that walks */
+    size_t query_at; /* the corresponding position in the query subject */
 };
 
 struct walk {
-    bool wants_subsets; /* subjects that the query has in it, not all that overlap */
+    bool wants_subsets; /* find only subsets of the query, not all overlaps */
     const struct item *items;
     const struct item *query;
     struct range *stack;
@@ -44,7 +45,7 @@ static struct slice token_at(struct slice subject, size_t at)
     return slice_make(start, dot ? (size_t)(dot - start) : subject.size - at);
 }
 
-/* The order of tokens: a dot comes before all other bytes, the end before a dot. */
+/* Sorts by tokens: the end sorts before a dot, and a dot before all other bytes. */
 static int compare_items(const void *a, const void *b)
 {
     struct slice left = ((const struct item *)a)->subject;
@@ -60,7 +61,7 @@ static int compare_items(const void *a, const void *b)
     return left_byte - right_byte;
 }
 
-/* The first subject of the range whose token is not lower than `token`, or is greater. */
+/* Returns the first subject in the range whose token is >= `token`, or > if is_greater. */
 static size_t find_token(const struct walk *walk, const struct range *range, struct slice token,
                          bool is_greater)
 {
@@ -99,7 +100,7 @@ static void find(struct walk *walk, const struct item *item)
         walk->found = item;
 }
 
-/* The subjects from low to high have the same token at range->at, which matches the query's. */
+/* Visits the subjects in [low, high), whose common token at range->at matches the query's. */
 static bool visit_token(struct walk *walk, const struct range *range, size_t low, size_t high)
 {
     if (low == high)
@@ -138,18 +139,18 @@ static bool visit(struct walk *walk, struct range range)
         return visit_named(walk, &range, query) &&
                (walk->wants_subsets || (visit_named(walk, &range, slice_text("*")) &&
                                         visit_named(walk, &range, slice_text(">"))));
-    /* Every token matches: this one now, the others later. */
+    /* Every token matches: visit the first now and push the others. */
     struct slice first = token_at(walk->items[range.low].subject, range.at);
     struct range others = range;
     others.low++;
-    /* Where there are many tokens, most have one subject: these need no search. */
+    /* With many distinct tokens, most have a single subject and need no search. */
     if (others.low < others.high &&
         slice_equal(token_at(walk->items[others.low].subject, range.at), first))
         others.low = find_token(walk, &others, first, true);
     return push(walk, others) && visit_token(walk, &range, range.low, others.low);
 }
 
-/* False: given up. */
+/* Returns false if the step limit is reached or memory runs out. */
 static bool walk_all(struct walk *walk, const struct item *query, size_t count)
 {
     walk->query = query;
@@ -183,7 +184,7 @@ static enum jetstream_overlap find_pair(struct walk *walk, size_t count)
     return JETSTREAM_OVERLAP_NONE;
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct item *sort(const struct slice *subjects, size_t count)
 {
     struct item *items = calloc(count + 1, sizeof(*items));
@@ -195,7 +196,7 @@ static struct item *sort(const struct slice *subjects, size_t count)
     return items;
 }
 
-/* A walk wants each subject once. Returns how many are left. */
+/* Removes duplicates, which a walk does not allow. Returns the remaining count. */
 static size_t drop_equal(struct item *items, size_t count)
 {
     size_t left = 0;

@@ -1,4 +1,4 @@
-// Tests of finding overlapping subjects, against the comparison of each pair.
+// Tests the overlap search against pairwise comparison.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/overlap.h"
 
@@ -32,7 +32,7 @@ static bool has_pair(const struct slice *subjects, size_t count, compare_fn *com
     return false;
 }
 
-/* The first subjects against the others, as often as it takes for the long way. */
+/* Checks the first subjects against the rest, repeated enough to bypass the pairwise shortcut. */
 static void check_between(const struct slice *subjects, size_t count)
 {
     struct slice many[SUBJECTS_MAX * PAIRS_MAX];
@@ -47,7 +47,7 @@ static void check_between(const struct slice *subjects, size_t count)
     assert_int_equal(jetstream_overlap_between(subjects, half, many, others * PAIRS_MAX), overlaps);
 }
 
-/* Every list of short subjects that a seed gives: both ways must agree. */
+/* Both methods must agree on pseudo-random lists of short subjects. */
 static void agrees_with_pairs(void **state)
 {
     static const char *const tokens[] = {"a", "b", "a-b", "*", ">", "ab"};

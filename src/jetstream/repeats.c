@@ -1,4 +1,4 @@
-// Remembers message ids in the order of their messages.
+// Keeps recent message ids in a hash table and in message order.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/repeats.h"
 
@@ -20,7 +20,7 @@ void jetstream_repeats_init(struct jetstream_repeats *repeats, uint64_t seed, st
     list_init(&repeats->order);
 }
 
-/* The room for the next checkpoint's copy is reserved in advance. */
+/* Memory for the next checkpoint's copy is reserved in advance. */
 static void count_overhead(struct jetstream_repeats *repeats)
 {
     repeats->unsaved_size = MIN(repeats->unsaved_size, repeats->size);
@@ -105,7 +105,7 @@ enum err jetstream_repeats_add(struct jetstream_repeats *repeats, struct slice i
     memcpy(repeat->id, id.data, id.size);
     list_push_back(&repeats->order, &repeat->node);
     struct slice key = slice_make(repeat->id, repeat->size);
-    (void)map_remove(&repeats->by_id, key); /* an older one, whose key would go with it */
+    (void)map_remove(&repeats->by_id, key); /* an older entry owns its key and frees it on expiry */
     repeats->size += size;
     repeats->unsaved_size += repeats->has_checkpoints ? size : 0;
     bool is_added = map_put(&repeats->by_id, key, repeat, NULL);

@@ -1,4 +1,4 @@
-// Tests of message ids and of messages with a time to live.
+// Tests deduplication ids and per-message TTLs.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/repeats.h"
 
@@ -54,7 +54,7 @@ static void the_last_id_is_again_what_it_was(void **state)
     jetstream_repeats_init(&repeats, 1, NULL);
     assert_int_equal(jetstream_repeats_add(&repeats, a, 1, 100), ERR_OK);
     assert_int_equal(jetstream_repeats_add(&repeats, none, 2, 100), ERR_OK);
-    jetstream_repeats_undo(&repeats, 3); /* a batch that was refused at its first message */
+    jetstream_repeats_undo(&repeats, 3); /* a batch that was rejected at its first message */
     assert_int_equal(repeats.last.size, 0);
     assert_int_equal(jetstream_repeats_add(&repeats, b, 3, 100), ERR_OK);
     jetstream_repeats_undo(&repeats, 3);

@@ -1,4 +1,4 @@
-// Reads the bodies of small requests, strictly where nats-server does.
+// Parses the bodies of small requests, strictly wherever nats-server does.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/request.h"
 
@@ -7,7 +7,7 @@
 #include "jetstream/json_read.h"
 #include "jetstream/time.h"
 
-/* A member with the name, the kind and the Go type; the rest says where it goes. */
+/* Declares a member by name, kind and Go type; the other arguments give its location. */
 #define FIELD(name_, kind_, type_, ...)                                                            \
     {                                                                                              \
         .name = (name_), .kind = JETSTREAM_JSON_##kind_, .go_type = (type_), __VA_ARGS__           \
@@ -33,7 +33,7 @@ static bool read_body(struct slice body, const struct jetstream_json_object *obj
     return err == ERR_OK;
 }
 
-/* Bodies that are neither an object nor an array are ignored by some requests. */
+/* Some requests ignore a body that is neither an object nor an array. */
 static struct slice object_or_empty(struct slice body)
 {
     size_t at = 0;
@@ -43,7 +43,7 @@ static struct slice object_or_empty(struct slice body)
     return is_open ? body : slice_text("");
 }
 
-/* {} or nothing: a bad request where something must be said. */
+/* Rejects an empty body or {} for a request that needs arguments. */
 static bool refuse_empty(struct slice body, struct jetstream_fault *fault)
 {
     static const struct jetstream_json_object nothing = {.mode = JETSTREAM_JSON_STRICT};
@@ -62,7 +62,7 @@ static bool refuse_empty(struct slice body, struct jetstream_fault *fault)
 /* --- Pages --- */
 
 struct page {
-    int64_t offset; /* a negative one is 0 */
+    int64_t offset; /* negative values count as 0 */
     struct slice subject;
     bool deleted_details;
 };
@@ -166,7 +166,7 @@ bool jetstream_request_purge(struct slice body, struct arena *arena,
 
 struct deletion {
     uint64_t seq;
-    bool no_erase; /* without effect: nothing is overwritten */
+    bool no_erase; /* ignored: data is never overwritten */
 };
 
 static const struct jetstream_json_field delete_fields[] = {
@@ -233,7 +233,7 @@ static const struct jetstream_json_object direct_get_object = {
     FIELDS(get_fields),
 };
 
-/* An empty text asks for nothing. */
+/* Treats an empty string as absent. */
 static void drop_empty(struct jetstream_request_get *request)
 {
     if (request->last_by_subject.size == 0)
@@ -242,7 +242,7 @@ static void drop_empty(struct jetstream_request_get *request)
         request->next_by_subject = SLICE_NULL;
 }
 
-/* Whether two ways to name a message are mixed. */
+/* Returns true if the request combines incompatible ways to select a message. */
 static bool is_mixed(const struct jetstream_request_get *request)
 {
     bool has_last = request->last_by_subject.data;

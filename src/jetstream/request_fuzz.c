@@ -1,10 +1,10 @@
-// Fuzz target of request bodies: the first byte says which request, the rest is its body.
+// Fuzzes request bodies: the first byte selects the request, the rest is its body.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/request.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* A refusal has words that can stand in an answer. */
+/* An error must have a description that can be sent in a response. */
 static void check_fault(bool is_good, const struct jetstream_fault *fault)
 {
     struct text text;
@@ -58,7 +58,7 @@ static void read_consumers(uint8_t kind, struct slice body, struct arena *arena)
         return;
     case '7':
         if (!jetstream_request_pull(body, arena, &pull, &diag))
-            CHECK(diag.text[0] && !strpbrk(diag.text, "\r\n")); /* it goes into a header */
+            CHECK(diag.text[0] && !strpbrk(diag.text, "\r\n")); /* it is sent in a header */
         return;
     default:
         if (jetstream_request_ack(body, &rest) == JETSTREAM_REQUEST_NAK)

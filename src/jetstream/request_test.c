@@ -1,4 +1,4 @@
-// Tests of request bodies against the answers of nats-server 2.15.1.
+// Tests request bodies against the responses of nats-server 2.15.1.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/request.h"
 
@@ -23,7 +23,7 @@ enum kind {
     PULL,
 };
 
-/* What nats-server answered; NULL: it found nothing wrong with the body. */
+/* nats-server's errors; NULL if it accepted the body. */
 static const struct row {
     enum kind kind;
     const char *body;
@@ -269,7 +269,7 @@ static bool read_fault(const struct row *row, struct arena *arena, struct jetstr
     }
 }
 
-/* The error as "10025 invalid JSON: ...", the status, or "". */
+/* Writes the error as "10025 invalid JSON: ...", or the status, or "". */
 static void read_row(const struct row *row, struct arena *arena, char *out, size_t size)
 {
     struct jetstream_request_get get;
@@ -302,7 +302,7 @@ static void refuses_as_nats_server_does(void **state)
         char words[1024];
         const char *wanted = rows[i].words ? rows[i].words : "";
         read_row(&rows[i], &arena, words, sizeof(words));
-        /* An error without words of its own has those of the table. */
+        /* An error without its own description uses the default one. */
         size_t size = strchr(words, ' ') ? strlen(wanted) + 1 : strlen(words);
         if (strncmp(words, wanted, size) != 0)
             fail_msg("%s: %s, not %s", rows[i].body, words, wanted);

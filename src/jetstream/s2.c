@@ -1,9 +1,9 @@
 // Reads and writes S2 streams.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A stream is a series of frames: a byte that tells the kind, the size of the rest in three bytes,
-// the rest. Data begin with a checksum. S2 extends Snappy's blocks: a copy from offset 0 repeats
-// the last offset and may be long; and a block may have 4 MiB.
+// A stream is a series of frames: a type byte, a three-byte payload size, and the payload. A data
+// frame starts with a checksum. S2 extends Snappy's block format: a copy with offset 0 repeats the
+// previous offset and may be long, and a block may hold up to 4 MiB.
 #include "jetstream/s2.h"
 
 #include <snappy-c.h>
@@ -15,7 +15,7 @@
 
 #define FRAME_HEAD     4
 #define BLOCK_SIZE_MAX ((uint64_t)4 << 20)
-#define PACKED_MAX     (BLOCK_SIZE_MAX + (BLOCK_SIZE_MAX >> 3)) /* of a block that only grows */
+#define PACKED_MAX     (BLOCK_SIZE_MAX + (BLOCK_SIZE_MAX >> 3)) /* for incompressible data */
 
 enum frame {
     FRAME_PACKED = 0x00,
@@ -29,7 +29,7 @@ static uint32_t masked(uint32_t crc)
     return ((crc >> 15) | (crc << 17)) + 0xa282ead8;
 }
 
-/* NULL: no memory. */
+/* Reserves output space. Returns NULL if out of memory. */
 static uint8_t *room(struct codec_output *out, size_t size)
 {
     return codec_output_reserve(out, size) == ERR_OK ? out->data + out->size : NULL;
@@ -72,7 +72,7 @@ enum err jetstream_s2_write(struct slice in, bool is_first, struct codec_output 
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-/* A number of 1 to 4 bytes; false: there are fewer. */
+/* Reads a little-endian number of 1 to 4 bytes. Returns false if the input is too short. */
 static bool take(struct slice *in, size_t size, uint32_t *out)
 {
     if (in->size < size)
@@ -85,11 +85,11 @@ static bool take(struct slice *in, size_t size, uint32_t *out)
 }
 
 struct copy {
-    uint32_t offset; /* the last one stays for those that repeat it */
+    uint32_t offset; /* kept between copies, for repeats */
     size_t size;
 };
 
-/* A copy from offset 0: the size may follow in up to three bytes. */
+/* Reads a repeat (a copy with offset 0), whose size may follow in up to three bytes. */
 static bool read_repeat(struct slice *in, uint32_t code, struct copy *copy)
 {
     static const size_t more[] = {4, 1 << 8, 1 << 16};
@@ -130,7 +130,7 @@ static bool read_literal(struct slice *in, uint8_t tag, size_t *out)
     return *out <= in->size;
 }
 
-/* Unpacks a block of exactly this size. */
+/* Decompresses a block that must yield exactly `size` bytes. */
 static bool unpack(struct slice in, uint8_t *out, size_t size)
 {
     struct copy copy = {.offset = 1};
@@ -150,7 +150,7 @@ static bool unpack(struct slice in, uint8_t *out, size_t size)
         if (!read_copy(&in, tag, &copy) || copy.offset == 0 || copy.offset > at ||
             copy.size > size - at)
             return false;
-        for (size_t i = 0; i < copy.size; i++) /* it may overlap itself */
+        for (size_t i = 0; i < copy.size; i++) /* source and target may overlap */
             out[at + i] = out[at + i - copy.offset];
         at += copy.size;
     }

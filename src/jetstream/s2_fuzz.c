@@ -1,4 +1,4 @@
-// Fuzz target of S2 streams: packed bytes that come in two pieces, and what packing gives back.
+// Fuzzes S2 streams: compressed input split in two parts, and a compression round trip.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/s2.h"
 

@@ -1,4 +1,4 @@
-// Tests of S2 streams: blocks made by hand, damage, and large data that go there and back.
+// Tests S2 streams: handcrafted blocks, corruption, and round trips of large data.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/s2.h"
 
@@ -16,7 +16,7 @@
         (const uint8_t *)(text), sizeof(text) - 1                                                  \
     }
 
-/* Unpacks a stream with a single block that must give `plain`. */
+/* Decompresses a single-block stream that must yield `plain`. */
 static enum err unpack(struct slice block, struct slice plain, struct codec_output *out)
 {
     struct jetstream_s2 stream;
@@ -46,11 +46,11 @@ static void copies_and_repeats(void **state)
         {BYTES("\x0a\x08"
                "abc\x0d\x03"),
          BYTES("abcabcabca")},
-        /* 4 bytes from 3 before, then 5 more from there */
+        /* 4 bytes from offset 3, then a repeat of 5 */
         {BYTES("\x0c\x08"
                "abc\x01\x03\x05\x00"),
          BYTES("abcabcabcabc")},
-        /* a repeat whose size, 8 + 2, follows */
+        /* a repeat with an explicit size of 8 + 2 */
         {BYTES("\x11\x08"
                "abc\x01\x03\x15\x00\x02"),
          BYTES("abcabcabcabcabcab")},
@@ -69,17 +69,17 @@ static void damage_is_found(void **state)
 {
     static const struct slice blocks[] = {
         BYTES("\x03\x08"
-              "abd"), /* another checksum */
+              "abd"), /* wrong checksum */
         BYTES("\x04\x08"
               "abc"), /* too short */
         BYTES("\x02\x08"
               "abc"), /* too long */
         BYTES("\x07\x08"
-              "abc\x01\x04"), /* a copy from before the beginning */
+              "abc\x01\x04"), /* a copy from before the start */
         BYTES("\x03\x30"
-              "abc"), /* bytes are missing */
+              "abc"), /* truncated */
         BYTES("\xff\xff\xff\xff\x0f\x08"
-              "abc"), /* more than a block may have */
+              "abc"), /* exceeds the maximum block size */
     };
     for (size_t i = 0; i < COUNT_OF(blocks); i++) {
         struct codec_output out;

@@ -1,12 +1,12 @@
-// Writes pieces to unused places, then the directory, then the head that names it.
+// Writes pieces to free space, then the directory, then the header that points to it.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The file has units of 4,096 bytes; numbers are little-endian. Units 0 and 1 have a head each,
-// that of generation n is in unit n % 2, and the newest one that is whole counts:
+// The file consists of units of 4,096 bytes; numbers are little-endian. Units 0 and 1 each hold a
+// header. Generation n is written to unit n % 2, and the newest valid header wins:
 //    0 magic "LEATSHLF"    8 version u32    12 CRC-32C u32 of bytes 16 to 39
 //   16 generation u64     24 unit u32, size u32 and CRC-32C u32 of the directory    36 0 u32
-// The directory and the pieces begin with a unit each, anywhere; the rest of a piece's last unit is
-// 0. ledger.c has the directory.
+// The directory and each piece start at any unit boundary and are padded with zeros to a whole
+// unit. ledger.c defines the directory's contents.
 #include "jetstream/shelf.h"
 
 #include <errno.h>
@@ -19,13 +19,13 @@
 #define VERSION   1
 #define HEADS     2
 #define HEAD_SIZE 40
-#define BATCH     256   /* pieces in one write */
-#define SPARE     16384 /* unused units at the end that the file keeps */
+#define BATCH     256   /* maximum pieces per write */
+#define SPARE     16384 /* truncate only when this many units at the end are free */
 #define UNITS_MAX ((size_t)UINT32_MAX / 2)
 
 static const uint8_t zeros[JETSTREAM_SHELF_UNIT];
 
-/* --- room ------------------------------------------------------------------------------------- */
+/* --- space allocation ------------------------------------------------------------------------- */
 
 static size_t units_of(size_t size)
 {
@@ -76,7 +76,8 @@ enum err jetstream_shelf_mark(struct jetstream_shelf *shelf, const struct jetstr
     return ERR_OK;
 }
 
-/* The first free units from *cursor on, which moves behind them; 0: no memory. */
+/* Allocates the first `count` free units from *cursor on and advances it. Returns 0 if out of
+ * memory. */
 static size_t take_units(struct jetstream_shelf *shelf, size_t count, size_t *cursor)
 {
     size_t first = *cursor;
@@ -90,7 +91,7 @@ static size_t take_units(struct jetstream_shelf *shelf, size_t count, size_t *cu
     return first;
 }
 
-/* --- files ------------------------------------------------------------------------------------ */
+/* --- file I/O --------------------------------------------------------------------------------- */
 
 static enum err write_all(const struct jetstream_shelf *shelf, struct iovec *parts, int count,
                           uint64_t offset)
@@ -168,7 +169,7 @@ void *jetstream_shelf_map(struct jetstream_shelf *shelf, size_t *out_size)
     return mapped;
 }
 
-/* --- heads ------------------------------------------------------------------------------------ */
+/* --- headers ---------------------------------------------------------------------------------- */
 
 static void take_head(struct jetstream_shelf *shelf, size_t unit)
 {
@@ -221,7 +222,7 @@ void jetstream_shelf_close(struct jetstream_shelf *shelf)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-/* Gives unused room at the end of the file back. */
+/* Truncates unused space at the end of the file. */
 static void shorten(struct jetstream_shelf *shelf)
 {
     size_t count = shelf->unit_count;
@@ -233,7 +234,7 @@ static void shorten(struct jetstream_shelf *shelf)
     shelf->unit_count = count;
 }
 
-/* Pieces that follow each other in the file leave in one write. */
+/* Adjacent pieces are written with one call. */
 struct batch {
     struct iovec parts[BATCH * 2];
     int count;
@@ -259,7 +260,7 @@ static void add(struct batch *batch, const void *memory, size_t size)
 enum err jetstream_shelf_write(struct jetstream_shelf *shelf,
                                const struct jetstream_shelf_part *parts, size_t count)
 {
-    size_t cursors[2] = {HEADS, HEADS}; /* for pieces of several units, of one */
+    size_t cursors[2] = {HEADS, HEADS}; /* for multi-unit and single-unit pieces */
     struct batch batch = {.count = 0};
     enum err err = ERR_OK;
     shorten(shelf);
@@ -282,7 +283,7 @@ enum err jetstream_shelf_write(struct jetstream_shelf *shelf,
     return err ? err : write_batch(shelf, &batch);
 }
 
-/* The directory is there and counts. */
+/* Writes the directory and commits it by writing a new header. */
 static enum err set_directory(struct jetstream_shelf *shelf, struct slice directory)
 {
     struct jetstream_copy copy = {.size = (uint32_t)directory.size};

@@ -1,4 +1,4 @@
-// Tests of shelves: whatever a crash leaves, there is one whole directory with all of its pieces.
+// Tests shadow files: after any crash there is one complete directory with all its pieces.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/shelf.h"
 
@@ -14,7 +14,7 @@
 #define PIECES 40
 #define ROUNDS 12
 
-/* The directory is the list of pieces; each piece is full of its number. */
+/* The directory lists the pieces; each piece is filled with its number. */
 struct list_of_pieces {
     uint64_t number;
     struct jetstream_copy copies[PIECES];
@@ -24,7 +24,7 @@ struct fixture {
     struct os_fake *fake;
     struct jetstream_shelf shelf;
     uint64_t dice;
-    uint32_t content[PIECES]; /* first word of each */
+    uint32_t content[PIECES]; /* first word of each piece */
     struct list_of_pieces list;
 };
 
@@ -49,7 +49,7 @@ static void check(struct fixture *f, const struct list_of_pieces *list)
     os_map_end(mapped, size);
 }
 
-/* Some pieces change; the number in the directory tells which content they have. */
+/* Rewrites some pieces. The number in the directory determines their contents. */
 static enum err publish(struct fixture *f, struct list_of_pieces *list, uint8_t **memory)
 {
     struct jetstream_shelf_part parts[PIECES];
@@ -149,7 +149,7 @@ static void damage_is_found(void **state)
     os_fake_free(f.fake);
 }
 
-/* The pieces of the newest mapping stay as they are; the room of earlier ones is used again. */
+/* The newest mapping's pieces are preserved; the space of earlier mappings is reused. */
 static void a_new_mapping_frees_the_one_before(void **state)
 {
     struct fixture f = {.fake = os_fake_new(1), .dice = 1};

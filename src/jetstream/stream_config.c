@@ -1,4 +1,4 @@
-// Reads, compares and writes the configuration of a stream by one table.
+// Parses, compares and writes stream configurations, driven by one field table.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stream_config.h"
 
@@ -187,7 +187,7 @@ static const struct jetstream_json_object request = {
     .fields = fields,
     .count = COUNT_OF(fields) - 1,
 };
-/* What clients see. */
+/* The form that clients see. */
 static const struct jetstream_json_object shown = {
     .go_name = "StreamConfig",
     .fields = fields,
@@ -207,7 +207,7 @@ void jetstream_stream_config_free(struct jetstream_stream_config *config)
     free(config);
 }
 
-/* The texts of the result lie in a copy of the JSON. */
+/* The strings of the result point into a copy of the JSON. */
 static struct jetstream_stream_form *read_form(struct slice json,
                                                const struct jetstream_json_object *object,
                                                struct jetstream_fault *fault)
@@ -232,7 +232,7 @@ static struct jetstream_stream_form *read_form(struct slice json,
     return NULL;
 }
 
-/* A lower bound of the origin's size as JSON. */
+/* Returns a lower bound for the source's size as JSON. */
 static size_t origin_size(const struct jetstream_origin *source)
 {
     size_t size = strlen("{'name':''}") + source->name.size + source->filter.size;
@@ -242,14 +242,16 @@ static size_t origin_size(const struct jetstream_origin *source)
     return size;
 }
 
-/* Whether the lists are too long to be stored: then no time is spent on comparing their items. */
+/* Returns true if the lists are too long to store, so that no time is spent comparing their
+ * items. */
 static bool is_too_long(const struct jetstream_stream_config *config)
 {
     size_t origins = config->mirror_count > 0 ? origin_size(config->mirror) : 0;
     size_t subjects = 0;
     for (size_t i = 0; i < config->source_count; i++)
         origins += origin_size(&config->sources[i]);
-    for (size_t i = 1; i < config->subject_count; i++) /* a topic's binding has room for one more */
+    /* one more subject fits in the topic's binding */
+    for (size_t i = 1; i < config->subject_count; i++)
         subjects += config->subjects[i].size;
     return MAX(origins, subjects) > BROKER_NOTE_SIZE_MAX;
 }
@@ -298,7 +300,7 @@ struct jetstream_stream_config *jetstream_stream_config_restore(struct slice jso
     return form ? &form->config : NULL;
 }
 
-/* The texts and arrays remain those of the configuration. */
+/* The result borrows the configuration's strings and arrays. */
 static struct jetstream_stream_form form_of(const struct jetstream_stream_config *config)
 {
     return (struct jetstream_stream_form){

@@ -1,4 +1,4 @@
-// Configuration of a stream: read, completed with defaults, checked, compared, written.
+// Stream configuration: parsing, defaults, validation, comparison and serialization.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -14,11 +14,11 @@ enum jetstream_retention {
 };
 enum jetstream_discard { JETSTREAM_DISCARD_OLD, JETSTREAM_DISCARD_NEW };
 enum jetstream_storage { JETSTREAM_STORAGE_FILE, JETSTREAM_STORAGE_MEMORY };
-/* async: a publish is acknowledged before it is on the disk. */
+/* With async, a publish is acknowledged before it is on disk. */
 enum jetstream_persist { JETSTREAM_PERSIST_DEFAULT, JETSTREAM_PERSIST_ASYNC };
 enum jetstream_compression { JETSTREAM_COMPRESSION_NONE, JETSTREAM_COMPRESSION_S2 };
 
-/* Texts and arrays are in its arena. Once it is made it does not change. */
+/* Strings and arrays live in its arena. It is immutable once created. */
 struct jetstream_stream_config {
     struct arena arena;
     struct slice name;
@@ -30,15 +30,15 @@ struct jetstream_stream_config {
     enum jetstream_storage storage;
     enum jetstream_persist persist;
     enum jetstream_compression compression;
-    int64_t max_consumers;        /* -1: no limit; the same for the next ones */
+    int64_t max_consumers;        /* -1: no limit, also for the next four */
     int64_t max_msgs;             /* messages */
-    int64_t max_bytes;            /* nats-server's count: jetstream_index_size() */
+    int64_t max_bytes;            /* counted as in nats-server: jetstream_index_size() */
     int64_t max_msgs_per_subject; /* messages */
     int64_t max_msg_size;         /* bytes, headers included */
     int64_t max_age_ns;           /* 0: no limit */
     int64_t duplicate_window_ns;  /* 0: no deduplication */
     int64_t replicas;
-    uint64_t first_seq; /* 0: 1 */
+    uint64_t first_seq; /* 0 means 1 */
     bool no_ack;
     bool discard_new_per_subject;
     bool sealed;
@@ -50,12 +50,12 @@ struct jetstream_stream_config {
     bool allow_ttl;
     bool allow_atomic;             /* atomic batches */
     bool allow_batched;            /* fast batches */
-    bool allow_counter;            /* messages are increments */
-    bool allow_schedules;          /* messages that publish others in time */
+    bool allow_counter;            /* messages are counter increments */
+    bool allow_schedules;          /* scheduled messages */
     int64_t marker_ttl_ns;         /* subject_delete_marker_ttl; 0: no markers */
-    struct slice transform_source; /* subject_transform; null: none */
+    struct slice transform_source; /* subject_transform; null if absent */
     struct slice transform_target;
-    struct jetstream_origin *mirror; /* one, or none */
+    struct jetstream_origin *mirror; /* at most one */
     size_t mirror_count;
     struct jetstream_origin *sources;
     size_t source_count;
@@ -63,51 +63,54 @@ struct jetstream_stream_config {
     bool republish_headers_only;
     struct slice republish_source;
     struct slice republish_target; /* empty: nothing is republished */
-    bool has_placement;            /* shown, without effect */
+    bool has_placement;            /* reported but ignored */
     struct slice placement_cluster;
     struct slice *placement_tags;
     size_t placement_tag_count;
     int64_t consumer_inactive_ns; /* consumer_limits */
     int64_t consumer_max_ack_pending;
-    struct jetstream_pair *metadata; /* as given, by name; without nats-server's own _nats. */
+    struct jetstream_pair *metadata; /* sorted by name; without the server's _nats. keys */
     size_t metadata_count;
-    struct slice mandate; /* of who made it so, for mirror, sources and republish; empty: any */
+    /* whose rights mirror, sources and republish run with; empty: unrestricted */
+    struct slice mandate;
 };
 
-/* What the server and the account allow; 0 and -1: no limit. */
+/* Server and account limits; 0 and -1 mean no limit. */
 struct jetstream_stream_limits {
     int64_t duplicate_window_ns;
-    int64_t bytes_max[2]; /* by enum jetstream_storage */
-    bool needs_bytes_max; /* max_bytes must be given */
+    int64_t bytes_max[2]; /* indexed by enum jetstream_storage */
+    bool needs_bytes_max; /* max_bytes is required */
 };
 
-/* Whether a stream or consumer can have the name, but for its length. */
+/* Returns true if `name` is a valid stream or consumer name. Does not check its length. */
 bool jetstream_stream_config_is_name(struct slice name);
 
 enum jetstream_stream_action {
     JETSTREAM_STREAM_CREATE,
     JETSTREAM_STREAM_UPDATE,
-    JETSTREAM_STREAM_RESTORE, /* a creation that accepts what only an update can set */
+    JETSTREAM_STREAM_RESTORE, /* like CREATE, but accepts settings that only an update can make */
 };
 
-/* Reads the body of STREAM.CREATE and STREAM.UPDATE strictly, then completes and checks it as
- * nats-server does before it looks at other streams. name: from the request's subject. NULL: see
- * fault. It lives as long as a request: its memory is not charged. */
+/* Parses the body of STREAM.CREATE or STREAM.UPDATE strictly, applies defaults, and runs the checks
+ * that nats-server runs before it looks at other streams. `name` is from the request's subject.
+ * Returns NULL and sets `api_error` on error. The result lives only as long as a request, so its
+ * memory is not charged. */
 struct jetstream_stream_config *jetstream_stream_config_read(
     struct slice json, struct slice name, enum jetstream_stream_action action,
     const struct jetstream_stream_limits *limits, struct jetstream_fault *fault);
-/* Reads what jetstream_stream_config_write() wrote, in this version or an older one. NULL: damaged,
- * or out of memory. */
+/* Parses the output of jetstream_stream_config_write() from this or an older version. Returns NULL
+ * if it is corrupt or memory runs out. */
 struct jetstream_stream_config *jetstream_stream_config_restore(struct slice json);
 void jetstream_stream_config_free(struct jetstream_stream_config *config);
-/* Whether a second STREAM.CREATE with this configuration changes nothing. */
+/* Returns true if a repeated STREAM.CREATE with this configuration changes nothing. */
 bool jetstream_stream_config_equal(const struct jetstream_stream_config *a,
                                    const struct jetstream_stream_config *b);
-/* Whether STREAM.UPDATE may replace before by after, which gets what sealing a stream entails. */
+/* Returns true if STREAM.UPDATE may replace `before` with `after`. If `after` is sealed, applies
+ * the settings that sealing implies. */
 NODISCARD bool jetstream_stream_config_may_change(const struct jetstream_stream_config *before,
                                                   struct jetstream_stream_config *after,
                                                   struct jetstream_fault *fault);
 
-/* Adds the JSON object with nats-server's fields in its order. */
+/* Appends the JSON object, with the fields in nats-server's order. */
 void jetstream_stream_config_write(const struct jetstream_stream_config *config,
                                    enum jetstream_metadata metadata, struct text *out);

@@ -1,4 +1,4 @@
-// Completes and checks the configuration of a stream, in the order of nats-server.
+// Applies defaults to a stream configuration and validates it, in nats-server's order.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 
@@ -12,11 +12,11 @@
 #define NAME_SIZE_MAX        255
 #define DESCRIPTION_SIZE_MAX 4096
 #define REPLICAS_MAX         5
-#define TRANSFORM_SIZE_MAX   4096 /* bytes of its source or target, as a line of the protocol has */
+#define TRANSFORM_SIZE_MAX   4096 /* bytes of a source or target; the size of a protocol line */
 #define FIRST_SEQ_MAX        (UINT64_C(9223372036854775806)) /* a record's offset is below 2^63 */
 #define NS_PER_MS            INT64_C(1000000)
-#define WINDOW_NS            (INT64_C(120000) * NS_PER_MS) /* of deduplication, unless given */
-#define SHORTEST_NS          (100 * NS_PER_MS)             /* age and window */
+#define WINDOW_NS            (INT64_C(120000) * NS_PER_MS) /* default duplicate window */
+#define SHORTEST_NS          (100 * NS_PER_MS)             /* minimum for max_age and the window */
 #define MARKER_SHORTEST_NS   (1000 * NS_PER_MS)
 
 static bool refuse(struct jetstream_fault *fault, const char *words)
@@ -45,7 +45,7 @@ static bool check_new(const struct jetstream_stream_config *config,
                       enum jetstream_stream_action action, struct jetstream_fault *fault)
 {
     if (config->first_seq > FIRST_SEQ_MAX)
-        return refuse(fault, "first_seq is at most 9223372036854775806");
+        return refuse(fault, "first_seq must not exceed 9223372036854775806");
     if (memchr(config->name.data, '/', config->name.size) ||
         memchr(config->name.data, '\\', config->name.size)) {
         jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
@@ -77,7 +77,7 @@ static bool check_texts(struct jetstream_stream_config *config, struct jetstream
     return true;
 }
 
-/* Numbers of which 0 and less mean no limit. */
+/* Validates the replica count and the limits for which 0 or less means unlimited. */
 static bool check_numbers(struct jetstream_stream_form *form, struct jetstream_fault *fault)
 {
     struct jetstream_stream_config *config = &form->config;
@@ -231,7 +231,8 @@ static bool check_removal(struct jetstream_stream_form *form, struct jetstream_f
     return true;
 }
 
-/* Subjects that the server itself uses need no_ack: else a stream would answer its requests. */
+/* Subjects that the server uses require no_ack; otherwise the stream would reply to its
+ * requests. */
 static bool check_reserved(struct slice subject, struct jetstream_fault *fault)
 {
     static const char *const names[] = {"$JS.>", "$JSC.>", "$NRG.>"};
@@ -256,7 +257,7 @@ static bool check_overlap(const struct jetstream_stream_config *config,
     case JETSTREAM_OVERLAP_NONE:
         return true;
     case JETSTREAM_OVERLAP_UNKNOWN:
-        return refuse(fault, "subjects have too many wildcards to find out if they overlap");
+        return refuse(fault, "subjects have too many wildcards to check for overlap");
     case JETSTREAM_OVERLAP_FOUND:
         break;
     }
@@ -298,7 +299,7 @@ static bool check_subjects(struct jetstream_stream_config *config, struct jetstr
     return check_overlap(config, fault);
 }
 
-/* Why a token of a transform's target is not valid, or NULL. */
+/* Returns why a token of a transform's target is invalid, or NULL if it is valid. */
 static const char *explain_token(struct slice source, struct slice token)
 {
     struct subject_transform transform;
@@ -309,8 +310,8 @@ static const char *explain_token(struct slice source, struct slice token)
     return why;
 }
 
-/* The first number in the token that is no wildcard of the source; partition(n,...) begins with a
- * count. */
+/* Returns the first number in the token that is not a wildcard index of the source. Skips the first
+ * argument of partition(n,...), which is a count. */
 static int find_index(struct slice source, struct slice token)
 {
     bool skips = token.size > 4 && (token.data[2] | 0x20) == 'p';
@@ -374,7 +375,7 @@ bool jetstream_stream_config_check_mapping(const struct jetstream_mapping *mappi
     return !why;
 }
 
-/* A transform without a target does nothing and is dropped. */
+/* A transform without a target has no effect and is dropped. */
 static bool check_transform(struct jetstream_stream_form *form, struct jetstream_fault *fault)
 {
     struct jetstream_stream_config *config = &form->config;
@@ -394,7 +395,7 @@ static bool check_transform(struct jetstream_stream_form *form, struct jetstream
     return true;
 }
 
-/* $1 and the like, but for {{partition(n)}} and {{random(n)}}. */
+/* Detects references such as $1, but not {{partition(n)}} or {{random(n)}}. */
 static bool has_reference(struct slice target)
 {
     struct slice token;
@@ -489,7 +490,7 @@ bool jetstream_stream_config_may_change(const struct jetstream_stream_config *be
         return refuse(fault, "stream configuration update can not cancel deny message deletes");
     if (before->deny_purge && !after->deny_purge)
         return refuse(fault, "stream configuration update can not cancel deny purge");
-    /* Without its mirror the stream becomes one of its own. */
+    /* Removing the mirror is allowed and makes the stream independent. */
     if (after->mirror_count > 0 && !jetstream_stream_config_same_mirror(before, after)) {
         jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_MIRROR_NOT_UPDATABLE);
         return false;

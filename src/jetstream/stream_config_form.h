@@ -1,23 +1,24 @@
-// A stream's configuration as a request has it: with what is checked, but not kept.
+// A stream configuration as requested, including fields that are validated but not kept.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/stream_config.h"
 
 struct jetstream_stream_form {
-    struct jetstream_stream_config config; /* the first: both are one allocation */
-    bool is_pedantic;                      /* defaults that change a value are errors */
+    struct jetstream_stream_config config; /* must be first: both share one allocation */
+    bool is_pedantic;                      /* a default that would change a value is an error */
     bool has_limits;
     bool has_transform;
-    struct slice preferred_server; /* which this server refuses */
+    struct slice preferred_server; /* rejected if set */
 };
 
-/* Completes and checks a configuration. False: see fault. */
+/* Applies defaults and validates. Returns false and sets `api_error` on error. */
 NODISCARD bool jetstream_stream_config_check(struct jetstream_stream_form *form,
                                              enum jetstream_stream_action action,
                                              const struct jetstream_stream_limits *limits,
                                              struct jetstream_fault *fault);
-/* Whether a subject transform is valid. False: see fault, which has one of the errors. */
+/* Validates a subject transform. On error, returns false and sets `api_error` to bad_source or
+ * bad_target. */
 NODISCARD bool jetstream_stream_config_check_mapping(const struct jetstream_mapping *mapping,
                                                      enum jetstream_error bad_source,
                                                      enum jetstream_error bad_target,

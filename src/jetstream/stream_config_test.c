@@ -1,4 +1,4 @@
-// Tests of streams' configurations against the answers of nats-server 2.15.1.
+// Tests stream configurations against the responses of nats-server 2.15.1.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stream_config.h"
 
@@ -13,7 +13,7 @@
 
 static const struct jetstream_stream_limits no_limits = {.duplicate_window_ns = -1};
 
-/* Bodies of STREAM.CREATE.S and how nats-server refused them. */
+/* Bodies of STREAM.CREATE.S and nats-server's errors. */
 static const struct {
     const char *body;
     const char *words;
@@ -262,7 +262,7 @@ static const struct {
      "function in {{wildcard(1,2)}}"},
 };
 
-/* Bodies of STREAM.CREATE.S and the configurations in the answers. */
+/* Bodies of STREAM.CREATE.S and the configurations in the responses. */
 static const struct {
     const char *body;
     const char *config;
@@ -372,7 +372,7 @@ static const struct {
      "}"},
 };
 
-/* Bodies of STREAM.CREATE.S and of the STREAM.UPDATE.S after it; NULL: it was done. */
+/* Bodies of STREAM.CREATE.S and a following STREAM.UPDATE.S, with the error (NULL: accepted). */
 static const struct {
     const char *before;
     const char *after;
@@ -410,7 +410,7 @@ static struct jetstream_stream_config *make(const char *body, enum jetstream_str
                                         fault);
 }
 
-/* The error as "10025 invalid JSON: ..."; `json` is cleared first. */
+/* Writes the error as "10025 invalid JSON: ..."; `json` is cleared first. */
 static void write_fault(const struct jetstream_fault *fault, struct text *json, char *out,
                         size_t size)
 {
@@ -435,7 +435,7 @@ static void expect_fault(const char *body, const struct jetstream_fault *fault, 
     struct text json;
     text_init(&json);
     write_fault(fault, &json, words, sizeof(words));
-    /* The words as JSON has them. */
+    /* Escape the expected description as JSON. */
     text_clear(&json);
     jetstream_json_text(&json, slice_text(wanted));
     (void)snprintf(escaped, sizeof(escaped), "%.*s", (int)json.size - 2, json.data + 1);
@@ -468,7 +468,7 @@ static void completes_as_nats_server_does(void **state)
         text_clear(&text);
         jetstream_stream_config_write(config, JETSTREAM_METADATA_FULL, &text);
         assert_string_equal(text.data, accepted[i].config);
-        /* What was stored gives the same. */
+        /* The stored form must produce the same output. */
         text_clear(&text);
         jetstream_stream_config_write(config, JETSTREAM_METADATA_OWN, &text);
         struct jetstream_stream_config *again = jetstream_stream_config_restore(text_slice(&text));
@@ -502,7 +502,7 @@ static void changes_as_nats_server_does(void **state)
     }
 }
 
-/* nats-server completes a sealed stream in the same way. */
+/* nats-server applies the same settings to a sealed stream. */
 static void sealing_forbids_changes(void **state)
 {
     struct jetstream_fault fault;
@@ -526,10 +526,10 @@ static void sequences_have_an_end(void **state)
     struct jetstream_fault fault = {0};
     assert_null(make("{\"name\":\"S\",\"first_seq\":9223372036854775807}", JETSTREAM_STREAM_CREATE,
                      &fault));
-    assert_string_equal(fault.words, "first_seq is at most 9223372036854775806");
+    assert_string_equal(fault.words, "first_seq must not exceed 9223372036854775806");
 }
 
-/* Its cost would be the product of both lengths. */
+/* The cost of a transform is the product of both lengths. */
 static void limits_the_size_of_transforms(void **state)
 {
     struct jetstream_fault fault;

@@ -1,17 +1,18 @@
-// The subjects of a stream in order of their bytes.
+// A radix tree of a stream's subjects in byte order.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A radix tree over half bytes. A node is 64 bits: the address of a chain, or a branch. A branch
-// stands where the names below it differ first: it has that position, a bitmap of the steps that
-// exist there, and the address of its children, one node a step. Step 0 is the end of a name,
-// 1 to 16 are half bytes. What the names share is not stored: the name at a leaf tells it.
+// The tree branches on nibbles. A node has 64 bits and is either the address of a chain or a
+// branch. A branch holds the first position at which the names below it differ, a bitmap of the
+// steps that occur there, and the address of its children, one node per step. Step 0 is the end of
+// a name; steps 1 to 16 are nibble values. Common prefixes are not stored, because the name at any
+// leaf provides them.
 #include "jetstream/subjects.h"
 
 #include "base/subject.h"
 
 enum {
     ADDRESS_BITS = 30,
-    POSITION_BITS = 17, /* half bytes of UINT16_MAX bytes, and the end */
+    POSITION_BITS = 17, /* the nibbles of UINT16_MAX bytes, plus the end */
     BITMAP_SHIFT = ADDRESS_BITS + POSITION_BITS,
     CHAIN_CELLS_MIN = 4,
 };
@@ -57,13 +58,13 @@ static uint32_t count_bits(uint32_t bits)
     return ((bits + (bits >> 4)) & 0x0f0f0f0f) * 0x01010101 >> 24;
 }
 
-/* How many children stand before the one of this step. */
+/* Returns the number of children before the child for this step. */
 static uint32_t rank_of(uint64_t node, uint32_t step)
 {
     return count_bits(bitmap_of(node) & ((1U << step) - 1));
 }
 
-/* Few sizes, so that chains and other branches can use what a growing one leaves. */
+/* Uses few size classes, so that the space left by a growing branch can be reused. */
 static uint32_t cells_of(uint32_t child_count)
 {
     static const uint8_t CELLS[] = {0, 0, 2, 4, 4, 7, 7, 7, 10, 10, 10, 17, 17, 17, 17, 17, 17, 17};
@@ -100,7 +101,7 @@ static uint32_t key_step(const struct key *key, uint32_t position)
     return at < key->tail.size ? step_of(position, key->tail.data[at]) : 0;
 }
 
-/* The leaf that shares the most with the key; the tree is not empty. */
+/* Returns the leaf with the longest prefix in common with the key. The tree must not be empty. */
 static uint64_t nearest(const struct jetstream_subjects *subjects, const struct key *key)
 {
     uint64_t node = subjects->root;
@@ -112,7 +113,7 @@ static uint64_t nearest(const struct jetstream_subjects *subjects, const struct 
     return node;
 }
 
-/* Where the key and the name differ first; UINT32_MAX: nowhere. */
+/* Returns the first position at which the key and the name differ, or UINT32_MAX if equal. */
 static uint32_t difference(const struct key *key, struct slice name)
 {
     uint32_t byte = 0;
@@ -198,7 +199,7 @@ static uint32_t new_chain(struct jetstream_subjects *subjects, struct slice name
     return address;
 }
 
-/* A node by the address of its cell; 0: the root. */
+/* Returns the node in the cell at this address; 0 is the root. */
 static uint64_t node_at(const struct jetstream_subjects *subjects, uint32_t address)
 {
     return address ? *(const uint64_t *)jetstream_cells_at(&subjects->cells, address)
@@ -213,8 +214,8 @@ static void set_node(struct jetstream_subjects *subjects, uint32_t address, uint
         subjects->root = node;
 }
 
-/* The address of the node above which a branch at this position belongs; the last one that stands
- * there or behind it. */
+/* Returns the address of the node above which a branch at this position belongs: the first node on
+ * the name's path that is a leaf or branches at or after the position. */
 static uint32_t place_of(const struct jetstream_subjects *subjects, struct slice name,
                          uint32_t position)
 {
@@ -227,7 +228,7 @@ static uint32_t place_of(const struct jetstream_subjects *subjects, struct slice
     return address;
 }
 
-/* Adds a leaf that differs from `other`, a name near it, first at this position. */
+/* Adds a leaf whose name first differs from `other`, its nearest name, at this position. */
 static bool add_leaf(struct jetstream_subjects *subjects, struct slice name, struct slice other,
                      uint32_t position, uint32_t leaf)
 {
@@ -281,7 +282,7 @@ uint32_t jetstream_subjects_add(struct jetstream_subjects *subjects, struct slic
     return address;
 }
 
-/* Takes the child out of its parent. Children move to a smaller piece if there is one. */
+/* Removes a child from its parent. The children move to a smaller free object if there is one. */
 static void remove_leaf(struct jetstream_subjects *subjects, uint32_t parent, uint32_t step)
 {
     struct jetstream_cells *cells = &subjects->cells;
@@ -334,7 +335,7 @@ void jetstream_subjects_remove(struct jetstream_subjects *subjects, uint32_t add
     free_chain(subjects, address);
 }
 
-/* --- In order --- */
+/* --- Ordered iteration --- */
 
 static uint32_t least(const struct jetstream_subjects *subjects, uint64_t node)
 {
@@ -343,7 +344,7 @@ static uint32_t least(const struct jetstream_subjects *subjects, uint64_t node)
     return address_of(node);
 }
 
-/* The first subject at or behind the key; 0: none. */
+/* Returns the first subject at or after the key, or 0 if there is none. */
 static uint32_t seek(const struct jetstream_subjects *subjects, const struct key *key)
 {
     if (!subjects->root)
@@ -384,7 +385,7 @@ static bool is_wildcard(struct slice filter, size_t from)
            (filter.data[from] == '*' || filter.data[from] == '>');
 }
 
-/* The filter from here to its next wildcard. */
+/* Returns the part of the filter from `from` to its next wildcard. */
 static struct slice literal_part(struct slice filter, size_t from)
 {
     size_t at = from;
@@ -393,8 +394,8 @@ static struct slice literal_part(struct slice filter, size_t from)
     return part(filter, from, MIN(at, filter.size));
 }
 
-/* Whether the name matches. Else *out_next is behind the name, and what matches is not before it.
- * Its head is null if nothing behind the name matches. */
+/* Returns true if the name matches. Otherwise sets *out_next to a key after the name that is a
+ * lower bound for the next match; its head is null if no later name can match. */
 static bool judge(struct slice name, struct slice filter, struct key *out_next)
 {
     size_t at = 0;
@@ -417,12 +418,12 @@ static bool judge(struct slice name, struct slice filter, struct key *out_next)
         }
         if (to == filter.size && end == name.size)
             break;
-        if (to == filter.size) { /* '/' follows '.' */
+        if (to == filter.size) { /* '/' is the byte after '.' */
             *out_next = (struct key){part(name, 0, end), SLICE_LITERAL("/")};
             return false;
         }
         if (end == name.size) {
-            /* Another token may follow before the dot does: "a-b.c" is between "a" and "a.c". */
+            /* Other names may sort before the dot: "a-b.c" is between "a" and "a.c". */
             struct slice more = literal_part(filter, to + 1);
             struct slice tail = part(filter, to, to + 1 + more.size);
             *out_next = (struct key){name, is_wild ? SLICE_LITERAL("\0") : tail};

@@ -1,4 +1,4 @@
-// The subjects of a stream in order of their bytes, each with its messages' count and ends.
+// A stream's subjects in byte order, each with its message count and first and last position.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,37 +6,39 @@
 #include "jetstream/cells.h"
 #include "jetstream/names.h"
 
-#define JETSTREAM_CHAIN_NAME_SIZE_MAX 232 /* longer names lie in names.h */
+#define JETSTREAM_CHAIN_NAME_SIZE_MAX 232 /* longer names are stored separately: see names.h */
 
-/* A subject with its messages, which are chained through the blocks of the index. */
+/* A subject and its messages, which are chained through the blocks of the index. */
 struct jetstream_chain {
     uint64_t last_seq;
-    uint32_t first_block; /* its number */
-    uint32_t count;       /* messages; 0: the subject is unused, and only the log of removals knows
-                             it. Then first_block is the place of the last message there */
-    uint16_t open_entry;  /* in the open block, if last_seq is there */
+    uint32_t first_block; /* block number */
+    /* Number of messages. If 0, the subject is kept only for the removal log, and first_block is
+     * the log position of its last removal. */
+    uint32_t count;
+    uint16_t open_entry; /* its entry in the open block, if last_seq is in that block */
     uint16_t name_size;
-    uint8_t name[]; /* or struct jetstream_names_place */
+    uint8_t name[]; /* or a struct jetstream_names_place */
 };
 
 struct jetstream_subjects {
-    struct jetstream_cells cells; /* chains, and nodes of the tree. A page gets another generation
-                                     when an address on it may stand for another subject */
+    /* Holds chains and tree nodes. A page's generation changes when one of its addresses may refer
+     * to a different subject. */
+    struct jetstream_cells cells;
     uint64_t root;
-    uint32_t recent; /* the subject added last, which the next questions are about; 0: none */
-    struct jetstream_names names; /* the long ones */
+    uint32_t recent;              /* the last subject added, cached for the next lookups; 0: none */
+    struct jetstream_names names; /* long subjects */
 };
 
 void jetstream_subjects_init(struct jetstream_subjects *subjects, struct budget *budget);
 void jetstream_subjects_deinit(struct jetstream_subjects *subjects);
-/* The address of a subject's chain; 0: none. */
+/* Returns the address of a subject's chain, or 0 if it is not found. */
 uint32_t jetstream_subjects_find(const struct jetstream_subjects *subjects, struct slice name);
-/* Finds it or adds it with count 0; 0: out of memory. Chains may move. */
+/* Finds a subject or adds it with count 0. Returns 0 if out of memory. Chains may move. */
 uint32_t jetstream_subjects_add(struct jetstream_subjects *subjects, struct slice name);
-/* Needs no memory. */
+/* Cannot fail. */
 void jetstream_subjects_remove(struct jetstream_subjects *subjects, uint32_t address);
-/* The next subject in order that matches the filter (null: all) and lies behind `after` (null: the
- * first); 0: none. */
+/* Returns the next subject after `after` (null: from the start) that matches `filter` (null: all),
+ * or 0 if there is none. */
 uint32_t jetstream_subjects_after(const struct jetstream_subjects *subjects, struct slice filter,
                                   struct slice after);
 
@@ -46,14 +48,14 @@ jetstream_subjects_at(const struct jetstream_subjects *subjects, uint32_t addres
     return jetstream_cells_at(&subjects->cells, address);
 }
 
-/* To write to the chain: others that were found before may have moved. */
+/* Returns the chain for writing. May invalidate earlier pointers to any chain. */
 static inline struct jetstream_chain *jetstream_subjects_own(struct jetstream_subjects *subjects,
                                                              uint32_t address)
 {
     return jetstream_cells_own(&subjects->cells, address);
 }
 
-/* Valid until the subjects change. */
+/* The result is valid until the subjects change. */
 static inline struct slice jetstream_subjects_name(const struct jetstream_subjects *subjects,
                                                    const struct jetstream_chain *chain)
 {

@@ -1,4 +1,4 @@
-// Tests of a stream's subjects: found, in order, and by filter.
+// Tests a stream's subjects: lookup, order and filtering.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/subjects.h"
 

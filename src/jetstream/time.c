@@ -1,4 +1,4 @@
-// Reads and writes times and durations as Go does.
+// Parses and formats times and durations as Go does.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/time.h"
 
@@ -10,12 +10,12 @@
 #define NS_PER_S INT64_C(1000000000)
 #define FORM     "2006-01-02T15:04:05Z07:00"
 
-/* Where a time stops being one. */
+/* The position and cause of a parse error. */
 struct flaw {
     size_t at;
-    const char *wanted; /* the part of Go's form that should stand there */
-    const char *range;  /* or the part whose number is out of range */
-    bool is_extra;      /* or the time was complete before */
+    const char *wanted; /* the element of Go's layout expected there */
+    const char *range;  /* or the name of the element that is out of range */
+    bool is_extra;      /* or there is extra text after a complete time */
 };
 
 static bool read_digits(struct slice text, size_t at, size_t count, int *out)
@@ -52,7 +52,7 @@ static bool read_clock(struct slice text, struct tm *out, size_t *out_size, stru
         size_t size = strlen(parts[i].form);
         *flaw = (struct flaw){.at = at, .wanted = parts[i].form};
         if (parts[i].out == &out->tm_hour && !read_digits(text, at, size, parts[i].out))
-            size = 1; /* Go accepts an hour of one digit */
+            size = 1; /* Go accepts a one-digit hour */
         if (!read_digits(text, at, size, parts[i].out))
             return false;
         flaw->range = parts[i].name;
@@ -68,12 +68,12 @@ static bool read_clock(struct slice text, struct tm *out, size_t *out_size, stru
     int day = out->tm_mday;
     out->tm_year -= 1900;
     out->tm_mon--;
-    (void)timegm(out); /* the 31st of June becomes the 1st of July */
+    (void)timegm(out); /* normalizes June 31 to July 1 */
     *flaw = (struct flaw){.at = at, .range = "day"};
     return out->tm_mday == day;
 }
 
-/* .123456789, the same with a comma, or nothing. */
+/* Parses an optional fraction such as .123456789, which may also start with a comma. */
 static int64_t read_fraction(struct slice text, size_t *at)
 {
     int digit = 0;
@@ -89,7 +89,7 @@ static int64_t read_fraction(struct slice text, size_t *at)
     return ns;
 }
 
-/* Z or +01:00, and the end. */
+/* Parses Z or +01:00, which must end the string. */
 static bool read_zone(struct slice text, size_t at, int64_t *out_s, struct flaw *flaw)
 {
     int hours = 0;
@@ -126,7 +126,7 @@ static void explain(struct slice text, const struct flaw *flaw, struct diag *dia
         jetstream_json_quote(&words, slice_make(text.data + flaw->at, text.size - flaw->at));
         text_add_format(&words, " as \"%s\"", flaw->wanted);
     }
-    diag_set(diag, "%s", words.failed ? "time not valid" : words.data);
+    diag_set(diag, "%s", words.failed ? "invalid time" : words.data);
     text_deinit(&words);
 }
 
@@ -152,7 +152,7 @@ bool jetstream_time_read(struct slice text, int64_t *out_ns, struct diag *diag)
     return true;
 }
 
-/* The unit at the start of the text, and its size. */
+/* Parses the unit at the start of the string, and sets *out_size to its length. */
 static int64_t read_unit(struct slice text, size_t *out_size)
 {
     static const struct {
@@ -174,7 +174,7 @@ static int64_t read_unit(struct slice text, size_t *out_size)
     return 0;
 }
 
-/* One number with its unit, which *rest begins with. */
+/* Parses one number with its unit from the start of *rest. */
 static bool read_amount(struct slice *rest, uint64_t *out_ns)
 {
     uint64_t whole = 0;
@@ -224,7 +224,7 @@ bool jetstream_time_read_duration(struct slice text, int64_t *out_ns)
     return true;
 }
 
-/* Adds value / unit, with the digits behind the point that are there. */
+/* Appends value / unit, with a fraction if there is one. */
 static void write_amount(struct text *out, uint64_t value, uint64_t unit, const char *name)
 {
     uint64_t rest = value % unit;

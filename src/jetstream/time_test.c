@@ -1,4 +1,4 @@
-// Tests of times and durations as Go reads and writes them.
+// Tests that times and durations are parsed and formatted as in Go.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/time.h"
 

@@ -1,4 +1,4 @@
-// A heap of messages by their end.
+// A heap of messages ordered by expiry time.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/ttl.h"
 

@@ -12,8 +12,8 @@
 #define COUNT_MAX     UINT32_MAX
 #define PLACE_MAX     INT32_MAX
 
-/* In timers: key is the deadline. In the queue: key is the message's place. An item is obsolete
- * when the message has another deadline or place. */
+/* The key is the deadline in `timers` and the message's ticket in `queue`. An item is stale if the
+ * message has a different deadline or ticket. */
 struct unacked_item {
     int64_t key;
     uint64_t seq;
@@ -26,7 +26,7 @@ void jetstream_unacked_init(struct jetstream_unacked *unacked, struct budget *bu
         (struct jetstream_unacked){.budget = budget, .waits = waits, .wait_count = wait_count};
 }
 
-/* Everything is empty: keeps little memory. */
+/* Resets an empty table and frees any array larger than capacity_max. */
 static void rest(struct jetstream_unacked *unacked, size_t capacity_max)
 {
     unacked->first = unacked->end = unacked->line = 0;
@@ -77,7 +77,7 @@ struct jetstream_unacked_message *jetstream_unacked_find(const struct jetstream_
         return &messages[low];
     if (seq < messages[low].seq || seq > messages[high - 1].seq)
         return NULL;
-    /* Each sequence is in the array at most once: this far at most, and here without gaps. */
+    /* Sequences are unique, so the message is at most this far, and exactly there if no gaps. */
     uint64_t distance = seq - messages[low].seq;
     if (distance < high - low) {
         high = low + (size_t)distance + 1;
@@ -123,13 +123,13 @@ void jetstream_unacked_remove(struct jetstream_unacked *unacked,
     }
     while (unacked->messages[unacked->first].count == 0)
         unacked->first++;
-    /* The last one may be added again. */
+    /* The last sequence may be added again. */
     while (unacked->messages[unacked->end - 1].count == 0)
         unacked->end--;
     unacked->line = MIN(unacked->line, unacked->end);
 }
 
-/* Moves the messages to the start of the array, without those that are acknowledged. */
+/* Moves the messages to the start of the array, dropping acknowledged ones. */
 static void compact(struct jetstream_unacked *unacked)
 {
     size_t end = 0, line = 0;
@@ -219,7 +219,7 @@ static void timer_pop(struct jetstream_unacked *unacked)
         timer_down(unacked, 0);
 }
 
-/* Makes the heap anew from the messages; needs no memory, because each of them has one timer. */
+/* Rebuilds the heap from the messages. Needs no memory, because each has at most one timer. */
 static void timers_rebuild(struct jetstream_unacked *unacked)
 {
     unacked->timer_count = 0;
@@ -234,7 +234,7 @@ static bool reserve_timer(struct jetstream_unacked *unacked)
 {
     if (unacked->timer_count < unacked->timer_capacity)
         return true;
-    /* Worth it when half of the timers are obsolete at least. */
+    /* Rebuild only if at least half of the timers are stale. */
     if (unacked->count < unacked->timer_capacity / 2) {
         timers_rebuild(unacked);
         return true;
@@ -258,7 +258,7 @@ void jetstream_unacked_set_waits(struct jetstream_unacked *unacked, const int64_
     timers_rebuild(unacked);
 }
 
-/* There is room for the timer. */
+/* Space for the timer must have been reserved. */
 static void set_sent(struct jetstream_unacked *unacked, struct jetstream_unacked_message *message,
                      int64_t sent_ns)
 {
@@ -279,7 +279,7 @@ enum err jetstream_unacked_touch(struct jetstream_unacked *unacked,
     return ERR_OK;
 }
 
-/* The first message that waits by its place; its index is unacked->line. */
+/* Returns the first waiting message that has no timer, and advances unacked->fifo to it. */
 static struct jetstream_unacked_message *line_first(struct jetstream_unacked *unacked)
 {
     unacked->line = MAX(unacked->line, unacked->first);
@@ -356,7 +356,7 @@ enum err jetstream_unacked_restore(struct jetstream_unacked *unacked,
     return is_queued ? jetstream_unacked_again(unacked, added) : ERR_OK;
 }
 
-/* --- to be delivered again --- */
+/* --- the redelivery queue --- */
 
 static struct jetstream_unacked_message *queue_message(const struct jetstream_unacked *unacked,
                                                        const struct unacked_item *item)
@@ -425,7 +425,7 @@ void jetstream_unacked_sort(struct jetstream_unacked *unacked, size_t count)
         is_sorted = is_sorted && items[i - 1].seq < items[i].seq;
     if (is_sorted)
         return;
-    /* Items keep their places: only their order in the queue counts. */
+    /* Items keep their tickets; only their order in the queue matters. */
     qsort(items, count, sizeof(*items), compare_seq);
 }
 

@@ -1,4 +1,4 @@
-// Tests of the unacknowledged messages against a plain array.
+// Tests the table of unacknowledged messages against a plain array.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/unacked.h"
 
@@ -16,9 +16,9 @@
 static const int64_t WAITS[] = {1000, 5000};
 
 struct known {
-    uint64_t count; /* deliveries; 0: not here */
+    uint64_t count; /* deliveries; 0: absent */
     int64_t deadline;
-    uint64_t queued; /* order among those to be delivered again; 0: not there */
+    uint64_t queued; /* order in the redelivery queue; 0: not queued */
 };
 
 struct plain {

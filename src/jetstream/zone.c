@@ -1,11 +1,11 @@
-// Reads the changes of a zone's clocks, and the rule for the years behind the last one.
+// Parses a zone's transitions, and the rule for the years after the last transition.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A file of version 2 has a header and a block for old programs, then both again with 64-bit times,
-// then the rule between two line feeds, such as CET-1CEST,M3.5.0,M10.5.0/3. A header is "TZif", the
-// version, 15 bytes, and six numbers: how many is-UT and is-standard flags, leap seconds, changes,
-// kinds of time and bytes of names the block has. A block: changes (times), changes (kinds), kinds
-// (6 bytes each: offset, is summer, name), names, leap seconds, flags.
+// A version 2 file has a header and data block for legacy readers, then both again with 64-bit
+// times, then the rule between two line feeds, such as CET-1CEST,M3.5.0,M10.5.0/3. A header is
+// "TZif", the version, 15 bytes, and six counts: UT flags, standard flags, leap seconds,
+// transitions, local time types and bytes of names. A block holds transition times, transition
+// types, local time types (6 bytes each: offset, DST flag, name), names, leap seconds and flags.
 #include "jetstream/zone.h"
 
 #include <stdlib.h>
@@ -20,12 +20,12 @@ struct change {
     int64_t offset_s;
 };
 
-/* A day of the year, and the time of its change. */
+/* The day of the year and the time of a transition. */
 struct day {
     enum { DAY_WEEKDAY, DAY_WITHOUT_LEAP, DAY_WITH_LEAP } kind;
     int month; /* from 1 */
-    int week;  /* from 1; 5: the last one */
-    int day;   /* of the week or the year */
+    int week;  /* from 1; 5: the last week */
+    int day;   /* day of the week or of the year */
     int64_t time_s;
 };
 
@@ -33,7 +33,7 @@ struct rule {
     int64_t offset_s;
     bool has_summer;
     int64_t summer_offset_s;
-    struct day begin; /* of summer */
+    struct day begin; /* start of daylight saving time */
     struct day end;
 };
 
@@ -144,7 +144,7 @@ static int64_t days_of(int year, int month, int day)
     return timegm(&date) / S_PER_DAY;
 }
 
-/* When the day's change comes, by a clock that shows UTC. */
+/* Returns the local time of the transition in this year, expressed as if it were UTC. */
 static int64_t time_of(const struct day *day, int year)
 {
     int64_t days = days_of(year, 0, 1);
@@ -156,7 +156,7 @@ static int64_t time_of(const struct day *day, int year)
     } else {
         int64_t first = days_of(year, day->month - 1, 1);
         int64_t end = days_of(year, day->month, 1);
-        int64_t weekday = ((first + 4) % 7 + 7) % 7; /* 1970 began with a Thursday */
+        int64_t weekday = ((first + 4) % 7 + 7) % 7; /* 1970-01-01 was a Thursday */
         days = first + (day->day - weekday + 7) % 7 + (day->week - 1) * 7;
         days -= days >= end ? 7 : 0;
     }
@@ -197,7 +197,7 @@ static bool read_header(struct slice file, struct counts *out)
     return true;
 }
 
-/* 0: larger than the file. */
+/* Returns 0 if the block is larger than the file. */
 static size_t block_size(const struct counts *counts, size_t time_size, size_t file_size)
 {
     uint64_t size = HEADER_SIZE + (uint64_t)counts->changes * (time_size + 1) +
@@ -261,11 +261,11 @@ void jetstream_zone_free(struct jetstream_zone *zone)
     free(zone);
 }
 
-/* --- clocks ----------------------------------------------------------------------------------- */
+/* --- conversions ------------------------------------------------------------------------------ */
 
 int64_t jetstream_zone_offset(const struct jetstream_zone *zone, int64_t time_s)
 {
-    size_t low = 0; /* changes at or before the time */
+    size_t low = 0; /* number of transitions at or before the time */
     size_t high = zone ? zone->count : 0;
     if (!zone)
         return 0;
@@ -285,7 +285,7 @@ void jetstream_zone_date(const struct jetstream_zone *zone, int64_t time_s, stru
 {
     time_t local = (time_t)(time_s + jetstream_zone_offset(zone, time_s));
     if (!gmtime_r(&local, out))
-        *out = (struct tm){.tm_year = INT32_MAX}; /* no calendar goes that far */
+        *out = (struct tm){.tm_year = INT32_MAX}; /* beyond the range of struct tm */
 }
 
 int64_t jetstream_zone_midnight(const struct jetstream_zone *zone, int year, int month, int day)

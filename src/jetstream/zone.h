@@ -1,4 +1,4 @@
-// Time zones, from the system's files.
+// Time zones, parsed from the system's zone files.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,19 +6,20 @@
 
 #include "base/text.h"
 
-/* Does not change. */
+/* Immutable. */
 struct jetstream_zone;
 
-/* Reads a file of the format TZif (RFC 8536). NULL: not valid, or out of memory. */
+/* Parses a TZif file (RFC 8536). Returns NULL if it is invalid or memory runs out. */
 struct jetstream_zone *jetstream_zone_new(struct slice file);
 void jetstream_zone_free(struct jetstream_zone *zone);
 
-/* Seconds east of UTC at a time, in seconds since 1970. zone NULL: UTC, here and below. */
+/* Returns the offset in seconds east of UTC at a Unix time. In all functions, a NULL zone is
+ * UTC. */
 int64_t jetstream_zone_offset(const struct jetstream_zone *zone, int64_t time_s);
-/* The date and time that clocks of the zone show. */
+/* Converts a Unix time to the zone's local date and time. */
 void jetstream_zone_date(const struct jetstream_zone *zone, int64_t time_s, struct tm *out);
-/* When a day begins: year since 1900, month from 0, both as in struct tm; the day may be that
- * behind the month's last one. */
+/* Returns the Unix time at which a day begins. `year` counts from 1900 and `month` from 0, as in
+ * struct tm; `day` may be one past the end of the month. */
 int64_t jetstream_zone_midnight(const struct jetstream_zone *zone, int year, int month, int day);
-/* Adds "2026-12-24T08:00:00+01:00", without a fraction. */
+/* Appends a time such as "2026-12-24T08:00:00+01:00", without a fraction. */
 void jetstream_zone_write(const struct jetstream_zone *zone, int64_t time_s, struct text *out);

@@ -1,4 +1,4 @@
-// Fuzz target of the files of time zones: each time has an offset of at most a day or so.
+// Fuzzes time zone files: no offset may exceed about one day.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/cron.h"
 

@@ -1,4 +1,4 @@
-// Tests of time zones against those of the C library.
+// Tests time zones against the C library.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/zone.h"
 
@@ -51,7 +51,7 @@ static void shows_the_time_of_the_c_library(void **state)
         "Pacific/Chatham",
         "America/Havana",
     };
-    const int64_t end_s = INT64_C(4102444800); /* 2100, behind the last change in the files */
+    const int64_t end_s = INT64_C(4102444800); /* 2100, after the last transition in the files */
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         struct jetstream_zone *zone = load(names[i]);
         if (!zone)
@@ -70,7 +70,7 @@ static void shows_the_time_of_the_c_library(void **state)
     }
 }
 
-/* The clocks of Berlin change at 2026-03-29T01:00Z and 2026-10-25T01:00Z. */
+/* Berlin has transitions at 2026-03-29T01:00Z and 2026-10-25T01:00Z. */
 static void schedules_follow_the_clocks(void **state)
 {
     static const struct {
