@@ -1,4 +1,4 @@
-// Parses Avro schemas, with the names that other schemas define.
+// Parses Avro schemas, resolving names that are defined in referenced schemas.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/avro.h"
 
@@ -6,7 +6,7 @@
 
 #include "base/map.h"
 
-/* Limits on looking at default values, whose types may branch at each level. */
+/* Limits the work of validating default values, whose types may branch at every level. */
 #define DEFAULT_STEPS_MAX 1000000
 
 struct parser {
@@ -15,7 +15,7 @@ struct parser {
     struct map types; /* struct schemas_avro_type by full name */
     struct slice space;
     uint32_t type_count;
-    size_t steps; /* of default values */
+    size_t steps; /* steps spent on default values */
     bool is_lenient;
     bool is_imported;
 };
@@ -53,7 +53,7 @@ bool schemas_avro_is_own_of_field(struct slice attribute)
     return is_one_of(attribute, own, COUNT_OF(own));
 }
 
-/* '%' in the words stands for the name. */
+/* '%' in the message is replaced by the name. */
 static enum err refuse(struct parser *parser, const char *words, struct slice name)
 {
     return schemas_parsed_refuse(parser->diag, words, name);
@@ -84,7 +84,7 @@ static bool is_full_name(struct slice name)
     return is_name(name);
 }
 
-/* space: for a name without one. */
+/* `space` is the namespace for an unqualified name. */
 static bool name_make(struct parser *parser, struct slice text, struct slice space,
                       struct schemas_avro_name *out)
 {
@@ -125,17 +125,17 @@ static enum err aliases_parse(struct parser *parser, struct schemas_avro_type *t
     return ERR_OK;
 }
 
-/* Reads the name of a record, enum or fixed, and makes the type known. */
+/* Parses the name of a record, enum or fixed, and registers the type. */
 static enum err name_parse(struct parser *parser, struct schemas_avro_type *type)
 {
     struct slice name = schemas_json_get_text(type->json, "name");
     struct slice space = schemas_json_get_text(type->json, "namespace");
     if (!name.data)
-        return refuse(parser, "a record, enum or fixed lacks a name", SLICE_NULL);
+        return refuse(parser, "a record, enum or fixed has no name", SLICE_NULL);
     if (!name_make(parser, name, space.data ? space : parser->space, &type->name))
         return ERR_NO_MEMORY;
     if (!parser->is_lenient && !is_full_name(type->name.full))
-        return refuse(parser, "'%' is no valid name", type->name.full);
+        return refuse(parser, "'%' is not a valid name", type->name.full);
     if (!parser->is_lenient && is_one_of(type->name.full, PRIMITIVES, COUNT_OF(PRIMITIVES)))
         return refuse(parser, "'%' is the name of a primitive type", type->name.full);
     if (map_get(&parser->types, type->name.full))
@@ -165,7 +165,7 @@ static bool is_whole_number(const struct schemas_json *value, double min, double
            !memchr(value->text.data, '.', value->text.size);
 }
 
-/* Avro for Java takes numbers in quotes, since JSON has no other form for NaN and infinities. */
+/* Avro for Java accepts quoted numbers, since JSON has no other form for NaN and infinities. */
 static bool is_number_text(const struct schemas_json *value)
 {
     static const char *const words[] = {"NaN", "Infinity", "+Infinity", "-Infinity"};
@@ -245,17 +245,17 @@ static enum err field_parse(struct parser *parser, struct schemas_avro_type *rec
     field->name = schemas_json_get_text(json, "name");
     field->initial = schemas_json_get(json, "default");
     if (!field->name.data)
-        return refuse(parser, "a field of % lacks a name", record->name.full);
+        return refuse(parser, "a field of % has no name", record->name.full);
     if (!parser->is_lenient && !is_name(field->name))
-        return refuse(parser, "'%' is no valid name of a field", field->name);
+        return refuse(parser, "'%' is not a valid field name", field->name);
     if (!type)
-        return refuse(parser, "field % lacks a type", field->name);
+        return refuse(parser, "field % has no type", field->name);
     enum err err = type_parse(parser, type, &field->type);
     if (err)
         return err;
     record->count++;
     if (!parser->is_lenient && field->initial && !default_fits(parser, field->type, field->initial))
-        return refuse(parser, "the default of field % does not fit its type", field->name);
+        return refuse(parser, "the default of field % does not match its type", field->name);
     return ERR_OK;
 }
 
@@ -263,7 +263,7 @@ static enum err record_parse(struct parser *parser, struct schemas_avro_type *ty
 {
     const struct schemas_json *fields = schemas_json_get(type->json, "fields");
     if (!schemas_json_is(fields, SCHEMAS_JSON_ARRAY))
-        return refuse(parser, "record % lacks fields", type->name.full);
+        return refuse(parser, "record % has no fields", type->name.full);
     type->fields = arena_alloc_array(parser->arena, fields->count, sizeof(*type->fields));
     if (!type->fields || !schemas_names_init(&type->names, parser->arena, fields->count))
         return ERR_NO_MEMORY;
@@ -286,12 +286,12 @@ static enum err enum_parse(struct parser *parser, struct schemas_avro_type *type
 {
     const struct schemas_json *symbols = schemas_json_get(type->json, "symbols");
     if (!schemas_json_is(symbols, SCHEMAS_JSON_ARRAY))
-        return refuse(parser, "enum % lacks symbols", type->name.full);
+        return refuse(parser, "enum % has no symbols", type->name.full);
     if (!schemas_names_init(&type->names, parser->arena, symbols->count))
         return ERR_NO_MEMORY;
     for (struct schemas_json *symbol = symbols->first; symbol; symbol = symbol->next) {
         if (symbol->kind != SCHEMAS_JSON_STRING || (!parser->is_lenient && !is_name(symbol->text)))
-            return refuse(parser, "'%' is no valid symbol", slice_or_empty(symbol->text));
+            return refuse(parser, "'%' is not a valid symbol", slice_or_empty(symbol->text));
         schemas_names_add(&type->names, symbol->text, symbol);
     }
     schemas_names_sort(&type->names);
@@ -300,14 +300,14 @@ static enum err enum_parse(struct parser *parser, struct schemas_avro_type *type
         return refuse(parser, "symbol % occurs twice", doubled);
     type->initial = schemas_json_get_text(type->json, "default");
     if (type->initial.data && !schemas_names_find(&type->names, type->initial))
-        return refuse(parser, "the default % is no symbol of its enum", type->initial);
+        return refuse(parser, "the default % is not a symbol of its enum", type->initial);
     return ERR_OK;
 }
 
 static enum err fixed_parse(struct parser *parser, struct schemas_avro_type *type)
 {
     if (!schemas_json_read_i64(schemas_json_get(type->json, "size"), &type->size) || type->size < 0)
-        return refuse(parser, "fixed % lacks a valid size", type->name.full);
+        return refuse(parser, "fixed % has no valid size", type->name.full);
     return ERR_OK;
 }
 
@@ -335,7 +335,7 @@ static enum err union_parse(struct parser *parser, struct schemas_json *json,
             return err;
         const struct schemas_avro_type *parsed = type->branches[type->count++];
         if (parsed->kind == SCHEMAS_AVRO_UNION)
-            return refuse(parser, "a union directly contains another", SLICE_NULL);
+            return refuse(parser, "a union directly contains another union", SLICE_NULL);
         schemas_names_add(&type->names, name_of(parsed), (void *)parsed);
     }
     schemas_names_sort(&type->names);
@@ -343,7 +343,7 @@ static enum err union_parse(struct parser *parser, struct schemas_json *json,
     return doubled.data ? refuse(parser, "% occurs twice in a union", doubled) : ERR_OK;
 }
 
-/* The kind that a word after "type" stands for; false: it is a name. */
+/* Looks up the keyword in "type". Returns false if it is a type name instead. */
 static bool kind_find(struct slice word, enum schemas_avro_kind *out)
 {
     static const struct {
@@ -370,7 +370,7 @@ static enum err container_parse(struct parser *parser, struct schemas_avro_type 
     const char *name = type->kind == SCHEMAS_AVRO_ARRAY ? "items" : "values";
     struct schemas_json *inner = (struct schemas_json *)schemas_json_get(type->json, name);
     if (!inner)
-        return refuse(parser, "an array lacks items, or a map values", SLICE_NULL);
+        return refuse(parser, "an array has no items, or a map has no values", SLICE_NULL);
     type->branches = arena_alloc_array(parser->arena, 1, sizeof(struct schemas_avro_type *));
     type->count = 1;
     return type->branches ? type_parse(parser, inner, &type->branches[0]) : ERR_NO_MEMORY;
@@ -450,8 +450,7 @@ static enum err type_parse(struct parser *parser, struct schemas_json *json,
     enum schemas_avro_kind kind = SCHEMAS_AVRO_UNION;
     if (json->kind != SCHEMAS_JSON_ARRAY && !word.data)
         return refuse(parser,
-                      "a type must be a name, an object with a type's name, or an array "
-                      "of types",
+                      "a type must be a name, an object with a type name, or an array of types",
                       SLICE_NULL);
     if (json->kind != SCHEMAS_JSON_ARRAY && !kind_find(word, &kind))
         return name_find(parser, word, out);
@@ -473,7 +472,7 @@ static enum err type_parse(struct parser *parser, struct schemas_json *json,
     return err;
 }
 
-/* The size of the comment at the start of text; 0: there is none, or it has no end. */
+/* Returns the size of the comment at the start of `text`, or 0 if none or unterminated. */
 static size_t comment_size(const uint8_t *text, size_t size)
 {
     if (size < 2 || text[0] != '/' || (text[1] != '/' && text[1] != '*'))
@@ -488,7 +487,8 @@ static size_t comment_size(const uint8_t *text, size_t size)
     return end;
 }
 
-/* Avro for Java allows the comments of C; they become blanks in a copy. Null: no memory. */
+/* Returns a copy with C-style comments, which Avro for Java allows, replaced by spaces. Returns a
+ * null slice if out of memory. */
 static struct slice without_comments(struct arena *arena, struct slice text)
 {
     if (text.size == 0 || !memchr(text.data, '/', text.size))
@@ -506,7 +506,7 @@ static struct slice without_comments(struct arena *arena, struct slice text)
         } else if (!is_quoted && copy[i] == '/') {
             size_t size = comment_size(copy + i, text.size - i);
             if (size == 0)
-                break; /* the JSON parser refuses it */
+                break; /* the JSON parser will reject it */
             memset(copy + i, ' ', size);
         }
     }
@@ -519,7 +519,7 @@ static enum err text_parse(struct parser *parser, struct slice text, struct sche
     text = without_comments(parser->arena, schemas_parsed_without_mark(text));
     enum err err = text.data ? schemas_json_parse(text, parser->arena, &json) : ERR_NO_MEMORY;
     if (err == ERR_INVALID)
-        return refuse(parser, "the schema is no valid JSON, or nested too deeply", SLICE_NULL);
+        return refuse(parser, "the schema is not valid JSON, or is nested too deeply", SLICE_NULL);
     parser->space = SLICE_NULL;
     return err ? err : type_parse(parser, json, out);
 }

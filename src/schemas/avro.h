@@ -1,4 +1,4 @@
-// Avro schemas: parsed, written as canonical text, compared.
+// Avro schemas: parsing, canonical text and compatibility checks.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -24,7 +24,7 @@ enum schemas_avro_kind {
     SCHEMAS_AVRO_FIXED,
 };
 
-/* The logical types that change how a value is shown. Dates and timestamps stay integers. */
+/* The logical types that affect how a value is displayed. Dates and timestamps stay integers. */
 enum schemas_avro_logical {
     SCHEMAS_AVRO_PLAIN,
     SCHEMAS_AVRO_DECIMAL,
@@ -37,7 +37,7 @@ enum schemas_avro_logical {
 
 struct schemas_avro_name {
     struct slice full;  /* with the namespace */
-    struct slice space; /* empty: none */
+    struct slice space; /* the namespace; may be empty */
     struct slice simple;
 };
 
@@ -46,26 +46,26 @@ struct schemas_avro_field {
     struct slice name;
     struct schemas_avro_type *type;
     const struct schemas_json *json;    /* doc, default, order, aliases and other attributes */
-    const struct schemas_json *initial; /* its default; NULL: none */
+    const struct schemas_json *initial; /* its default value, or NULL */
 };
 
 struct schemas_avro_type {
     enum schemas_avro_kind kind;
-    uint32_t number;               /* of this type in its schema */
+    uint32_t number;               /* unique within its schema */
     bool is_imported;              /* defined in another schema */
-    bool is_written;               /* while it is printed: its name is enough from now on */
-    struct schemas_avro_name name; /* of named types */
+    bool is_written;               /* already printed, so later uses print only the name */
+    struct schemas_avro_name name; /* for named types */
     struct schemas_avro_name *aliases;
     size_t alias_count;
-    struct schemas_json *json; /* the definition; NULL: only the name of a primitive type */
+    struct schemas_json *json; /* the definition; NULL for a bare primitive type name */
     struct schemas_avro_field *fields;
-    struct schemas_names names;          /* of fields or symbols */
-    struct schemas_avro_type **branches; /* of a union; items and values as the only one */
-    size_t count;                        /* of fields or branches */
-    int64_t size;                        /* of fixed */
-    struct slice initial;                /* the default symbol of an enum; null: none */
+    struct schemas_names names;          /* field names or symbols */
+    struct schemas_avro_type **branches; /* union branches, or the single item or value type */
+    size_t count;                        /* number of fields or branches */
+    int64_t size;                        /* size of a fixed */
+    struct slice initial;                /* the default symbol of an enum, or null */
     enum schemas_avro_logical logical;
-    int32_t scale; /* of a decimal */
+    int32_t scale; /* scale of a decimal */
 };
 
 struct schemas_avro {
@@ -73,14 +73,14 @@ struct schemas_avro {
     uint32_t type_count;
 };
 
-/* ERR_INVALID: diag says what is wrong. With is_lenient only what cannot be understood is refused:
- * for schemas that have been stored long ago. */
+/* Parses a schema. On ERR_INVALID, `diag` has the reason. is_lenient, meant for schemas stored long
+ * ago, rejects only schemas that cannot be interpreted. */
 NODISCARD enum err schemas_avro_parse(const struct schemas_source *source, bool is_lenient,
                                       struct arena *arena, struct schemas_avro *out,
                                       struct diag *diag);
-/* The names of primitive types; NULL: another kind. */
+/* Returns the name of a primitive type, or NULL for other kinds. */
 const char *schemas_avro_primitive(enum schemas_avro_kind kind);
-/* Whether an attribute belongs to Avro's own; others are kept as they are. */
+/* Returns true if Avro defines the attribute. Other attributes are preserved unchanged. */
 bool schemas_avro_is_own(struct slice attribute, const struct schemas_avro_type *type);
 bool schemas_avro_is_own_of_field(struct slice attribute);
 
@@ -88,6 +88,6 @@ bool schemas_avro_is_own_of_field(struct slice attribute);
 void schemas_avro_write(const struct schemas_avro *avro, enum schemas_form form,
                         struct arena *arena, struct text *out);
 
-/* --- avro_rules.c: can the reader read what the writer wrote? --- */
+/* --- avro_rules.c: whether the reader's schema can read the writer's data --- */
 void schemas_avro_compare(const struct schemas_avro *reader, const struct schemas_avro *writer,
                           struct schemas_faults *faults);

@@ -1,4 +1,4 @@
-// Turns binary Avro into JSON. Unions lose the name of their branch.
+// Converts binary Avro to JSON. A union is written as its value, without the branch name.
 // SPDX-License-Identifier: Apache-2.0
 #include <math.h>
 
@@ -11,7 +11,7 @@
 struct reader {
     struct slice rest;
     struct text *out;
-    size_t items_left; /* elements may be empty: their number is not bounded by the size */
+    size_t items_left; /* elements can be empty, so the input size does not bound their count */
     unsigned depth;
     bool names_times;
 };
@@ -40,7 +40,7 @@ static bool bytes_read(struct reader *reader, struct slice *out)
     return long_read(reader, &size) && bytes_take(reader, size, out);
 }
 
-/* Blocks of elements, each with their number; negative: a size in bytes follows. */
+/* Reads blocks of elements. Each starts with a count; if it is negative, a byte size follows. */
 static bool blocks_read(struct reader *reader, const struct schemas_avro_type *type)
 {
     bool is_map = type->kind == SCHEMAS_AVRO_MAP;
@@ -120,7 +120,7 @@ static bool float_read(struct reader *reader, bool is_double)
     return true;
 }
 
-/* The unscaled value as bytes, then the scale. */
+/* The encoding is the unscaled value as bytes, then the scale. */
 static bool big_decimal_write(struct text *out, struct slice bytes)
 {
     struct reader inner = {.rest = bytes};
@@ -133,7 +133,7 @@ static bool big_decimal_write(struct text *out, struct slice bytes)
     return true;
 }
 
-/* A value of bytes, fixed or string, by the logical type. */
+/* Writes a bytes, fixed or string value according to its logical type. */
 static bool bytes_write(struct text *out, const struct schemas_avro_type *type, struct slice bytes)
 {
     switch (type->logical) {
@@ -238,7 +238,7 @@ bool schemas_avro_decode(const struct schemas_avro *avro, const struct schemas_d
                             .out = out,
                             .items_left = payload.size + 1000,
                             .names_times = input->names_times};
-    if (avro->root->kind == SCHEMAS_AVRO_BYTES) /* Confluent's serializers leave its size out */
+    if (avro->root->kind == SCHEMAS_AVRO_BYTES) /* Confluent's serializers omit the size */
         return bytes_write(out, avro->root, payload);
     return type_read(&reader, avro->root) && reader.rest.size == 0;
 }

@@ -1,22 +1,22 @@
-// Avro's rules for schema resolution: whether a reader understands what a writer has written.
+// Avro's schema resolution rules: whether a reader's schema can read a writer's data.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/map.h"
 #include "schemas/avro.h"
 #include <stdio.h>
 
-/* What is known of a pair of records. */
+/* The cached result for a pair of records. */
 enum outcome {
-    OUTCOME_UNDER_WAY = 1, /* a recursive type: what is not refuted elsewhere fits */
+    OUTCOME_UNDER_WAY = 1, /* a recursive type: assumed compatible unless refuted elsewhere */
     OUTCOME_FITS,
     OUTCOME_FAULTY,
-    OUTCOME_REPORTED, /* faulty, and the faults are listed */
+    OUTCOME_REPORTED, /* incompatible, and the reasons are already listed */
 };
 
 struct comparison {
-    struct map pairs; /* outcome by the numbers of both records */
+    struct map pairs; /* outcomes, keyed by the numbers of both records */
     struct schemas_faults *faults;
     struct text path;
-    bool is_silent; /* only the outcome counts */
+    bool is_silent; /* compute the outcome without listing reasons */
 };
 
 static bool fits(struct comparison *comparison, struct schemas_avro_type *reader,
@@ -158,7 +158,7 @@ static bool read_union_fits(struct comparison *comparison, const struct schemas_
     return refute(comparison, SCHEMAS_FAULT_MISSING_UNION_BRANCH, "");
 }
 
-/* Types that are read as another one. */
+/* Returns true if the writer's type can be promoted to the reader's. */
 static bool is_promoted(enum schemas_avro_kind reader, enum schemas_avro_kind writer)
 {
     switch (reader) {

@@ -1,8 +1,8 @@
-// Writes Avro schemas as Confluent's registry does: no blanks, members in Avro's own order.
+// Writes Avro schemas as Confluent's registry does: no white space, members in Avro's order.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/avro.h"
 
-/* Imported types deeper inside each other are written as names. */
+/* Imported types nested deeper than this are written as names. */
 #define INLINE_DEPTH_MAX 200
 
 struct writer {
@@ -15,7 +15,7 @@ struct writer {
 
 static void type_write(struct writer *writer, struct schemas_avro_type *type);
 
-/* --- attributes that Avro does not know ------------------------------------------------------- */
+/* --- custom attributes ------------------------------------------------------------------------ */
 
 static void attribute_write(struct writer *writer, const struct schemas_json *attribute)
 {
@@ -24,7 +24,7 @@ static void attribute_write(struct writer *writer, const struct schemas_json *at
     schemas_json_write(writer->out, attribute, SCHEMAS_JSON_AS_DOUBLE);
 }
 
-/* type: NULL for those of a field. */
+/* `type` is NULL for the attributes of a field. */
 static void attributes_write(struct writer *writer, const struct schemas_json *json,
                              const struct schemas_avro_type *type)
 {
@@ -213,7 +213,7 @@ static void type_write(struct writer *writer, struct schemas_avro_type *type)
     }
 }
 
-/* So that the schema can be written again. */
+/* Clears is_written so that the schema can be written again. */
 static void forget(struct schemas_avro_type *type)
 {
     if (type->kind >= SCHEMAS_AVRO_RECORD && !type->is_written)

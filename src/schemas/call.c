@@ -1,4 +1,4 @@
-// Reads the parts of requests, writes errors and records.
+// Parses the parts of a request, and writes errors and records.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/call.h"
 

@@ -1,4 +1,4 @@
-// One request while it is served: what the files with routes share.
+// The state of one request, and the helpers shared by the route handlers.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,11 +9,11 @@ struct schemas_call {
     struct schemas_state *state;
     const struct schemas_request *request;
     struct schemas_response *response;
-    struct arena *arena;  /* the response's */
-    struct slice context; /* from /contexts/NAME before the route; null: none */
-    struct slice args[3]; /* the parts of the path for which the route has a '*' */
-    struct text *out;     /* the answer's body */
-    bool has_descriptor;  /* the body has a Protobuf schema in that form, and wants it back so */
+    struct arena *arena;  /* the response's arena */
+    struct slice context; /* from a /contexts/NAME prefix; null if absent */
+    struct slice args[3]; /* the path segments that match '*' in the route */
+    struct text *out;     /* the response body */
+    bool has_descriptor;  /* the request has a Protobuf descriptor; respond in the same form */
 };
 
 /* Error codes of Confluent's registry; the first three digits are the HTTP status. */
@@ -43,35 +43,36 @@ enum schemas_code {
     SCHEMAS_CODE_NO_MEMORY = 50301,
 };
 
-/* Replaces the answer; '%' in the words stands for the name. Nothing will be written. */
+/* Replaces the response with an error and discards any records to write. '%' in the message is
+ * replaced by the name. */
 void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const char *words,
                        struct slice name);
-/* The decoded value; null: there is none. */
+/* Returns the decoded value of a query parameter, or a null slice if it is absent. */
 struct slice schemas_call_query(struct schemas_call *call, const char *name);
-/* The same for a parameter that may be repeated; query, the rest of the request's, advances. */
+/* The same for a repeated parameter. *query is the rest of the query string and is advanced. */
 struct slice schemas_call_query_next(struct schemas_call *call, struct slice *query,
                                      const char *name);
-/* Without percent signs. */
+/* Decodes percent escapes. */
 struct slice schemas_call_decode(struct schemas_call *call, struct slice text);
-/* true in any case. */
+/* Returns true if the query parameter is "true", ignoring case. */
 bool schemas_call_flag(struct schemas_call *call, const char *name);
-/* The body as an object. NULL: it has failed. */
+/* Parses the body as a JSON object. Returns NULL after failing the call. */
 const struct schemas_json *schemas_call_body(struct schemas_call *call);
 
-/* With the context of the request, unless the name has its own. */
+/* Qualifies a subject with the request's context, unless it names a context itself. */
 struct slice schemas_call_qualify(struct schemas_call *call, struct slice subject);
-/* The subject named by the first argument; null: it is refused. */
+/* Returns the subject named by the first argument, or a null slice after failing the call. */
 struct slice schemas_call_subject(struct schemas_call *call);
-/* "latest", "-1" or a number: -1 for the latest. False: it has failed. */
+/* Parses "latest", "-1" or a number; -1 means the latest. Returns false after failing the call. */
 NODISCARD bool schemas_call_version(struct schemas_call *call, struct slice text, int32_t *out);
 
-/* A record for the topic; both texts are copied. */
+/* Queues a record for the topic. The key and value are copied. */
 void schemas_call_write(struct schemas_call *call, const struct text *key, struct slice value);
-/* {"keytype":"CONFIG","subject":"s","magic":0} */
+/* Queues a record with a key such as {"keytype":"CONFIG","subject":"s","magic":0}. */
 void schemas_call_write_key(struct schemas_call *call, const char *keytype, struct slice subject,
                             struct slice value);
 
-struct schemas_entry { /* of a version, for its record */
+struct schemas_entry { /* the contents of a version's record */
     struct slice subject;
     int32_t version;
     int32_t id;
@@ -79,7 +80,7 @@ struct schemas_entry { /* of a version, for its record */
     struct schemas_content content;
 };
 void schemas_call_write_version(struct schemas_call *call, const struct schemas_entry *entry);
-/* Tombstones under the key that was read, and the usual one. */
+/* Queues tombstones for both the key that was read and the standard key. */
 void schemas_call_wipe_version(struct schemas_call *call, struct slice subject,
                                const struct schemas_version *version);
 
@@ -94,9 +95,9 @@ void schemas_routes_version_text(struct schemas_call *call);
 void schemas_routes_version_users(struct schemas_call *call);
 void schemas_routes_subject_delete(struct schemas_call *call);
 void schemas_routes_version_delete(struct schemas_call *call);
-/* All subjects by name. False: it has failed. */
+/* Lists all subjects, sorted by name. Returns false after failing the call. */
 NODISCARD bool schemas_routes_subjects_sort(struct schemas_call *call, struct schemas_names *out);
-/* NULL: it has failed. */
+/* Returns NULL after failing the call. */
 const struct schemas_subject *schemas_routes_subject_find(struct schemas_call *call,
                                                           bool with_deleted);
 
@@ -111,9 +112,9 @@ void schemas_routes_types(struct schemas_call *call);
 void schemas_routes_schemas(struct schemas_call *call);
 void schemas_routes_contexts(struct schemas_call *call);
 void schemas_routes_context_delete(struct schemas_call *call);
-/* Members of a schema object: guid, schemaType, references, metadata, ruleSet, schema. */
+/* Writes the members guid, schemaType, references, metadata, ruleSet and schema. */
 void schemas_routes_schema_write(struct schemas_call *call, const struct schemas_schema *schema);
-/* With subject, version, id, time and deletion around them. */
+/* The same, together with the subject, version, id, timestamp and deleted flag. */
 void schemas_routes_version_write(struct schemas_call *call, const struct schemas_subject *subject,
                                   const struct schemas_version *version);
 

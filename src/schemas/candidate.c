@@ -1,4 +1,4 @@
-// Reads schemas from requests, follows references, and compares with what is stored.
+// Parses schemas from requests, resolves their references, and compares them with stored ones.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/candidate.h"
 
@@ -9,7 +9,7 @@ struct collection {
     struct arena *arena;
     struct schemas_import *imports;
     size_t count;
-    const struct schemas_schema *open[SCHEMAS_IMPORTS_DEPTH_MAX]; /* whose references are read */
+    const struct schemas_schema *open[SCHEMAS_IMPORTS_DEPTH_MAX]; /* the schemas being visited */
     size_t depth;
     struct slice *missing;
     struct slice missing_name;
@@ -46,7 +46,7 @@ static enum err import_add(struct collection *collection, struct slice name,
         return ERR_OK;
     for (size_t i = 0; i < collection->depth; i++)
         if (collection->open[i] == schema)
-            return ERR_OK; /* a circle, which other writers may have made */
+            return ERR_OK; /* a cycle, which another registry may have written */
     if (collection->depth == SCHEMAS_IMPORTS_DEPTH_MAX)
         return ERR_TOO_LARGE;
     collection->open[collection->depth++] = schema;
@@ -60,7 +60,7 @@ static enum err import_add(struct collection *collection, struct slice name,
     return err;
 }
 
-/* What others refer to comes first. */
+/* Each schema is added after the schemas that it refers to. */
 static enum err collect(struct collection *collection, struct slice references, bool is_direct)
 {
     struct schemas_json *list;
@@ -98,7 +98,7 @@ enum err schemas_candidate_imports(const struct schemas_state *state, struct sli
     return err;
 }
 
-/* As records have them: name, subject and version, where "latest" has become a number. */
+/* Converts references to their stored form: name, subject and version, with "latest" resolved. */
 static bool references_read(struct schemas_call *call, struct schemas_candidate *candidate)
 {
     const struct schemas_json *list = schemas_json_get(candidate->body, "references");
@@ -117,7 +117,7 @@ static bool references_read(struct schemas_call *call, struct schemas_candidate 
         (void)!schemas_json_read_i64(schemas_json_get(one, "version"), &version);
         if (!name.data || !latest) {
             schemas_call_fail(call, SCHEMAS_CODE_INVALID_SCHEMA,
-                              "The reference to subject '%' leads to no schema", subject);
+                              "The reference to subject '%' does not resolve to a schema", subject);
             text_deinit(&text);
             return false;
         }
@@ -135,7 +135,7 @@ static bool references_read(struct schemas_call *call, struct schemas_candidate 
     return true;
 }
 
-/* --- reading ---------------------------------------------------------------------------------- */
+/* --- parsing ---------------------------------------------------------------------------------- */
 
 static struct slice form_write(struct schemas_call *call, const struct schemas_parsed *parsed,
                                enum schemas_form form)
@@ -164,7 +164,7 @@ static struct slice part_read(struct schemas_call *call, const struct schemas_js
     return out;
 }
 
-/* Avro schemas are the same with their references inside; others with the same references. */
+/* Avro schemas are compared with their references inlined; other types need equal references. */
 static void digests_make(struct schemas_call *call, const struct schemas_parsed *parsed,
                          const struct schemas_content *content, uint8_t *out_equal,
                          uint8_t *out_normalized)
@@ -187,8 +187,8 @@ static bool parse(struct schemas_call *call, struct schemas_candidate *candidate
                                              call->arena, &candidate->source, &missing);
     if (err == ERR_NOT_FOUND || err == ERR_TOO_LARGE) {
         schemas_call_fail(call, SCHEMAS_CODE_INVALID_SCHEMA,
-                          err == ERR_NOT_FOUND ? "The reference '%' leads to no schema"
-                                               : "Too many schemas are referred to",
+                          err == ERR_NOT_FOUND ? "The reference '%' does not resolve to a schema"
+                                               : "The schema has too many references",
                           missing);
         return false;
     }
@@ -213,7 +213,7 @@ bool schemas_candidate_read(struct schemas_call *call, struct slice subject,
     const struct schemas_json *schema = schemas_json_get(candidate.body, "schema");
     struct slice type = schemas_json_get_text(candidate.body, "schemaType");
     if (schema && schema->kind != SCHEMAS_JSON_STRING && schema->kind != SCHEMAS_JSON_NULL) {
-        schemas_call_fail(call, SCHEMAS_CODE_BAD_REQUEST, "The member schema must be a text",
+        schemas_call_fail(call, SCHEMAS_CODE_BAD_REQUEST, "The schema field must be a string",
                           SLICE_NULL);
         return false;
     }

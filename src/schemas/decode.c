@@ -1,4 +1,4 @@
-// What the records of all types have in common.
+// Decoding helpers shared by all schema types.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/decode.h"
 
@@ -71,7 +71,7 @@ void schemas_decode_float_write(struct text *out, float number)
     schemas_json_write_double(out, strtod(digits, NULL));
 }
 
-/* Writes the digits of the absolute value so that they end at end; returns the first one. */
+/* Writes the digits of the absolute value backwards from `end`, and returns the first digit. */
 static char *digits_make(struct slice unscaled, bool is_negative, char *end)
 {
     uint8_t bytes[SCHEMAS_DECODE_DECIMAL_SIZE_MAX];
@@ -102,7 +102,7 @@ static char *digits_make(struct slice unscaled, bool is_negative, char *end)
 
 void schemas_decode_decimal_write(struct text *out, struct slice unscaled, int32_t scale)
 {
-    char memory[3 * SCHEMAS_DECODE_DECIMAL_SIZE_MAX]; /* a byte makes less than 2.5 digits */
+    char memory[3 * SCHEMAS_DECODE_DECIMAL_SIZE_MAX]; /* under 2.5 digits per byte */
     char *end = memory + sizeof(memory);
     if (unscaled.size > SCHEMAS_DECODE_DECIMAL_SIZE_MAX) {
         schemas_decode_bytes_write(out, unscaled);

@@ -1,4 +1,4 @@
-// Turns the keys and values that Confluent's serializers write into JSON.
+// Converts the keys and values that Confluent's serializers write to JSON.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,16 +6,16 @@
 #include "schemas/parsed.h"
 
 #define SCHEMAS_DECODE_UUID_SIZE 16
-/* Limit on the text of one record: empty elements and default values take no room in it. */
+/* Limit on the JSON of one record, since empty elements and defaults take no space in the input. */
 #define SCHEMAS_DECODE_SIZE_MAX ((size_t)32 << 20)
 
-/* How a record names its schema. */
+/* How a record identifies its schema. */
 struct schemas_decode_id {
-    int32_t number; /* -1: by its GUID */
+    int32_t number; /* -1: identified by `guid` */
     uint8_t guid[SCHEMAS_DECODE_UUID_SIZE];
 };
 
-/* Takes a zero byte and an id, or a one and a GUID, off the front. False: bytes has neither. */
+/* Consumes a 0 byte and an id, or a 1 byte and a GUID. Returns false if there is neither. */
 NODISCARD bool schemas_decode_id_take(struct slice *bytes, struct schemas_decode_id *out);
 static inline bool schemas_decode_id_equal(const struct schemas_decode_id *a,
                                            const struct schemas_decode_id *b)
@@ -23,13 +23,13 @@ static inline bool schemas_decode_id_equal(const struct schemas_decode_id *a,
     return a->number == b->number &&
            (a->number >= 0 || memcmp(a->guid, b->guid, sizeof(a->guid)) == 0);
 }
-/* In the usual form with hyphens, without quotes. */
+/* Writes the standard hyphenated form, without quotes. */
 void schemas_decode_uuid_write(struct text *out, const uint8_t uuid[SCHEMAS_DECODE_UUID_SIZE]);
 
-/* --- for the files of the types --- */
-/* Text in quotes; other bytes as {"base64": "..."}. */
+/* --- helpers for the per-type decoders --- */
+/* Writes valid UTF-8 as a JSON string, and other bytes as {"base64": "..."}. */
 void schemas_decode_bytes_write(struct text *out, struct slice bytes);
-/* The shortest digits that give the number back. Infinities are 9e999 and -9e999; NaN is null. */
+/* Writes the shortest digits that round-trip. Infinities are 9e999 and -9e999; NaN is null. */
 void schemas_decode_double_write(struct text *out, double number);
 void schemas_decode_float_write(struct text *out, float number);
 /* Writes unscaled / 10^scale as a number with all its digits. unscaled is big-endian, in two's

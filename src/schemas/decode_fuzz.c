@@ -1,4 +1,4 @@
-// Reads arbitrary payloads with an Avro schema (first byte odd) and a Protobuf schema.
+// Decodes arbitrary payloads with an Avro schema (first byte odd) or a Protobuf schema.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/parsed_fixture.h"
 

@@ -1,4 +1,4 @@
-// Reads records that Confluent's serializers have written.
+// Tests decoding of records written by Confluent's serializers.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/decode.h"
 
@@ -31,7 +31,7 @@ static const struct {
     enum schemas_type type;
     const char *schema;
     struct slice payload;
-    const char *json; /* NULL: it was not written with this schema */
+    const char *json; /* NULL: the payload does not match the schema */
 } cases[] = {
     {SCHEMAS_AVRO, AVRO, SLICE_LITERAL("\x0a\x02\x02x\x02\x00\x00\x00\x00\x00\x00\xf8\x3f\x00\x02"),
      "{\"id\":5,\"t\":\"x\",\"l\":[1.5],\"e\":\"B\"}"},

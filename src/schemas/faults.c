@@ -1,4 +1,4 @@
-// Collects faults in an arena.
+// Collects incompatibilities in an arena.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/faults.h"
 
@@ -13,7 +13,7 @@ void schemas_faults_add(struct schemas_faults *faults, enum schemas_fault_kind k
 {
     for (const struct schemas_fault *fault = faults->first; fault; fault = fault->next)
         if (fault->kind == kind && slice_equal(fault->path, path))
-            return; /* both directions have it */
+            return; /* already found in the other direction */
     if (faults->count++ >= SCHEMAS_FAULTS_KEPT_MAX)
         return;
     struct schemas_fault *fault = arena_alloc_array(faults->arena, 1, sizeof(*fault));

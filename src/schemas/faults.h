@@ -1,4 +1,4 @@
-// Reasons why two schemas are incompatible: kinds, and places in the schema.
+// The incompatibilities between two schemas, each with its kind and path.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -12,7 +12,7 @@ enum schemas_fault_kind {
     SCHEMAS_FAULT_COUNT
 };
 
-/* Faults beyond this number are counted, not kept. */
+/* Incompatibilities beyond this number are counted but not stored. */
 #define SCHEMAS_FAULTS_KEPT_MAX 100
 /* Limits on the work of one comparison. */
 #define SCHEMAS_FAULTS_STEPS_MAX 2000000
@@ -30,17 +30,17 @@ struct schemas_faults {
     struct schemas_fault **end;
     size_t count;
     size_t steps;
-    size_t depth; /* of types inside each other */
-    bool failed;  /* no memory: no answer */
+    size_t depth; /* current nesting of types */
+    bool failed;  /* out of memory; the result is invalid */
 };
 
 void schemas_faults_init(struct schemas_faults *faults, struct arena *arena);
 /* The path is copied. */
 void schemas_faults_add(struct schemas_faults *faults, enum schemas_fault_kind kind,
                         struct slice path);
-/* Counts the work. False: too much; the schemas count as incompatible. */
+/* Counts work. Returns false if a limit is exceeded; the schemas then count as incompatible. */
 NODISCARD bool schemas_faults_step(struct schemas_faults *faults, size_t steps);
-/* Whether that has happened: loops may end. */
+/* Returns true once a limit is exceeded, so that loops can stop early. */
 static inline bool schemas_faults_is_over(const struct schemas_faults *faults)
 {
     return faults->steps > SCHEMAS_FAULTS_STEPS_MAX;

@@ -1,4 +1,4 @@
-// Builds the tree from wire's JSON reader, and writes it as the registry's canonical texts want it.
+// Builds a tree from wire's JSON tokenizer, and writes it in the registry's canonical format.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/json.h"
 
@@ -9,7 +9,7 @@
 #include "schemas/names.h"
 #include "wire/nats_json.h"
 
-/* --- reading ---------------------------------------------------------------------------------- */
+/* --- parsing ---------------------------------------------------------------------------------- */
 
 static enum schemas_json_kind kind_of(enum wire_nats_json_kind kind)
 {
@@ -39,7 +39,7 @@ struct reader {
     size_t depth;
 };
 
-/* The last of several members with one name counts. */
+/* Removes duplicate members, keeping the last. */
 static bool drop_doubled(struct schemas_json *object, struct arena *arena)
 {
     struct schemas_names names;
@@ -120,7 +120,7 @@ enum err schemas_json_parse(struct slice input, struct arena *arena, struct sche
     return root ? ERR_OK : ERR_INVALID;
 }
 
-/* --- looking ---------------------------------------------------------------------------------- */
+/* --- lookup ----------------------------------------------------------------------------------- */
 
 const struct schemas_json *schemas_json_get(const struct schemas_json *object, const char *name)
 {
@@ -238,7 +238,7 @@ void schemas_json_write_text(struct text *out, struct slice text)
     text_add_text(out, "\"");
 }
 
-/* In the form of Java's Double. */
+/* Uses the format of Java's Double.toString(). */
 void schemas_json_write_double(struct text *out, double number)
 {
     if (!isfinite(number)) {
@@ -268,7 +268,7 @@ void schemas_json_write_double(struct text *out, double number)
         text_add_format(out, "%s%s%.*s.0", sign, plain, exponent + 1 - count, "0000000");
 }
 
-/* Digits as written, but for signs of zeros and exponents. */
+/* Keeps the digits, but normalizes the signs of zeros and exponents. */
 static void write_decimal(struct text *out, struct slice number)
 {
     const uint8_t *exponent = memchr(number.data, 'e', number.size);

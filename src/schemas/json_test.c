@@ -1,4 +1,4 @@
-// Writes JSON as canonical texts have it.
+// Tests the canonical JSON output.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/json.h"
 
@@ -47,7 +47,7 @@ static void doubles_are_written_as_java_does(void **state)
 static void numbers_keep_their_digits(void **state)
 {
     static const char *const cases[][3] = {
-        /* as written, with digits kept, as a double */
+        /* input, output with digits kept, output as a double */
         {"1.10", "1.10", "1.1"},
         {"100000000000000000000", "100000000000000000000", "100000000000000000000"},
         {"1e2", "1E+2", "100.0"},

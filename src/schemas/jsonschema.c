@@ -1,4 +1,4 @@
-// Makes nodes of a JSON schema's keywords, and follows its references.
+// Builds nodes from the keywords of a JSON schema, and resolves its references.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/jsonschema.h"
 
@@ -11,7 +11,7 @@ struct import {
     struct schemas_json *json;
 };
 
-/* Limits on looking for what references lead to. */
+/* Limits the work of resolving references. */
 #define STEPS_MAX 200000000
 
 /* A reference whose target has no node yet. */
@@ -27,7 +27,7 @@ struct parser {
     struct diag *diag;
     struct import *imports;
     size_t import_count;
-    struct schemas_json *document; /* to which "#" refers */
+    struct schemas_json *document; /* the document that "#" refers to */
     struct schemas_jsonschema_ids ids;
     struct pending *pending;
     size_t steps;
@@ -37,7 +37,7 @@ struct parser {
 
 static enum err node_make(struct parser *parser, const struct schemas_json *json, NODE **out);
 
-/* '%' in the words stands for the name. */
+/* '%' in the message is replaced by the name. */
 static enum err refuse(struct parser *parser, const char *words, struct slice name)
 {
     return schemas_parsed_refuse(parser->diag, words, name);
@@ -61,7 +61,7 @@ static int hex_digit(uint8_t c)
     return at ? (int)(at - digits) : -1;
 }
 
-/* One step of a JSON pointer in a URL: %20, ~0 and ~1 stand for others. */
+/* Decodes one segment of a JSON pointer in a URL, with escapes such as %20, ~0 and ~1. */
 static struct slice step_decode(struct arena *arena, struct slice step)
 {
     uint8_t *out = arena_alloc(arena, step.size);
@@ -97,7 +97,7 @@ static const struct schemas_json *child_find(struct parser *parser, const struct
     return NULL;
 }
 
-/* pointer: behind '#'. */
+/* `pointer` is the part after '#'. */
 static const struct schemas_json *
 pointer_follow(struct parser *parser, const struct schemas_json *json, struct slice pointer)
 {
@@ -111,7 +111,7 @@ pointer_follow(struct parser *parser, const struct schemas_json *json, struct sl
     return pointer.size == 0 ? json : NULL;
 }
 
-/* A part with this "$id", "$anchor" or "id", with or without '#'. */
+/* Finds a subschema with this "$id", "$anchor" or "id", with or without '#'. */
 static const struct schemas_json *named_find(struct parser *parser, const struct schemas_json *json,
                                              struct slice name)
 {
@@ -132,7 +132,7 @@ static const struct schemas_json *named_find(struct parser *parser, const struct
     return NULL;
 }
 
-/* By the literal text: the names of references need not be URIs. */
+/* Resolves a reference by its literal text, since reference names need not be URIs. */
 static const struct schemas_json *literal_find(struct parser *parser, struct slice text,
                                                struct schemas_json **out_document)
 {
@@ -178,7 +178,7 @@ static enum err reference_make(struct parser *parser, const struct schemas_json 
     struct slice text = schemas_json_get_text(json, "$ref");
     struct schemas_json *document;
     if (!text.data)
-        return refuse(parser, "$ref must be a text", SLICE_NULL);
+        return refuse(parser, "$ref must be a string", SLICE_NULL);
     if (parser->steps + parser->ids.step_count > STEPS_MAX)
         return refuse(parser, "too many references, at %", text);
     NODE *node = node_new(parser, SCHEMAS_JSONSCHEMA_REFERENCE, json);
@@ -191,7 +191,7 @@ static enum err reference_make(struct parser *parser, const struct schemas_json 
         return ERR_OK;
     }
     if (!target)
-        return refuse(parser, "$ref % leads to nothing in the schema or its references", text);
+        return refuse(parser, "$ref % is not found in the schema or its references", text);
     struct pending *pending = arena_alloc_array(parser->arena, 1, sizeof(*pending));
     node->parts = arena_alloc_array(parser->arena, 1, sizeof(NODE *));
     node->count = 1;
@@ -220,7 +220,7 @@ static enum err list_make(struct parser *parser, const struct schemas_json *list
     return ERR_OK;
 }
 
-/* Schemas by name, as under properties. */
+/* Builds a map of schemas by name, as under "properties". */
 static enum err members_make(struct parser *parser, const struct schemas_json *members,
                              struct schemas_names *out)
 {
@@ -331,7 +331,7 @@ static enum err types_make(struct parser *parser, const struct schemas_json *typ
     return ERR_OK;
 }
 
-/* The type that keywords speak of, where none is given. */
+/* Infers the type from the keywords when "type" is absent. */
 static enum schemas_jsonschema_kind type_guess(const struct schemas_json *json)
 {
     static const struct {
@@ -387,7 +387,7 @@ static enum err keyword_make(struct parser *parser, enum schemas_jsonschema_kind
     return node->parts ? node_make(parser, value, &node->parts[0]) : ERR_NO_MEMORY;
 }
 
-/* All that the object asks for side by side. */
+/* Builds one part for each kind of constraint in the object. */
 static enum err parts_make(struct parser *parser, const struct schemas_json *json, NODE *node)
 {
     static const struct {
@@ -422,7 +422,7 @@ static enum err parts_make(struct parser *parser, const struct schemas_json *jso
 static enum err node_make(struct parser *parser, const struct schemas_json *json, NODE **out)
 {
     struct schemas_json *place = (struct schemas_json *)json;
-    if (place->made) { /* perhaps not complete yet: a reference to an enclosing schema */
+    if (place->made) { /* may be incomplete: a reference to an enclosing schema */
         *out = place->made;
         return ERR_OK;
     }
@@ -442,7 +442,7 @@ static enum err node_make(struct parser *parser, const struct schemas_json *json
     if (node->count == 0)
         node->kind = SCHEMAS_JSONSCHEMA_EVERYTHING;
     else if (!err && node->count == 1 && node->parts[0]->kind != SCHEMAS_JSONSCHEMA_REFERENCE) {
-        uint32_t number = node->number; /* the only part stands for the whole */
+        uint32_t number = node->number; /* a single part replaces the combination */
         *node = *node->parts[0];
         node->number = number;
     } else if (!err && node->count == 1) {
@@ -452,7 +452,7 @@ static enum err node_make(struct parser *parser, const struct schemas_json *json
     return err;
 }
 
-/* Beyond the limit on ids, references are still found by their literal text. */
+/* If the size limit for ids is exceeded, references are still resolved by their literal text. */
 static enum err ids_collect(struct parser *parser)
 {
     enum err err = schemas_jsonschema_ids_add(&parser->ids, parser->document, SLICE_NULL);
@@ -478,7 +478,7 @@ enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_l
         err =
             schemas_json_parse(schemas_parsed_without_mark(source->text), arena, &parser.document);
     if (err == ERR_INVALID)
-        return refuse(&parser, "the schema is no valid JSON, or nested too deeply", SLICE_NULL);
+        return refuse(&parser, "the schema is not valid JSON, or is nested too deeply", SLICE_NULL);
     struct schemas_jsonschema schema = {.json = parser.document};
     schemas_jsonschema_ids_init(&parser.ids, arena, source->seed);
     if (!err)

@@ -1,4 +1,4 @@
-// JSON schemas: checked, written as canonical text, compared.
+// JSON schemas: validation, canonical text and compatibility checks.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,8 +7,8 @@
 #include "schemas/names.h"
 #include "schemas/parsed.h"
 
-/* What a part of a schema asks for. Keywords of several kinds side by side, as type and enum, are
- * an ALL of parts; several types are an ANY of them. */
+/* The constraint that a subschema expresses. Keywords of different kinds in one object, such as
+ * type and enum, become an ALL node; a list of types becomes an ANY node. */
 enum schemas_jsonschema_kind {
     SCHEMAS_JSONSCHEMA_EVERYTHING, /* true, {} */
     SCHEMAS_JSONSCHEMA_NOTHING,    /* false */
@@ -32,15 +32,16 @@ struct schemas_jsonschema_node {
     enum schemas_jsonschema_kind kind;
     uint32_t number;
     bool is_integer;
-    const struct schemas_json *json;        /* the object with its keywords */
-    struct schemas_jsonschema_node **parts; /* combined ones; of NOT and REFERENCE the only one; of
-                                               an ARRAY the places of a tuple */
+    const struct schemas_json *json; /* the object with its keywords */
+    /* The subschemas of a combination, the single child of NOT and REFERENCE, or the tuple items of
+     * an ARRAY. */
+    struct schemas_jsonschema_node **parts;
     size_t count;
-    struct schemas_names properties;       /* of an OBJECT: nodes */
-    struct schemas_names patterns;         /* nodes by regular expression */
-    struct schemas_names required;         /* names */
-    struct schemas_jsonschema_node *other; /* additional properties or items, or all items;
-                                              NULL: nothing is said about them */
+    struct schemas_names properties; /* OBJECT: nodes by property name */
+    struct schemas_names patterns;   /* nodes by regular expression */
+    struct schemas_names required;   /* names of the required properties */
+    /* The schema for additional properties or items, or for all items; NULL if unconstrained. */
+    struct schemas_jsonschema_node *other;
     bool is_tuple;
 };
 
@@ -49,8 +50,8 @@ struct schemas_jsonschema {
     struct schemas_jsonschema_node *root;
 };
 
-/* ERR_INVALID: diag says what is wrong. References lead into the schema and its imports only:
- * nothing is ever fetched. */
+/* Parses a schema. On ERR_INVALID, `diag` has the reason. References resolve only within the schema
+ * and its imports; nothing is ever fetched. */
 NODISCARD enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_lenient,
                                             struct arena *arena, struct schemas_jsonschema *out,
                                             struct diag *diag);

@@ -1,4 +1,4 @@
-// Gives each schema resource its URI, and finds the resource that a reference names.
+// Assigns each schema resource its URI, and finds the resource that a reference names.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/jsonschema_ids.h"
 
@@ -13,7 +13,7 @@ struct uri {
     struct slice fragment;
 };
 
-/* Takes the bytes before the first of the stops, which is looked for from start on. */
+/* Consumes the bytes before the first stop character at or after `start`. */
 static struct slice part_take(struct slice *text, size_t start, const char *stops)
 {
     size_t size = start;
@@ -40,7 +40,7 @@ static struct uri uri_split(struct slice text)
     return uri;
 }
 
-/* Adds a path without its segments "." and "..". The path in out begins at root. */
+/* Appends a path, resolving its "." and ".." segments. The path in `out` begins at `root`. */
 static void path_add(struct text *out, size_t root, struct slice path)
 {
     while (path.size > 0 && !out->failed) {
@@ -57,7 +57,7 @@ static void path_add(struct text *out, size_t root, struct slice path)
     }
 }
 
-/* Replaces out with the target, without a fragment. The base may be relative itself. */
+/* Sets `out` to the target URI, without a fragment. The base may itself be relative. */
 static void uri_resolve(struct text *out, struct slice base_text, const struct uri *reference)
 {
     struct uri base = uri_split(base_text);
@@ -95,8 +95,8 @@ void schemas_jsonschema_ids_deinit(struct schemas_jsonschema_ids *ids)
     text_deinit(&ids->uri);
 }
 
-/* Makes json known as ids->uri; the first one with a URI keeps it. *resource gives the document,
- * and becomes the new resource. */
+/* Registers `json` under ids->uri, unless that URI is taken. *resource supplies the document and is
+ * set to the new resource. */
 static enum err resource_add(struct schemas_jsonschema_ids *ids, const struct schemas_json *json,
                              struct schemas_jsonschema_resource **resource)
 {
@@ -126,7 +126,7 @@ static enum err anchor_add(struct schemas_jsonschema_ids *ids, const struct sche
     return resource_add(ids, json, &owner);
 }
 
-/* keyword: "$id", or "id" in draft 4. */
+/* `keyword` is "$id", or "id" in draft 4. */
 static enum err part_add(struct schemas_jsonschema_ids *ids, const struct schemas_json *json,
                          struct schemas_jsonschema_resource *owner, const char *keyword)
 {
@@ -160,7 +160,7 @@ enum err schemas_jsonschema_ids_add(struct schemas_jsonschema_ids *ids,
     struct slice draft = slice_or_empty(schemas_json_get_text(document, "$schema"));
     struct uri uri = uri_split(name);
     uri_resolve(&ids->uri, ids->base, &uri);
-    text_add(&ids->uri, uri.fragment); /* such a name stands for the whole document */
+    text_add(&ids->uri, uri.fragment); /* a name with a fragment still means the whole document */
     enum err err = resource_add(ids, document, &resource);
     bool is_draft_4 = memmem(draft.data, draft.size, "draft-04", 8) != NULL;
     return err ? err : part_add(ids, document, resource, is_draft_4 ? "id" : "$id");

@@ -5,10 +5,10 @@
 #include "base/map.h"
 #include "schemas/json.h"
 
-/* Limit on the bytes of all resolved ids together; a long base URI is repeated in each. */
+/* Limit on the total size of all resolved ids, each of which repeats its base URI. */
 #define SCHEMAS_JSONSCHEMA_IDS_SIZE_MAX ((size_t)16 << 20)
 
-/* A document, or a part of one with an id or an anchor. */
+/* A document, or a subschema with an id or an anchor. */
 struct schemas_jsonschema_resource {
     struct slice uri;
     const struct schemas_json *json;
@@ -19,20 +19,20 @@ struct schemas_jsonschema_ids {
     struct arena *arena;
     struct map resources; /* by URI */
     struct map owners;    /* the enclosing resource, by the address of an object with $ref */
-    struct text uri;      /* the last result of a resolution */
-    struct slice base;    /* of the first document */
-    size_t size;          /* of the resolved ids */
-    size_t step_count;    /* bytes that the searches have read, for the caller to bound */
+    struct text uri;      /* the result of the last resolution */
+    struct slice base;    /* URI of the first document */
+    size_t size;          /* total size of the resolved ids */
+    size_t step_count;    /* bytes read by lookups, for the caller to limit */
 };
 
 void schemas_jsonschema_ids_init(struct schemas_jsonschema_ids *ids, struct arena *arena,
                                  uint64_t seed);
 void schemas_jsonschema_ids_deinit(struct schemas_jsonschema_ids *ids);
-/* The schema itself comes first, with an empty name; then its imports with the names of their
- * references. ERR_TOO_LARGE, ERR_NO_MEMORY: the ids that were added before remain usable. */
+/* Adds a document: first the schema itself with an empty name, then each import with the name of
+ * its reference. After ERR_TOO_LARGE or ERR_NO_MEMORY, the ids added so far remain usable. */
 NODISCARD enum err schemas_jsonschema_ids_add(struct schemas_jsonschema_ids *ids,
                                               struct schemas_json *document, struct slice name);
-/* The resource that the $ref of the object names, and the JSON pointer into it. NULL: none. */
+/* Returns the resource named by the object's $ref and the JSON pointer into it, or NULL. */
 const struct schemas_jsonschema_resource *
 schemas_jsonschema_ids_find(struct schemas_jsonschema_ids *ids, const struct schemas_json *object,
                             struct slice *out_pointer);

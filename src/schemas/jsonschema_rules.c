@@ -55,18 +55,18 @@ static bool fits_silently(struct schemas_jsonschema_rules *rules, const NODE *wr
 
 /* --- combined schemas ------------------------------------------------------------------------- */
 
-/* A maximum matching of writer's and reader's parts that fit (augmenting paths). */
+/* A maximum bipartite matching of compatible writer and reader parts, by augmenting paths. */
 struct matching {
     struct schemas_jsonschema_rules *rules;
     const NODE *writer;
     const NODE *reader;
-    size_t *writer_of; /* by the reader's part, from 1 */
-    bool *is_seen;     /* parts of the reader, in this round */
+    size_t *writer_of; /* matched writer part + 1, by reader part; 0: unmatched */
+    bool *is_seen;     /* reader parts visited in this round */
 };
 
 static bool augment(struct matching *matching, size_t part);
 
-/* Gives the reader's part to another one of the writer, if its present partner finds a new one. */
+/* Frees a reader part by matching its current writer part to another one, if possible. */
 static bool give_way(struct matching *matching, size_t place)
 {
     struct schemas_faults *faults = matching->rules->faults;
@@ -95,7 +95,7 @@ static bool augment(struct matching *matching, size_t part)
     return false;
 }
 
-/* How many parts find a partner. */
+/* Returns the number of matched parts. */
 static size_t parts_match(struct schemas_jsonschema_rules *rules, const NODE *writer,
                           const NODE *reader)
 {
@@ -138,7 +138,8 @@ static bool combinations_fit(struct schemas_jsonschema_rules *rules, const NODE 
     return is_fit;
 }
 
-/* One of both is a combination. needs_all: each of its parts must fit, not only one. */
+/* Exactly one node is a combination. With needs_all, every part must be compatible, not just
+ * one. */
 static bool parts_fit(struct schemas_jsonschema_rules *rules, const NODE *writer,
                       const NODE *reader)
 {
@@ -207,7 +208,7 @@ static bool kinds_fit(struct schemas_jsonschema_rules *rules, const NODE *writer
         return schemas_json_equal(schemas_json_get(writer->json, "const"),
                                   schemas_json_get(reader->json, "const")) ||
                schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_ENUM_ARRAY_CHANGED, "/const");
-    case SCHEMAS_JSONSCHEMA_NOT: /* what the reader excludes was excluded before */
+    case SCHEMAS_JSONSCHEMA_NOT: /* the reader may exclude only values that the writer excludes */
         return fits_silently(rules, reader->parts[0], writer->parts[0]) ||
                schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_NOT_TYPE_EXTENDED, "/not");
     default:
@@ -254,7 +255,6 @@ bool schemas_jsonschema_rules_fit(struct schemas_jsonschema_rules *rules, const 
     return is_fit;
 }
 
-/* The schema for a property that has none of its own; NULL: any value. */
 const NODE *schemas_jsonschema_rules_cover(struct schemas_jsonschema_rules *rules,
                                            const NODE *object, struct slice name)
 {

@@ -1,4 +1,4 @@
-// What the files with rules for JSON schemas share.
+// Declarations shared by the compatibility rules for JSON schemas.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,30 +6,30 @@
 #include "schemas/jsonschema.h"
 
 struct schemas_jsonschema_rules {
-    struct map pairs; /* what is known of two nodes, by their numbers */
+    struct map pairs; /* cached outcomes, keyed by both node numbers */
     struct schemas_faults *faults;
     struct text path;
-    bool is_silent; /* only the answer counts */
+    bool is_silent; /* compute the outcome without listing reasons */
     bool allows_properties;
 };
 
-/* All return whether the reader accepts what the writer allows. */
+/* These functions return true if the reader accepts everything that the writer allows. */
 bool schemas_jsonschema_rules_fit(struct schemas_jsonschema_rules *rules,
                                   const struct schemas_jsonschema_node *writer,
                                   const struct schemas_jsonschema_node *reader);
-/* The same one step deeper, for the faults' paths. */
+/* The same, with `step` appended to the path of any incompatibility. */
 bool schemas_jsonschema_rules_fit_at(struct schemas_jsonschema_rules *rules, const char *step,
                                      const struct schemas_jsonschema_node *writer,
                                      const struct schemas_jsonschema_node *reader);
-/* Lists a fault; false. */
+/* Records an incompatibility and returns false. */
 bool schemas_jsonschema_rules_refute(struct schemas_jsonschema_rules *rules,
                                      enum schemas_fault_kind kind, const char *more);
-/* The schema for a property that has none of its own; NULL: any value. */
+/* Returns the schema that applies to an undeclared property, or NULL if any value is allowed. */
 const struct schemas_jsonschema_node *
 schemas_jsonschema_rules_cover(struct schemas_jsonschema_rules *rules,
                                const struct schemas_jsonschema_node *object, struct slice name);
 
-/* --- jsonschema_rules_kinds.c: two nodes of one kind --- */
+/* --- jsonschema_rules_kinds.c: two nodes of the same kind --- */
 bool schemas_jsonschema_rules_strings_fit(struct schemas_jsonschema_rules *rules,
                                           const struct schemas_jsonschema_node *writer,
                                           const struct schemas_jsonschema_node *reader);

@@ -17,7 +17,7 @@ struct limit {
     enum schemas_fault_kind tightened;
 };
 
-/* NAN: there is none. In old drafts exclusiveMaximum is a flag for maximum. */
+/* Returns NAN if there is no limit. In old drafts, exclusiveMaximum is a flag on maximum. */
 static double limit_of(const struct schemas_json *json, const char *name)
 {
     if (strcmp(name, "maximum") == 0 || strcmp(name, "minimum") == 0) {
@@ -105,7 +105,7 @@ bool schemas_jsonschema_rules_numbers_fit(RULES *rules, const NODE *writer, cons
     return is_fit;
 }
 
-/* --- what is not named ------------------------------------------------------------------------ */
+/* --- additional properties and items ---------------------------------------------------------- */
 
 static bool is_closed(const NODE *node)
 {
@@ -135,7 +135,7 @@ static bool others_fit(RULES *rules, const struct others *names, const NODE *wri
     return schemas_jsonschema_rules_fit_at(rules, names->step, writer, reader);
 }
 
-/* A fault beside those of a comparison. */
+/* If the comparison failed, records this incompatibility in addition to its own. */
 static bool covered(RULES *rules, bool is_fit, enum schemas_fault_kind kind, const char *step)
 {
     return is_fit || schemas_jsonschema_rules_refute(rules, kind, step);
@@ -188,7 +188,7 @@ static bool addition_fits(RULES *rules, const char *step, const struct schemas_n
                    SCHEMAS_FAULT_PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL, step);
 }
 
-/* Both lists are in order. */
+/* Both lists are sorted. */
 static bool properties_fit(RULES *rules, const NODE *writer, const NODE *reader)
 {
     const struct schemas_names *written = &writer->properties;
@@ -221,7 +221,7 @@ static bool properties_fit(RULES *rules, const NODE *writer, const NODE *reader)
     return is_fit;
 }
 
-/* Names that are new among the required ones, but no new properties. */
+/* Checks the properties that have become required, except for newly added ones. */
 static bool required_fit(RULES *rules, const NODE *writer, const NODE *reader)
 {
     bool is_fit = true;
@@ -309,7 +309,7 @@ bool schemas_jsonschema_rules_objects_fit(RULES *rules, const NODE *writer, cons
 
 /* --- arrays ----------------------------------------------------------------------------------- */
 
-/* The place is named by one of both tuples only. */
+/* Checks a position that only one of the two tuples defines. */
 static bool place_fits(RULES *rules, const char *step, const NODE *writer, const NODE *reader,
                        size_t place)
 {

@@ -1,4 +1,4 @@
-// A sorted array in an arena.
+// A sorted array of names in an arena.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/names.h"
 
@@ -32,7 +32,7 @@ void schemas_names_sort(struct schemas_names *names)
         qsort(names->list, names->count, sizeof(*names->list), compare);
 }
 
-/* The first name that is not before this one; with is_after, the first behind it. */
+/* Returns the index of the first name >= `name`, or > `name` if is_after. */
 static size_t place_of(const struct schemas_names *names, struct slice name, bool is_after)
 {
     size_t low = 0;

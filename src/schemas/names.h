@@ -1,4 +1,4 @@
-// Names in order: finds what has a name, and names that occur twice, in little time.
+// A sorted list of names, for fast lookup and duplicate detection.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,7 +7,7 @@
 struct schemas_name {
     struct slice name;
     void *value;
-    size_t place; /* names that are equal stay in the order in which they were added */
+    size_t place; /* insertion order, which keeps the sort stable */
 };
 
 struct schemas_names {
@@ -15,14 +15,14 @@ struct schemas_names {
     size_t count;
 };
 
-/* Room for this many names. False: no memory. */
+/* Allocates space for `capacity` names. Returns false if out of memory. */
 NODISCARD bool schemas_names_init(struct schemas_names *names, struct arena *arena,
                                   size_t capacity);
 void schemas_names_add(struct schemas_names *names, struct slice name, void *value);
-/* After the last addition, before anything is looked for. */
+/* Call it after the last addition and before the first lookup. */
 void schemas_names_sort(struct schemas_names *names);
-/* What was added first, or last, under the name; NULL: nothing. */
+/* Return the first or last value added under the name, or NULL. */
 void *schemas_names_find(const struct schemas_names *names, struct slice name);
 void *schemas_names_find_last(const struct schemas_names *names, struct slice name);
-/* A name that occurs more than once; null: none. */
+/* Returns a name that occurs more than once, or a null slice. */
 struct slice schemas_names_doubled(const struct schemas_names *names);

@@ -1,4 +1,4 @@
-// Hands schemas to the files of their type.
+// Dispatches each operation to the code for the schema's type.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/parsed.h"
 

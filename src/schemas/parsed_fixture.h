@@ -1,4 +1,4 @@
-// What must hold for every schema that is accepted, whatever its type.
+// Properties that must hold for every accepted schema, whatever its type.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -19,7 +19,7 @@ static inline struct schemas_parsed *schemas_parsed_fixture_make(struct arena *a
     return err ? NULL : parsed;
 }
 
-/* The canonical text of a canonical text is the same, and a schema reads what it writes. */
+/* Canonicalization must be idempotent, and a schema must be compatible with itself. */
 static inline void schemas_parsed_fixture_check(enum schemas_type type, struct slice text)
 {
     struct arena arena;

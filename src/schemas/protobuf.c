@@ -1,4 +1,4 @@
-// Reads Protobuf schemas in either form, and refuses what protoc would refuse.
+// Parses Protobuf schemas in either form, and rejects schemas that protoc would reject.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/protobuf.h"
 
@@ -77,7 +77,8 @@ static enum err block_check(const struct schemas_protobuf *file,
     return err;
 }
 
-/* A descriptor in base64, as Python's client sends it; false: it is none. */
+/* Parses a base64 descriptor, as sent by the Python client. Returns false if the text is not
+ * one. */
 static bool descriptor_parse(const struct schemas_source *source, struct arena *arena,
                              struct schemas_protobuf *out)
 {

@@ -1,4 +1,4 @@
-// Protobuf schemas: parsed from .proto text or a descriptor, written in both forms, compared.
+// Protobuf schemas as .proto text or descriptors: parsing, writing and compatibility checks.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -13,7 +13,7 @@ enum schemas_protobuf_label {
     SCHEMAS_PROTOBUF_REPEATED,
 };
 
-/* The numbers are those of FieldDescriptorProto. */
+/* The values match FieldDescriptorProto.Type. */
 enum schemas_protobuf_kind {
     SCHEMAS_PROTOBUF_UNKNOWN,
     SCHEMAS_PROTOBUF_DOUBLE,
@@ -35,12 +35,12 @@ enum schemas_protobuf_kind {
     SCHEMAS_PROTOBUF_SINT32,
     SCHEMAS_PROTOBUF_SINT64,
 };
-/* "double"; NULL: the kind is no scalar. */
+/* Returns a name such as "double", or NULL if the kind is not a scalar. */
 const char *schemas_protobuf_scalar(enum schemas_protobuf_kind kind);
 
 struct schemas_protobuf_option {
     struct slice name;  /* "deprecated", "(my.option).field" */
-    struct slice value; /* as it is written, with quotes */
+    struct slice value; /* as written, with quotes */
     struct schemas_protobuf_option *next;
 };
 
@@ -54,43 +54,43 @@ struct schemas_protobuf_oneof {
 };
 
 struct schemas_protobuf_type {
-    struct slice name; /* as written; null: none */
+    struct slice name; /* as written; null if absent */
     enum schemas_protobuf_kind kind;
-    struct slice full; /* of messages and enums: the full name, without a leading dot */
-    const struct schemas_protobuf_block *block; /* their definition; NULL: unknown */
+    struct slice full; /* messages and enums: the full name, without a leading dot */
+    const struct schemas_protobuf_block *block; /* their definition; NULL if unknown */
 };
 
 struct schemas_protobuf_field {
     enum schemas_protobuf_label label;
-    struct schemas_protobuf_type key; /* of maps */
+    struct schemas_protobuf_type key; /* for maps */
     struct schemas_protobuf_type type;
     struct slice name;
-    int64_t number; /* of an enum's value, too */
+    int64_t number; /* the field number, or an enum value's number */
     struct schemas_protobuf_option *options;
-    struct schemas_protobuf_oneof *oneof; /* NULL: none */
+    struct schemas_protobuf_oneof *oneof; /* NULL if not in a oneof */
     struct schemas_protobuf_field *next;
 };
 
-/* Numbers or a name, of reserved and extensions. */
+/* A number range or a name in a reserved or extensions statement. */
 struct schemas_protobuf_range {
-    struct slice name; /* null: numbers */
+    struct slice name; /* null for a number range */
     int64_t first;
     int64_t last;  /* inclusive */
-    bool is_first; /* of its statement */
+    bool is_first; /* the first range of its statement */
     struct schemas_protobuf_range *next;
 };
 
-/* A message, an enum, an extend block. */
+/* A message, an enum or an extend block. */
 struct schemas_protobuf_block {
     struct slice name;
-    struct slice full; /* with package and enclosing messages */
+    struct slice full; /* including the package and enclosing messages */
     bool is_enum;
-    bool is_proto3; /* the syntax of its own file */
+    bool is_proto3; /* the syntax of the file that defines it */
     struct schemas_protobuf_block *parent;
     struct schemas_protobuf_option *options;
     struct schemas_protobuf_field *fields;
     struct schemas_protobuf_oneof *oneofs;
-    size_t oneof_count; /* while it is read */
+    size_t oneof_count; /* used during parsing */
     struct schemas_protobuf_range *reserved;
     struct schemas_protobuf_range *extensions;
     struct schemas_protobuf_block *messages;
@@ -124,39 +124,40 @@ struct schemas_protobuf_import {
 };
 
 struct schemas_protobuf {
-    struct slice syntax; /* null: none is given, which means proto2 */
+    struct slice syntax; /* null if absent, which means proto2 */
     struct slice package;
     struct schemas_protobuf_import *imports;
     struct schemas_protobuf_option *options;
-    struct schemas_protobuf_block root; /* its messages, enums and extends */
+    struct schemas_protobuf_block root; /* the top-level messages, enums and extends */
     struct schemas_protobuf_service *services;
     struct schemas_names names;            /* blocks of the schema and its imports, by full name */
     struct schemas_protobuf_block **known; /* by row of protobuf_known.def; NULL where unused */
 };
 
-/* Text of a .proto file, or base64 of a FileDescriptorProto. ERR_INVALID: diag says what is wrong,
- * with line and column. */
+/* Parses the text of a .proto file, or a base64 FileDescriptorProto. On ERR_INVALID, `diag` has the
+ * reason with line and column. */
 NODISCARD enum err schemas_protobuf_parse(const struct schemas_source *source, bool is_lenient,
                                           struct arena *arena, struct schemas_protobuf *out,
                                           struct diag *diag);
 
-/* Whether the message is the type that protoc makes for the entries of a map. */
+/* Returns true if the message is a map entry type, as generated by protoc. */
 bool schemas_protobuf_is_entry(const struct schemas_protobuf_block *block);
-/* A repeated field of such entries as the map that it stands for, in memory; else the field. */
+/* If the field is a repeated map entry, returns the equivalent map field, built in `memory`.
+ * Otherwise returns the field itself. */
 const struct schemas_protobuf_field *
 schemas_protobuf_fold(const struct schemas_protobuf_field *field,
                       struct schemas_protobuf_field *memory);
 
-/* --- protobuf_read.c: syntax alone --- */
+/* --- protobuf_read.c: syntax only --- */
 NODISCARD enum err schemas_protobuf_read(struct slice text, struct arena *arena,
                                          struct schemas_protobuf *out, struct diag *diag);
 
-/* --- protobuf_names.c: finds what types the names stand for --- */
+/* --- protobuf_names.c: resolves type names --- */
 NODISCARD enum err schemas_protobuf_resolve(struct schemas_protobuf *file,
                                             const struct schemas_source *source, bool is_lenient,
                                             struct arena *arena, struct diag *diag);
 
-/* A message or enum of a resolved schema, of its imports, or a well-known one. NULL: none. */
+/* Finds a message or enum in a resolved schema, its imports or the well-known types; or NULL. */
 const struct schemas_protobuf_block *schemas_protobuf_find(const struct schemas_protobuf *file,
                                                            struct slice full);
 
@@ -164,15 +165,15 @@ const struct schemas_protobuf_block *schemas_protobuf_find(const struct schemas_
 void schemas_protobuf_write(const struct schemas_protobuf *file, enum schemas_form form,
                             struct arena *arena, struct text *out);
 
-/* --- protobuf_descriptor.c: FileDescriptorProto, the form that Python's client speaks --- */
-/* Records name a nested message by its index among the nested types, map entries included. So a
- * message with both keeps its entry types, unless folds_maps is set. */
+/* --- protobuf_descriptor.c: FileDescriptorProto, which the Python client sends --- */
+/* Records identify a nested message by its index among the nested types, including map entries. A
+ * message that has both therefore keeps its entry types, unless folds_maps is set. */
 NODISCARD enum err schemas_protobuf_descriptor_read(struct slice bytes, bool folds_maps,
                                                     struct arena *arena,
                                                     struct schemas_protobuf *out);
 
 /* --- protobuf_encode.c --- */
-/* name: of the file. */
+/* `name` is the file name. */
 void schemas_protobuf_encode(const struct schemas_protobuf *file, struct slice name,
                              struct text *out);
 

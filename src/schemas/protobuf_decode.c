@@ -1,4 +1,4 @@
-// Turns Protobuf messages into JSON, with the names of their fields.
+// Converts Protobuf messages to JSON, with the field names from the schema.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@ struct entry {
     int64_t number;
     size_t place;
     uint64_t value;
-    struct slice bytes; /* null: a number */
+    struct slice bytes; /* null for a numeric value */
 };
 
 struct reader {
@@ -34,7 +34,7 @@ struct entries {
 static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,
                           struct slice in);
 
-/* --- the wire --------------------------------------------------------------------------------- */
+/* --- the wire format -------------------------------------------------------------------------- */
 
 static bool entry_read(struct slice *in, struct entry *out)
 {
@@ -80,7 +80,7 @@ static int compare(const void *a, const void *b)
     return (one->place > two->place) - (one->place < two->place);
 }
 
-/* By number, those of one number in their order. */
+/* Reads all entries, stably sorted by field number. */
 static bool entries_read(struct reader *reader, struct slice in, struct entries *out)
 {
     struct slice rest = in;
@@ -115,14 +115,14 @@ static size_t first_of(const struct entries *entries, int64_t number)
     return low;
 }
 
-/* The entries with one number. */
+/* Returns the entries with this field number. */
 static struct entries entries_of(const struct entries *entries, int64_t number)
 {
     size_t first = first_of(entries, number);
     return (struct entries){entries->list + first, first_of(entries, number + 1) - first};
 }
 
-/* The entry that counts for a field that is not repeated; all zero if there is none. */
+/* Returns the last entry, which wins for a singular field; all zero if there is none. */
 static struct entry last_of(const struct entries *entries, int64_t number)
 {
     struct entries found = entries_of(entries, number);
@@ -210,7 +210,7 @@ static bool value_write(struct reader *reader, const struct schemas_protobuf_typ
 
 /* --- fields ----------------------------------------------------------------------------------- */
 
-/* Numbers side by side, without tags. */
+/* Writes a packed repeated field: consecutive numbers without tags. */
 static bool packed_write(struct reader *reader, const struct schemas_protobuf_type *type,
                          struct slice in, bool *is_first)
 {
@@ -304,7 +304,7 @@ static bool map_write(struct reader *reader, const struct schemas_protobuf_field
     return true;
 }
 
-/* The field's value, from all entries of its message. */
+/* Writes the field's value. `entries` holds the whole message. */
 static bool field_write(struct reader *reader, const struct schemas_protobuf_field *field,
                         const struct entries *entries)
 {
@@ -319,7 +319,7 @@ static bool field_write(struct reader *reader, const struct schemas_protobuf_fie
     return true;
 }
 
-/* The members of an object. Fields of proto3 that were not written have their default. */
+/* Writes the members of an object. Absent proto3 fields get their default value. */
 static bool fields_write(struct reader *reader, const struct schemas_protobuf_block *block,
                          const struct entries *entries, bool is_first)
 {
@@ -341,13 +341,13 @@ static bool fields_write(struct reader *reader, const struct schemas_protobuf_bl
     return true;
 }
 
-/* --- well-known types, after Protobuf's JSON mapping ------------------------------------------ */
+/* --- well-known types, following Protobuf's JSON mapping -------------------------------------- */
 
 typedef bool (*mapping_fn)(struct reader *reader, const struct schemas_protobuf_block *block,
                            const struct entries *entries);
 static mapping_fn mapping_of(const struct schemas_protobuf_block *block);
 
-/* Wrappers, Struct and ListValue stand for their only field. */
+/* Wrappers, Struct and ListValue are written as their only field. */
 static bool wrapper_write(struct reader *reader, const struct schemas_protobuf_block *block,
                           const struct entries *entries)
 {
@@ -356,7 +356,7 @@ static bool wrapper_write(struct reader *reader, const struct schemas_protobuf_b
            field_write(reader, schemas_protobuf_fold(block->fields, &memory), entries);
 }
 
-/* A Value stands for the field that was written last. */
+/* A Value is written as its last field on the wire. */
 static bool choice_write(struct reader *reader, const struct schemas_protobuf_block *block,
                          const struct entries *entries)
 {
@@ -374,7 +374,7 @@ static bool choice_write(struct reader *reader, const struct schemas_protobuf_bl
     return !chosen || field_write(reader, chosen, entries);
 }
 
-/* Milliseconds since 1970, as the times of records. */
+/* Writes milliseconds since the Unix epoch, like record timestamps. */
 static bool time_write(struct reader *reader, const struct schemas_protobuf_block *block,
                        const struct entries *entries)
 {
@@ -382,7 +382,7 @@ static bool time_write(struct reader *reader, const struct schemas_protobuf_bloc
         text_add_text(reader->out, "\"timestamp-millis\"");
         return true;
     }
-    /* Unsigned arithmetic is also right for negative seconds. */
+    /* Unsigned arithmetic is also correct for negative seconds. */
     uint64_t milliseconds = last_of(entries, 1).value * 1000 + last_of(entries, 2).value / 1000000;
     text_add_format(reader->out, "%" PRId64, (int64_t)milliseconds);
     return true;
@@ -408,7 +408,7 @@ static bool duration_write(struct reader *reader, const struct schemas_protobuf_
     return true;
 }
 
-/* The paths in lower camel case, with commas between them. */
+/* Writes the paths in lower camel case, separated by commas. */
 static bool mask_write(struct reader *reader, const struct schemas_protobuf_block *block,
                        const struct entries *entries)
 {
@@ -432,8 +432,8 @@ static bool mask_write(struct reader *reader, const struct schemas_protobuf_bloc
     return true;
 }
 
-/* "@type" and the message's fields. A well-known type with a mapping stands under "value", and so
- * do the bytes of a type that the schema does not define. */
+/* Writes "@type" and the message's fields. A well-known type with a mapping is written under
+ * "value", as are the bytes of a type that the schema does not define. */
 static bool any_write(struct reader *reader, const struct schemas_protobuf_block *block,
                       const struct entries *entries)
 {
@@ -515,7 +515,7 @@ static bool decimal_text_write(struct reader *reader, const struct schemas_proto
     return true;
 }
 
-/* NULL: the message is an object of its fields. */
+/* Returns NULL if the message is written as a plain object. */
 static mapping_fn mapping_of(const struct schemas_protobuf_block *block)
 {
     static const struct {
@@ -566,13 +566,13 @@ static bool message_write(struct reader *reader, const struct schemas_protobuf_b
     return is_read;
 }
 
-/* The indexes that lead from the file to a message. */
+/* The message indexes that lead from the file to a message. */
 struct path {
     int64_t indexes[DEPTH_MAX];
     size_t count;
 };
 
-/* Their number comes first; zero stands for the first message of the file. */
+/* The count comes first; a count of zero means the file's first message. */
 static bool path_take(struct slice *bytes, struct path *out)
 {
     int64_t count = 0;
@@ -588,7 +588,8 @@ static bool path_take(struct slice *bytes, struct path *out)
     return true;
 }
 
-/* counts_maps: each map<K, V> has an entry type before the nested messages, as in a descriptor. */
+/* With counts_maps, each map<K, V> has an entry type before the nested messages, as in a
+ * descriptor. */
 static const struct schemas_protobuf_block *block_find(const struct schemas_protobuf *file,
                                                        const struct path *path, bool counts_maps)
 {
@@ -605,7 +606,7 @@ static const struct schemas_protobuf_block *block_find(const struct schemas_prot
     return block;
 }
 
-/* Whether the message declares each field of the payload, with a suitable wire type. */
+/* Returns true if the message declares every field of the payload with a matching wire type. */
 static bool block_fits(struct reader *reader, const struct schemas_protobuf_block *block,
                        struct slice payload)
 {
@@ -623,7 +624,7 @@ static bool block_fits(struct reader *reader, const struct schemas_protobuf_bloc
     return count == entries.count;
 }
 
-/* Java's serializer counts the nested messages of the registered text. The others count those of
+/* Java's serializer indexes the nested messages of the registered text. Other serializers index
  * their descriptor, which differs only if the text has map<K, V>; then the payload decides. */
 static const struct schemas_protobuf_block *
 block_choose(struct reader *reader, const struct path *path, struct slice payload)

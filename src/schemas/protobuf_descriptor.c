@@ -1,4 +1,4 @@
-// Reads FileDescriptorProto. Options that Protobuf itself does not define are left out.
+// Parses a FileDescriptorProto. Custom options are dropped.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/varint.h"
 #include "schemas/protobuf.h"
@@ -26,10 +26,10 @@ struct reader {
 struct piece {
     uint64_t number;
     uint64_t value;
-    struct slice bytes; /* null: a number */
+    struct slice bytes; /* null for a varint */
 };
 
-/* False: the end, or damage. */
+/* Returns false at the end of the input, or if it is malformed. */
 static bool piece_next(struct reader *reader, struct slice *in, struct piece *out)
 {
     static const size_t fixed[8] = {[1] = 8, [5] = 4};
@@ -63,7 +63,7 @@ static void *node_new(struct reader *reader, size_t size)
     return node;
 }
 
-/* A name, perhaps with dots, as a text can have it. */
+/* Validates a possibly dotted name, which must also be valid in .proto text. */
 static struct slice name_copy(struct reader *reader, struct slice bytes)
 {
     struct schemas_protobuf_scan scan = {.text = bytes};
@@ -314,14 +314,14 @@ static void oneofs_read(struct reader *reader, struct slice in,
         while (piece_next(reader, &piece.bytes, &inner))
             if (inner.number == 1)
                 oneof->name = name_copy(reader, inner.bytes);
-        block->oneof_count++; /* proto3's optional fields have one each */
+        block->oneof_count++; /* each proto3 optional field has its own */
         reader->is_wrong |=
             !oneof->name.data || block->oneof_count > 10 * (size_t)SCHEMAS_PROTOBUF_ONEOFS_MAX;
         APPEND(end, oneof);
     }
 }
 
-/* Oneofs that stand for proto3's optional have no fields here. */
+/* Drops the synthetic oneofs of proto3 optional fields, which have no fields here. */
 static void oneofs_prune(struct schemas_protobuf_block *block)
 {
     struct schemas_protobuf_oneof **at = &block->oneofs;
@@ -344,7 +344,7 @@ static bool has_only_entries(const struct schemas_protobuf_block *block)
     return !inner;
 }
 
-/* Repeated entries become a map. */
+/* Turns repeated map entry fields back into maps. */
 static void maps_restore(struct schemas_protobuf_block *block)
 {
     struct schemas_protobuf_block **at = &block->messages;
@@ -474,7 +474,7 @@ static void import_read(struct reader *reader, struct slice path,
     APPEND(*end, import);
 }
 
-/* Names, imports and syntax, which the messages depend on. */
+/* Reads the package, imports and syntax, on which the messages depend. */
 static void head_read(struct reader *reader, struct slice in, struct schemas_protobuf *out)
 {
     struct schemas_protobuf_import **imports = &out->imports;

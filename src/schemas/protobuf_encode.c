@@ -1,10 +1,10 @@
-// Writes FileDescriptorProto. Options that Protobuf itself does not define are left out.
+// Writes a FileDescriptorProto. Custom options are dropped.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/varint.h"
 #include "schemas/protobuf.h"
 #include "schemas/protobuf_options.h"
 
-/* --- the wire --------------------------------------------------------------------------------- */
+/* --- the wire format -------------------------------------------------------------------------- */
 
 static void put_varint(struct text *out, uint64_t value)
 {
@@ -25,7 +25,7 @@ static void put_bytes(struct text *out, unsigned field, struct slice bytes)
     text_add(out, bytes);
 }
 
-/* Ends the inner message. */
+/* Writes a nested message and frees its buffer. */
 static void put_message(struct text *out, unsigned field, struct text *take_message)
 {
     out->failed |= take_message->failed;
@@ -35,7 +35,7 @@ static void put_message(struct text *out, unsigned field, struct text *take_mess
 
 /* --- options ---------------------------------------------------------------------------------- */
 
-/* What a text in quotes means. */
+/* Removes the quotes and escapes of a string literal. */
 static void unquote(struct text *out, struct slice text)
 {
     for (size_t i = 1; i + 1 < text.size; i++) {
@@ -104,7 +104,7 @@ static void put_type(struct text *out, const struct schemas_protobuf_type *type)
     put_message(out, 6, &name);
 }
 
-/* "my_field" has the entries MyFieldEntry. */
+/* The entry type of "my_field" is MyFieldEntry. */
 static void add_entry_name(struct text *out, struct slice field)
 {
     bool is_start = true;
@@ -149,7 +149,7 @@ static void put_entry(struct text *out, const struct schemas_protobuf_field *fie
 }
 
 struct place {
-    int64_t oneof; /* its number; -1: none */
+    int64_t oneof; /* oneof index; -1: none */
     bool is_synthetic;
 };
 
@@ -159,7 +159,7 @@ static void put_field(struct text *out, unsigned number, const struct schemas_pr
     struct text inner;
     text_init(&inner);
     put_bytes(&inner, 1, field->name);
-    if (number == 7) /* an extension names what it extends */ {
+    if (number == 7) /* an extension names its extendee */ {
         struct text name;
         text_init(&name);
         text_add_text(&name, ".");
@@ -204,7 +204,7 @@ static int64_t oneof_number(const struct schemas_protobuf_block *block,
     return oneof ? number : -1;
 }
 
-/* proto3's optional fields have a oneof each, behind the others. */
+/* Each proto3 optional field gets a synthetic oneof, after the declared ones. */
 static void put_fields(struct text *out, const struct schemas_protobuf_block *block, bool is_proto3)
 {
     int64_t synthetic = 0;
@@ -233,7 +233,7 @@ static void put_oneof(struct text *out, const char *prefix, struct slice name)
 
 /* --- blocks ----------------------------------------------------------------------------------- */
 
-/* beyond: 1 where the end is not part of a range. */
+/* `beyond` is 1 if the descriptor's range end is exclusive. */
 static void put_ranges(struct text *out, const struct schemas_protobuf_range *ranges,
                        unsigned numbers, unsigned names, int64_t beyond)
 {

@@ -1,10 +1,10 @@
-// Finds the messages and enums that a Protobuf schema names, in itself, its imports and Google's.
+// Resolves the type names of a Protobuf schema against itself, its imports and well-known types.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/protobuf.h"
 
 /* A file's row is followed by the rows of its types. */
 static const struct known {
-    const char *kind; /* "message" or "enum"; NULL: a file */
+    const char *kind; /* "message" or "enum"; NULL for a file */
     const char *name; /* the full name, or the path */
     const char *body; /* the fields or values, or the syntax */
 } KNOWN[] = {
@@ -29,13 +29,13 @@ struct resolver {
 static enum err fields_resolve(struct resolver *resolver,
                                const struct schemas_protobuf_block *block);
 
-/* '%' in the words stands for the name. */
+/* '%' in the message is replaced by the name. */
 static enum err refuse(struct resolver *resolver, const char *words, struct slice name)
 {
     return schemas_parsed_refuse(resolver->diag, words, name);
 }
 
-/* "a.b" */
+/* Joins two names with a dot. */
 static struct slice join(struct arena *arena, struct slice a, struct slice b)
 {
     if (a.size == 0)
@@ -61,7 +61,7 @@ static size_t count_blocks(const struct schemas_protobuf_block *block)
     return count;
 }
 
-/* Gives full names, and collects them. */
+/* Assigns full names to the nested types and registers them. */
 static void add_blocks(struct resolver *resolver, struct schemas_protobuf_block *block)
 {
     for (struct schemas_protobuf_block *inner = block->messages; inner; inner = inner->next) {
@@ -133,7 +133,7 @@ static enum err names_collect(struct resolver *resolver, struct schemas_protobuf
     return ERR_OK;
 }
 
-/* --- looking up ------------------------------------------------------------------------------- */
+/* --- lookup ----------------------------------------------------------------------------------- */
 
 const char *schemas_protobuf_scalar(enum schemas_protobuf_kind kind)
 {
@@ -159,7 +159,7 @@ static enum schemas_protobuf_kind scalar_kind(struct slice name)
     return SCHEMAS_PROTOBUF_UNKNOWN;
 }
 
-/* The row of a well-known type; 0, the row of a file, if there is none. */
+/* Returns the row of a well-known type, or 0 (a file's row) if there is none. */
 static size_t known_find(struct slice full)
 {
     for (size_t i = 0; i < COUNT_OF(KNOWN); i++)
@@ -190,9 +190,9 @@ static enum err known_parse(struct resolver *resolver, size_t row)
     block->parent = NULL;
     block->full = slice_text(KNOWN[row].name);
     block->is_proto3 = strcmp(KNOWN[file_row].body, "proto3") == 0;
-    resolver->known[row] = block; /* before its fields, which may lead back to it */
+    resolver->known[row] = block; /* set first, as its fields may refer to it */
     err = block->is_enum ? ERR_OK : fields_resolve(resolver, block);
-    /* An Any may hold each of the others. */
+    /* An Any may hold any other well-known type. */
     bool is_any = slice_equal_text(block->full, "google.protobuf.Any");
     for (size_t i = 0; is_any && i < COUNT_OF(KNOWN) && !err; i++)
         err = known_parse(resolver, i);
@@ -206,7 +206,7 @@ const struct schemas_protobuf_block *schemas_protobuf_find(const struct schemas_
     return block ? block : file->known[known_find(full)];
 }
 
-/* ERR_NOT_FOUND: no type has this full name. */
+/* Returns ERR_NOT_FOUND if no type has this full name. */
 static enum err full_find(struct resolver *resolver, struct slice full,
                           struct schemas_protobuf_type *type)
 {
@@ -226,7 +226,7 @@ static enum err full_find(struct resolver *resolver, struct slice full,
     return ERR_OK;
 }
 
-/* From the innermost scope outwards: the name may begin in any of them. */
+/* Searches from the innermost scope outwards, since the name may be relative to any of them. */
 static enum err type_find(struct resolver *resolver, struct slice scope,
                           struct schemas_protobuf_type *type)
 {
@@ -298,7 +298,7 @@ enum err schemas_protobuf_resolve(struct schemas_protobuf *file,
         err = names_collect(&resolver, file, source);
     if (!err)
         err = block_resolve(&resolver, &file->root);
-    resolver.is_lenient = true; /* they have been checked when they were registered */
+    resolver.is_lenient = true; /* the imports were validated when they were registered */
     for (size_t i = 0; i < source->import_count && !err; i++)
         err = block_resolve(&resolver, &resolver.imports[i].root);
     resolver.is_lenient = is_lenient;

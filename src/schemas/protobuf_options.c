@@ -1,4 +1,4 @@
-// Looks into the table of options.
+// Looks up Protobuf's built-in options.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/protobuf_options.h"
 

@@ -1,4 +1,4 @@
-// Protobuf's own options, with the numbers that they have in descriptors.
+// Protobuf's built-in options, with their field numbers in descriptors.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -27,11 +27,11 @@ struct schemas_protobuf_known {
     enum schemas_protobuf_option_type type;
 };
 
-/* NULL: not one of Protobuf's own. */
+/* Return NULL if the option is not built in. */
 const struct schemas_protobuf_known *schemas_protobuf_options_number(enum schemas_protobuf_of of,
                                                                      uint64_t number);
 const struct schemas_protobuf_known *schemas_protobuf_options_name(enum schemas_protobuf_of of,
                                                                    struct slice name);
-/* The word for the number of an option whose values are words, and back; 0: none. */
+/* Convert between the number and the name of an enum option's value; an unknown name gives 0. */
 const char *schemas_protobuf_options_value(const char *option, uint64_t number);
 uint64_t schemas_protobuf_options_word(const char *option, struct slice word);

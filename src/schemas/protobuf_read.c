@@ -1,4 +1,4 @@
-// Reads the syntax of .proto texts: proto2 and proto3, without groups and editions.
+// Parses the syntax of .proto files: proto2 and proto3, without groups and editions.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/protobuf.h"
 
@@ -7,9 +7,9 @@
 #include "schemas/protobuf_scan.h"
 
 #define NESTING_MAX 60
-#define NUMBER_MAX  536870911 /* of a field */
+#define NUMBER_MAX  536870911 /* the highest field number */
 
-/* Adds to the end of a list. */
+/* Appends a node to a list. */
 #define APPEND(end, node)                                                                          \
     do {                                                                                           \
         *(end) = (node);                                                                           \
@@ -23,7 +23,7 @@ struct reader {
     unsigned depth;
 };
 
-/* Where the next part of a block goes. */
+/* The tails of a block's lists. */
 struct ends {
     struct schemas_protobuf_option **options;
     struct schemas_protobuf_field **fields;
@@ -61,7 +61,7 @@ static enum err refuse(struct reader *reader, const char *expected)
     return schemas_protobuf_scan_refuse(&reader->scan, expected, reader->diag);
 }
 
-/* Takes the token if it is the next one. */
+/* Consumes the token if it is next. */
 static bool take(struct reader *reader, const char *token)
 {
     bool is_there = is(reader, token);
@@ -98,23 +98,23 @@ static enum err number_read(struct reader *reader, int64_t *out)
     char digits[40];
     char *end;
     if (reader->scan.kind != SCHEMAS_PROTOBUF_TOKEN_NUMBER || token.size >= sizeof(digits))
-        return refuse(reader, "a whole number");
+        return refuse(reader, "an integer");
     memcpy(digits, token.data, token.size);
     digits[token.size] = 0;
     long long number = strtoll(digits, &end, 0);
     if (*end != 0 || number > UINT32_MAX)
-        return refuse(reader, "a whole number");
+        return refuse(reader, "an integer");
     *out = is_negative ? -number : number;
     next(reader);
     return ERR_OK;
 }
 
-/* Texts side by side are one; the result has double quotes. */
+/* Concatenates adjacent string literals. The result has double quotes. */
 static enum err string_read(struct reader *reader, struct slice *out)
 {
     struct text text;
     if (reader->scan.kind != SCHEMAS_PROTOBUF_TOKEN_STRING)
-        return refuse(reader, "a text in quotes");
+        return refuse(reader, "a quoted string");
     text_init(&text);
     text_add_text(&text, "\"");
     while (reader->scan.kind == SCHEMAS_PROTOBUF_TOKEN_STRING) {
@@ -136,7 +136,7 @@ static enum err string_read(struct reader *reader, struct slice *out)
 
 static enum err value_write(struct reader *reader, struct text *out, unsigned indent);
 
-/* A message in braces or a list in brackets: one part a line. */
+/* Writes a message in braces or a list in brackets, one element per line. */
 static enum err parts_write(struct reader *reader, struct text *out, unsigned indent)
 {
     bool is_list = is(reader, "[");
@@ -198,7 +198,7 @@ static enum err option_name_read(struct reader *reader, struct text *out)
     do {
         bool is_extension = take(reader, "(");
         struct slice word = SLICE_NULL;
-        enum err err = word_read(reader, "an option's name", &word);
+        enum err err = word_read(reader, "an option name", &word);
         if (err)
             return err;
         text_add_text(out, is_extension ? "(" : "");
@@ -243,7 +243,7 @@ static enum err option_statement_read(struct reader *reader, struct schemas_prot
     return err ? err : expect(reader, ";");
 }
 
-/* [a = 1, b = 2], if there is one. */
+/* Parses an optional list such as [a = 1, b = 2]. */
 static enum err option_list_read(struct reader *reader, struct schemas_protobuf_option **out)
 {
     struct schemas_protobuf_option **end = out;
@@ -262,19 +262,19 @@ static enum err option_list_read(struct reader *reader, struct schemas_protobuf_
 static enum err type_read(struct reader *reader, struct schemas_protobuf_field *field)
 {
     if (is(reader, "group"))
-        return refuse(reader, "a message instead of a group, which is not supported,");
+        return refuse(reader, "a message (groups are not supported)");
     if (!is(reader, "map"))
         return word_read(reader, "a type", &field->type.name);
     next(reader);
-    if (!take(reader, "<")) { /* a message may be named like that */
+    if (!take(reader, "<")) { /* a message may be named "map" */
         field->type.name = SLICE_LITERAL("map");
         return ERR_OK;
     }
-    enum err err = word_read(reader, "the type of a map's keys", &field->key.name);
+    enum err err = word_read(reader, "a map key type", &field->key.name);
     if (!err)
         err = expect(reader, ",");
     if (!err)
-        err = word_read(reader, "the type of a map's values", &field->type.name);
+        err = word_read(reader, "a map value type", &field->type.name);
     return err ? err : expect(reader, ">");
 }
 
@@ -299,7 +299,7 @@ static enum err field_read(struct reader *reader, struct schemas_protobuf_oneof 
     if (!err)
         err = number_read(reader, &field->number);
     if (!err && (field->number < 1 || field->number > NUMBER_MAX))
-        err = refuse(reader, "a field number from 1 to 536870911 before this place,");
+        err = refuse(reader, "a field number from 1 to 536870911 before the token");
     if (!err)
         err = option_list_read(reader, &field->options);
     if (!err)
@@ -394,7 +394,7 @@ static enum err inner_block_read(struct reader *reader, struct schemas_protobuf_
     block->parent = parent;
     block->is_enum = kind[1] == 'n';
     reader->depth++;
-    enum err err = kind[1] == 'x' ? word_read(reader, "a message's name", &block->name)
+    enum err err = kind[1] == 'x' ? word_read(reader, "a message name", &block->name)
                                   : name_read(reader, &block->name);
     if (!err)
         err = expect(reader, "{");
@@ -406,7 +406,7 @@ static enum err inner_block_read(struct reader *reader, struct schemas_protobuf_
     return err;
 }
 
-/* What may stand in a file as well as in a message; *out_is_read: it did. */
+/* Parses a statement that is valid in both a file and a message; *out_is_read is false if none. */
 static enum err type_statement_read(struct reader *reader, struct schemas_protobuf_block *block,
                                     struct ends *ends, bool *out_is_read)
 {
@@ -449,7 +449,7 @@ static enum err statement_read(struct reader *reader, struct schemas_protobuf_bl
     return field_read(reader, NULL, &ends->fields);
 }
 
-/* Up to the closing brace. kind: "message", "enum", "extend". */
+/* Parses up to the closing brace. `kind` is "message", "enum" or "extend". */
 static enum err block_read(struct reader *reader, struct schemas_protobuf_block *block,
                            const char *kind)
 {
@@ -469,10 +469,10 @@ static enum err parameter_read(struct reader *reader, struct schemas_protobuf_ty
 {
     enum err err = expect(reader, "(");
     if (!err)
-        err = word_read(reader, "a message's name", &type->name);
+        err = word_read(reader, "a message name", &type->name);
     if (!err && slice_equal_text(type->name, "stream") && !is(reader, ")")) {
         *out_streams = true;
-        err = word_read(reader, "a message's name", &type->name);
+        err = word_read(reader, "a message name", &type->name);
     }
     return err ? err : expect(reader, ")");
 }
@@ -542,7 +542,7 @@ static enum err syntax_read(struct reader *reader, struct schemas_protobuf *file
 {
     struct slice text = SLICE_NULL;
     if (is(reader, "edition"))
-        return refuse(reader, "syntax, since editions are not supported,");
+        return refuse(reader, "syntax (editions are not supported)");
     if (!take(reader, "syntax"))
         return ERR_OK;
     enum err err = expect(reader, "=");
@@ -552,7 +552,7 @@ static enum err syntax_read(struct reader *reader, struct schemas_protobuf *file
         return err;
     file->syntax = unquoted(text);
     if (!slice_equal_text(file->syntax, "proto2") && !slice_equal_text(file->syntax, "proto3"))
-        return refuse(reader, "syntax proto2 or proto3 before this place,");
+        return refuse(reader, "syntax proto2 or proto3 before the token");
     return expect(reader, ";");
 }
 
@@ -586,7 +586,7 @@ enum err schemas_protobuf_read(struct slice text, struct arena *arena, struct sc
         if (take(&reader, ";"))
             continue;
         if (take(&reader, "package")) {
-            err = word_read(&reader, "the package's name", &out->package);
+            err = word_read(&reader, "a package name", &out->package);
             err = err ? err : expect(&reader, ";");
         } else if (take(&reader, "import")) {
             err = import_read(&reader, &imports);

@@ -1,4 +1,4 @@
-// Compares Protobuf schemas: the reader's messages must take what the writer's have written.
+// Compares Protobuf schemas: the reader's messages must be able to parse the writer's.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@ struct comparison {
     struct slice writer_package;
 };
 
-/* Adds more to the path for this one fault. */
+/* Records an incompatibility at the current path plus `more`. */
 static void refute(struct comparison *comparison, enum schemas_fault_kind kind, const char *more)
 {
     size_t size = comparison->path.size;
@@ -33,7 +33,7 @@ static void refute_name(struct comparison *comparison, enum schemas_fault_kind k
 
 /* --- fields ----------------------------------------------------------------------------------- */
 
-/* Scalars of one group are written alike. */
+/* Scalars in the same group have the same wire encoding. */
 static int group_of(enum schemas_protobuf_kind kind)
 {
     switch (kind) {
@@ -61,7 +61,7 @@ static int group_of(enum schemas_protobuf_kind kind)
     }
 }
 
-/* Without the schema's own package, which is compared once for all. */
+/* Strips the schema's own package, which is compared separately. */
 static struct slice inner_name(struct slice full, struct slice package)
 {
     if (package.size > 0 && full.size > package.size && full.data[package.size] == '.' &&
@@ -186,7 +186,7 @@ static const struct schemas_protobuf_oneof *oneof_find(const struct schemas_prot
     return oneof;
 }
 
-/* What has become of the fields that are in one of the reader's oneofs. */
+/* Checks the fields that have moved into one of the reader's oneofs. */
 static void oneof_read_compare(struct comparison *comparison,
                                const struct schemas_protobuf_oneof *oneof,
                                const struct schemas_protobuf_block *writer,
@@ -205,7 +205,7 @@ static void oneof_read_compare(struct comparison *comparison,
         refute_name(comparison, SCHEMAS_FAULT_MULTIPLE_FIELDS_MOVED_TO_ONEOF, oneof->name);
 }
 
-/* Whether fields of the writer's oneof are gone, while the oneof is still there. */
+/* Checks for fields removed from a writer's oneof that the reader still has. */
 static void oneof_written_compare(struct comparison *comparison,
                                   const struct schemas_protobuf_oneof *oneof,
                                   const struct fields *fields[2])
@@ -286,7 +286,7 @@ static void messages_compare(struct comparison *comparison,
         const struct schemas_name *name = &written.list[i];
         const struct schemas_protobuf_block *found = schemas_names_find(&read, name->name);
         if (schemas_protobuf_is_entry(name->value) && (!found || schemas_protobuf_is_entry(found)))
-            continue; /* it is compared as a part of its map */
+            continue; /* it is compared as part of its map */
         if (!found) {
             refute_name(comparison, SCHEMAS_FAULT_MESSAGE_REMOVED, name->name);
             continue;

@@ -1,4 +1,4 @@
-// Cuts .proto texts into words, numbers, texts in quotes and symbols.
+// Splits .proto text into words, numbers, quoted strings and symbols.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/protobuf_scan.h"
 

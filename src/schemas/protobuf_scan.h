@@ -1,4 +1,4 @@
-// Tokens of .proto texts.
+// The tokenizer for .proto files.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,24 +7,24 @@
 
 enum schemas_protobuf_token_kind {
     SCHEMAS_PROTOBUF_TOKEN_END,
-    SCHEMAS_PROTOBUF_TOKEN_WORD,   /* with dots */
-    SCHEMAS_PROTOBUF_TOKEN_NUMBER, /* without sign */
-    SCHEMAS_PROTOBUF_TOKEN_STRING, /* with quotes */
+    SCHEMAS_PROTOBUF_TOKEN_WORD,   /* may contain dots */
+    SCHEMAS_PROTOBUF_TOKEN_NUMBER, /* without its sign */
+    SCHEMAS_PROTOBUF_TOKEN_STRING, /* including its quotes */
     SCHEMAS_PROTOBUF_TOKEN_SYMBOL,
     SCHEMAS_PROTOBUF_TOKEN_WRONG,
 };
 
 struct schemas_protobuf_scan {
     struct slice text;
-    size_t position; /* behind the token */
+    size_t position; /* just after the token */
     enum schemas_protobuf_token_kind kind;
     struct slice token;
 };
 
-/* Goes to the next token; comments are left out. */
+/* Advances to the next token, skipping comments. */
 void schemas_protobuf_scan_next(struct schemas_protobuf_scan *scan);
-/* Whether the present token is this word or symbol. */
+/* Returns true if the current token is this word or symbol. */
 bool schemas_protobuf_scan_is(const struct schemas_protobuf_scan *scan, const char *token);
-/* "expected ... at line 3, column 5, near '...'"; ERR_INVALID. */
+/* Sets `diag` to "expected ... at line 3, column 5, not '...'" and returns ERR_INVALID. */
 enum err schemas_protobuf_scan_refuse(const struct schemas_protobuf_scan *scan,
                                       const char *expected, struct diag *diag);

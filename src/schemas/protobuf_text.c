@@ -1,4 +1,4 @@
-// Writes .proto texts as Confluent's registry does.
+// Writes .proto text as Confluent's registry does.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/base64.h"
 #include "schemas/protobuf.h"
@@ -9,7 +9,7 @@ struct writer {
     struct arena *arena;
     bool is_normalized;
     bool is_line_begun;
-    unsigned depth; /* two blanks a level, before every line, also empty ones */
+    unsigned depth; /* two spaces per level, also on empty lines */
 };
 
 /* --- lines ------------------------------------------------------------------------------------ */
@@ -46,7 +46,7 @@ static bool is_special(const struct schemas_protobuf_option *option)
     return slice_equal_text(option->name, "default") || slice_equal_text(option->name, "json_name");
 }
 
-/* default and json_name come last, or all in order. */
+/* Sorts all options when normalizing; otherwise only moves default and json_name to the end. */
 static struct schemas_names options_order(const struct writer *writer,
                                           struct schemas_protobuf_option *options)
 {
@@ -87,7 +87,7 @@ static void options_put(struct writer *writer, struct schemas_protobuf_option *o
     }
 }
 
-/* In brackets; two and more stand on lines of their own. */
+/* Writes options in brackets, one per line if there are several. */
 static void option_list_put(struct writer *writer, struct schemas_protobuf_option *options)
 {
     struct schemas_names names = options_order(writer, options);
@@ -140,7 +140,7 @@ static void field_put(struct writer *writer, const struct schemas_protobuf_field
     put_text(writer, ";\n");
 }
 
-/* The fields of one oneof, or those outside of any. */
+/* Writes the fields of one oneof or, if it is NULL, the fields outside any oneof. */
 static void fields_put(struct writer *writer, struct schemas_protobuf_field *fields,
                        const struct schemas_protobuf_oneof *oneof)
 {
@@ -269,7 +269,7 @@ static void block_put(struct writer *writer, const char *kind,
     for (unsigned i = 0; i < COUNT_OF(groups); i++) {
         if (!groups[i])
             continue;
-        put_text(writer, "\n"); /* the first one ends the line with the name */
+        put_text(writer, "\n"); /* the first newline ends the line with the name */
         group_put(writer, block, i);
     }
     put_text(writer, "}\n");

@@ -12,7 +12,7 @@ struct schemas_reader {
     bool is_of_topic;
 };
 
-/* Of a schema that may be gone later. */
+/* Copies the schema, which may be deleted later, and parses it. */
 static enum err reader_fill(struct schemas_reader *reader, const struct schemas_state *state,
                             const struct schemas_schema *schema)
 {
@@ -61,8 +61,8 @@ static bool is_of_topic(const struct schemas_state *state, const struct schemas_
     return false;
 }
 
-/* A version of the topic's subject comes first, then the default context. NULL: no context has the
- * id, or several equally likely ones have different schemas under it. */
+/* Prefers a version of the topic's subject, then the default context. Returns NULL if no context
+ * has the id, or if equally ranked contexts have different schemas for it. */
 static const struct schemas_schema *schema_choose(const struct schemas_state *state,
                                                   const struct schemas_reader_find *find)
 {

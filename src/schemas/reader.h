@@ -1,4 +1,4 @@
-// Schemas that read records: found by id, and on their own from then on.
+// Record readers: self-contained copies of a schema, looked up by id.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,25 +8,26 @@
 struct schemas_reader;
 
 struct schemas_reader_find {
-    struct schemas_ask ask; /* private, but for its request, which stays empty */
+    struct schemas_ask ask; /* private; its request stays empty */
     struct schemas_decode_id id;
-    /* Each context has its own ids: the one with the subject TOPIC-key or TOPIC-value is preferred.
-     * Valid until done. */
+    /* Ids are per context, so the context with the subject TOPIC-key or TOPIC-value is preferred.
+     * Must stay valid until done() is called. */
     struct slice topic;
     bool is_key;
-    /* On core 0, once; the reader is the callee's. NULL: there is no such schema. */
+    /* Called once, on core 0. The callee owns the reader, which is NULL if there is no such
+     * schema. */
     void (*done)(struct schemas_reader_find *find, struct schemas_reader *take_reader);
     struct schemas_reader *reader; /* private */
 };
-/* On core 0. */
+/* Call on core 0. */
 void schemas_reader_find(struct schemas *schemas, struct schemas_reader_find *find);
 
-/* The rest is for any thread, one at a time. */
+/* The following functions may be called on any thread, but not concurrently. */
 
-/* The payload as JSON. False: the schema does not fit. */
+/* Appends the payload as JSON. Returns false if it does not match the schema. */
 NODISCARD bool schemas_reader_read(const struct schemas_reader *reader,
                                    const struct schemas_decode_input *input, struct text *out);
-/* Whether the schema is a version of the subject TOPIC-key or TOPIC-value. */
+/* Returns true if the schema is a version of the subject TOPIC-key or TOPIC-value. */
 bool schemas_reader_is_of_topic(const struct schemas_reader *reader);
-/* NULL is allowed. */
+/* Accepts NULL. */
 void schemas_reader_free(struct schemas_reader *reader);

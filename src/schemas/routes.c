@@ -17,7 +17,7 @@ void schemas_routes_response_deinit(struct schemas_response *response)
     arena_deinit(&response->arena);
 }
 
-/* --- small answers ---------------------------------------------------------------------------- */
+/* --- constant responses ----------------------------------------------------------------------- */
 
 static void root(struct schemas_call *call)
 {
@@ -46,7 +46,7 @@ static void associations(struct schemas_call *call)
 
 /* --- routes ----------------------------------------------------------------------------------- */
 
-/* '*' stands for any one step. */
+/* '*' matches any one path segment. */
 static const struct route {
     const char *method;
     const char *path;
@@ -95,7 +95,7 @@ static const struct route {
     {"GET", "/associations/resources/*/*", associations, false},
 };
 
-/* The next step of a path, without its slash; null: no more. */
+/* Returns the next path segment without its slash, or a null slice at the end. */
 static struct slice step_next(struct slice *path)
 {
     while (path->size > 0 && path->data[0] == '/')
@@ -124,7 +124,7 @@ static bool path_matches(const char *pattern, struct slice path, struct slice ar
     }
 }
 
-/* The rest of the path behind /contexts/NAME. */
+/* Strips a /contexts/NAME prefix and returns the rest of the path. */
 static struct slice context_take(struct slice path, struct slice *out_context)
 {
     struct slice rest = path;
@@ -188,7 +188,6 @@ void schemas_routes_serve(struct schemas_state *state, const struct schemas_requ
         schemas_call_fail(&call, SCHEMAS_CODE_NOT_FOUND, "HTTP 404 Not Found", SLICE_NULL);
     if (call.out->failed) {
         call.out->failed = false;
-        schemas_call_fail(&call, SCHEMAS_CODE_NO_MEMORY, "The server is short of memory",
-                          SLICE_NULL);
+        schemas_call_fail(&call, SCHEMAS_CODE_NO_MEMORY, "The server is out of memory", SLICE_NULL);
     }
 }

@@ -1,4 +1,4 @@
-// The REST API as a function: state and request in, answer and new records out. No I/O.
+// The REST API as a function without I/O: state and request in, response and new records out.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -9,14 +9,14 @@
 struct schemas_request {
     struct slice method;
     struct slice path;  /* still percent-encoded */
-    struct slice query; /* behind '?' */
+    struct slice query; /* the part after '?' */
     struct slice body;
 };
 
-/* For the topic, in this order. */
+/* A record to append to the topic, in list order. */
 struct schemas_record {
     struct slice key;
-    struct slice value; /* null: a tombstone */
+    struct slice value; /* null for a tombstone */
     struct schemas_record *next;
 };
 
@@ -30,8 +30,8 @@ struct schemas_response {
 void schemas_routes_response_init(struct schemas_response *response);
 void schemas_routes_response_deinit(struct schemas_response *response);
 
-/* Whether the request may write records: it needs the right to write. */
+/* Returns true if the request may write records and therefore needs write permission. */
 bool schemas_routes_is_change(const struct schemas_request *request);
-/* Changes nothing in the state but what is remembered to answer quicker. */
+/* Does not modify the state, except for cached digests. */
 void schemas_routes_serve(struct schemas_state *state, const struct schemas_request *request,
                           struct schemas_response *response);

@@ -5,7 +5,7 @@
 
 /* --- schema objects --------------------------------------------------------------------------- */
 
-/* The text in another form: a descriptor in base64, or Avro with its references inside. */
+/* Writes the schema in another format: a base64 descriptor, or Avro with its references inlined. */
 static bool form_write(struct schemas_call *call, const struct schemas_schema *schema,
                        struct slice format, struct text *out)
 {
@@ -64,7 +64,7 @@ void schemas_routes_version_write(struct schemas_call *call, const struct schema
 
 /* --- ids -------------------------------------------------------------------------------------- */
 
-/* The request's context, or that of the subject in the query. */
+/* Returns the request's context, or the context of the subject in the query. */
 static const struct schemas_context *context_find(struct schemas_call *call)
 {
     struct slice subject =
@@ -72,7 +72,7 @@ static const struct schemas_context *context_find(struct schemas_call *call)
     return schemas_state_context(call->state, schemas_state_context_name(subject));
 }
 
-/* NULL: it has failed. */
+/* Returns NULL after failing the call. */
 static const struct schemas_schema *schema_find(struct schemas_call *call)
 {
     const struct schemas_context *context = context_find(call);
@@ -106,7 +106,7 @@ void schemas_routes_id_text(struct schemas_call *call)
         text_add(call->out, schema->text);
 }
 
-/* The versions with the schema, in the order of their subjects. */
+/* Lists the subjects or versions that use the schema, sorted by subject. */
 static void users_write(struct schemas_call *call, bool with_versions)
 {
     const struct schemas_schema *schema = schema_find(call);

@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/candidate.h"
 
-/* --- checking --------------------------------------------------------------------------------- */
+/* --- compatibility checks --------------------------------------------------------------------- */
 
 struct verdict {
     struct schemas_faults faults;
-    const struct schemas_version *version; /* the one that does not fit */
+    const struct schemas_version *version; /* the incompatible version */
     struct schemas_config config;
 };
 
@@ -22,7 +22,7 @@ static struct slice group_of(struct schemas_call *call, struct slice metadata, s
     return schemas_json_get_text(schemas_json_get(json, "properties"), key);
 }
 
-/* Versions of another compatibilityGroup do not count. */
+/* Versions in a different compatibilityGroup are ignored. */
 static bool is_of_group(struct schemas_call *call, const struct schemas_config *config,
                         const struct schemas_candidate *candidate,
                         const struct schemas_schema *schema)
@@ -65,7 +65,7 @@ static void version_check(struct schemas_call *call, const struct schemas_candid
     arena_deinit(&arena);
 }
 
-/* From the newest version back, as far as the level asks, until one does not fit. */
+/* Checks from the newest version back, as far as the level requires, until one is incompatible. */
 static void subject_check(struct schemas_call *call, const struct schemas_candidate *candidate,
                           const struct schemas_subject *subject, struct verdict *verdict)
 {
@@ -83,7 +83,7 @@ static void subject_check(struct schemas_call *call, const struct schemas_candid
     }
 }
 
-/* One text for each fault, then the version, its schema and the settings. */
+/* Writes one string per incompatibility, then the version, its schema and the level. */
 static void verdict_write(struct text *out, const struct verdict *verdict)
 {
     struct text one;
@@ -165,7 +165,7 @@ void schemas_routes_check_version(struct schemas_call *call)
     check_answer(call, &verdict);
 }
 
-/* --- looking up ------------------------------------------------------------------------------- */
+/* --- lookup ----------------------------------------------------------------------------------- */
 
 void schemas_routes_look_up(struct schemas_call *call)
 {
@@ -187,7 +187,7 @@ void schemas_routes_look_up(struct schemas_call *call)
         schemas_call_fail(call, SCHEMAS_CODE_SCHEMA, "Schema not found", SLICE_NULL);
 }
 
-/* --- registering ------------------------------------------------------------------------------ */
+/* --- registration ----------------------------------------------------------------------------- */
 
 static void registered_write(struct schemas_call *call, const struct schemas_entry *entry)
 {
@@ -207,7 +207,7 @@ static void registered_write(struct schemas_call *call, const struct schemas_ent
     text_add_text(call->out, "}");
 }
 
-/* What the body says about id and version; false: it has failed. */
+/* Reads the id and version from the body. Returns false after failing the call. */
 static bool place_read(struct schemas_call *call, const struct schemas_candidate *candidate,
                        enum schemas_mode mode, struct schemas_entry *entry)
 {
@@ -218,14 +218,14 @@ static bool place_read(struct schemas_call *call, const struct schemas_candidate
     (void)!schemas_json_read_i64(schemas_json_get(candidate->body, "version"), &version);
     if (id >= 0 && mode != SCHEMAS_MODE_IMPORT) {
         schemas_call_fail(call, SCHEMAS_CODE_NOT_PERMITTED,
-                          "Subject % is not in import mode, so the server chooses the id",
+                          "Subject % is not in import mode, so an id cannot be specified",
                           candidate->subject);
         return false;
     }
     if (id > INT32_MAX || version > INT32_MAX ||
         (version > 0 && version != next && mode != SCHEMAS_MODE_IMPORT)) {
         schemas_call_fail(call, SCHEMAS_CODE_INVALID_SCHEMA,
-                          "The version is not the next one of subject %", candidate->subject);
+                          "The version is not the next version of subject %", candidate->subject);
         return false;
     }
     entry->version = version > 0 ? (int32_t)version : next;
@@ -233,13 +233,13 @@ static bool place_read(struct schemas_call *call, const struct schemas_candidate
     return true;
 }
 
-/* -1: there is none. */
+/* Returns -1 on overflow. */
 static int32_t number_after(int32_t number)
 {
     return number < INT32_MAX ? number + 1 : -1;
 }
 
-/* The id of the same schema in the context, or the next one. */
+/* Returns the id of an identical schema in the context, or else the next free id. */
 static int32_t id_choose(struct schemas_call *call, const struct schemas_candidate *candidate)
 {
     uint8_t guid[SCHEMAS_DIGEST_SIZE];
@@ -284,7 +284,7 @@ static void context_write(struct schemas_call *call, struct slice subject)
     text_deinit(&value);
 }
 
-/* A deleted version with the same id makes way for the new one. */
+/* Permanently deletes soft-deleted versions that have the same id as the new one. */
 static void deleted_wipe(struct schemas_call *call, const struct schemas_subject *subject,
                          const struct schemas_entry *entry)
 {
@@ -324,12 +324,12 @@ static void version_add(struct schemas_call *call, const struct schemas_candidat
         return;
     if (entry.id < 0 || entry.version < 0) {
         schemas_call_fail(call, SCHEMAS_CODE_NOT_PERMITTED,
-                          "No higher id or version is left for subject %", entry.subject);
+                          "Ids or versions are exhausted for subject %", entry.subject);
         return;
     }
     if (!id_is_free(call, &entry)) {
         schemas_call_fail(call, SCHEMAS_CODE_NOT_PERMITTED,
-                          "Another schema has the id that was given for subject %", entry.subject);
+                          "The id given for subject % belongs to another schema", entry.subject);
         return;
     }
     context_write(call, entry.subject);

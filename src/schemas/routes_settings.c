@@ -1,8 +1,9 @@
-// Compatibility levels and modes: of all subjects, of a context, of one subject.
+// Compatibility levels and modes, set globally, for a context or for a subject.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/call.h"
 
-/* The subject of the path; "" for the settings of all. False: it has failed. */
+/* Reads the subject from the path; "" means the global settings. Returns false after failing the
+ * call. */
 static bool holder_read(struct schemas_call *call, struct slice *out)
 {
     *out = schemas_call_qualify(call, slice_text(""));
@@ -27,7 +28,7 @@ static bool may_change(struct schemas_call *call, struct slice name)
 
 /* --- levels ----------------------------------------------------------------------------------- */
 
-/* Members of a record as the REST API shows them. */
+/* Writes the members of a config record as the REST API shows them. */
 static void config_write(struct schemas_call *call, const struct schemas_config *config,
                          const char *level_name)
 {
@@ -66,7 +67,7 @@ void schemas_routes_config(struct schemas_call *call)
     config_write(call, &config, "compatibilityLevel");
 }
 
-/* Settings that a request may have; the order is that of the records. */
+/* The settings that a request may contain, in the order used in records. */
 static const char *const SETTINGS[] = {"alias",
                                        "normalize",
                                        "validateFields",
@@ -82,7 +83,7 @@ static bool is_listed(struct slice name)
     return slice_equal_text(name, "subject");
 }
 
-/* What others have set, and this server does not know. */
+/* Preserves settings that another registry has written and this server does not know. */
 static void others_write(struct text *out, const struct schemas_json *before)
 {
     for (const struct schemas_json *one = before ? before->first : NULL; one; one = one->next) {
@@ -95,7 +96,7 @@ static void others_write(struct text *out, const struct schemas_json *before)
     }
 }
 
-/* What the body says, or else what the record has. */
+/* Returns the setting from the request body, or else from the existing record. */
 static const struct schemas_json *setting_find(const struct schemas_json *body,
                                                const struct schemas_json *before, const char *name)
 {
@@ -106,7 +107,7 @@ static const struct schemas_json *setting_find(const struct schemas_json *body,
     return value && value->kind != SCHEMAS_JSON_NULL ? value : NULL;
 }
 
-/* Settings that would have no effect are refused. */
+/* Rejects settings that would have no effect. */
 static bool body_is_valid(struct schemas_call *call, const struct schemas_json *body)
 {
     static const char *const refused[] = {"alias",           "validateFields",
@@ -214,7 +215,7 @@ void schemas_routes_mode(struct schemas_call *call)
     mode_write(call, schemas_state_mode(call->state, name));
 }
 
-/* Whether the subject, or with "" any, has versions. */
+/* Returns true if the subject (any subject for "") has versions. */
 static bool has_versions(struct schemas_call *call, struct slice name, bool is_deleted)
 {
     const struct schemas_subject *subject;

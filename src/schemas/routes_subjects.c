@@ -20,7 +20,8 @@ static struct window window_read(struct schemas_call *call)
     return window;
 }
 
-/* Whether the next element is to be written; writes the comma before it. */
+/* Applies offset and limit. If the next element is to be written, adds its comma and returns
+ * true. */
 static bool window_take(struct window *window, struct text *out)
 {
     if (window->offset > 0) {
@@ -33,7 +34,7 @@ static bool window_take(struct window *window, struct text *out)
     return true;
 }
 
-/* By what the query asks for: all that are there, softly deleted ones too, or only those. */
+/* Which versions the query selects: live ones, soft-deleted ones too, or only soft-deleted ones. */
 struct choice {
     bool with_deleted;
     bool only_deleted;
@@ -133,7 +134,7 @@ void schemas_routes_versions(struct schemas_call *call)
     text_add_text(call->out, "]");
 }
 
-/* The version that the path names. NULL: it has failed. */
+/* Returns the version named in the path, or NULL after failing the call. */
 static const struct schemas_version *version_find(struct schemas_call *call, bool with_deleted,
                                                   const struct schemas_subject **out_subject)
 {
@@ -163,8 +164,8 @@ void schemas_routes_version(struct schemas_call *call)
         schemas_routes_version_write(call, subject, version);
 }
 
-/* Whether the schema's metadata has each pair of the query's parameters key and value. Confluent's
- * client for Python percent-encodes both twice, so a second decoding is tried too. */
+/* Returns true if the schema's metadata has every key and value pair in the query. Confluent's
+ * Python client percent-encodes both twice, so a second decoding is tried too. */
 static bool has_properties(struct schemas_call *call, const struct schemas_schema *schema)
 {
     struct schemas_json *metadata = NULL;
@@ -200,7 +201,7 @@ void schemas_routes_version_with_metadata(struct schemas_call *call)
     for (size_t i = subject->count; i > 0; i--) {
         const struct schemas_version *version = &subject->versions[i - 1];
         struct schemas_call inner = *call;
-        struct arena arena; /* freed for each version, of which there may be many */
+        struct arena arena; /* freed after each version, as there may be many */
         arena_init(&arena, 0);
         inner.arena = &arena;
         bool is_found =
@@ -247,8 +248,8 @@ static bool refers_to(struct schemas_call *call, const struct schemas_schema *sc
     return is_found;
 }
 
-/* The schemas of versions that are not deleted and refer to this one; version -1: to any. Writes
- * their ids to out, unless that is NULL. */
+/* Counts the live versions that refer to this version (-1: any version of the subject). Writes
+ * their schema ids to `out` unless it is NULL. */
 static size_t users_find(struct schemas_call *call, struct slice subject, int32_t version,
                          struct text *out)
 {

@@ -1,4 +1,4 @@
-// Asks the REST API without a server: what it writes is applied at once.
+// Tests the REST API without a server; written records are applied immediately.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/routes.h"
 
@@ -149,7 +149,7 @@ static void deletion_takes_two_steps(void **state)
     assert_has(ask(server, "POST /subjects/s/versions", AVRO(ID)), "{\"id\":2,\"version\":1");
 }
 
-/* A topic that others have written, with another order and members that nobody else knows. */
+/* A topic written by another registry, with a different member order and unknown members. */
 static void foreign_records_are_taken_over(void **state)
 {
     struct server *server = *state;

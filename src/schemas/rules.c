@@ -1,4 +1,4 @@
-// Compares a new schema with an older version as the level asks.
+// Compares a new schema with an older version, as the level requires.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/rules.h"
 

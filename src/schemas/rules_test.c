@@ -1,4 +1,4 @@
-// Holds the compatibility rules against answers that Confluent's registry has given.
+// Tests the compatibility rules against responses recorded from Confluent's registry.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/rules.h"
 
@@ -39,7 +39,8 @@ static void complain(const struct schemas_json *recorded, const struct schemas_f
     text_deinit(&text);
 }
 
-/* Newest first, as the registry goes back; the first version with faults ends it. */
+/* Checks the newest version first, as the registry does, and stops at the first incompatible
+ * one. */
 static void versions_check(const struct schemas_check *check, const struct schemas_json *old,
                            struct schemas_faults *faults)
 {

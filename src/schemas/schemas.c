@@ -1,4 +1,4 @@
-// Serves one request after another: reads what is new in the topic, answers, appends.
+// Serves one request at a time: catches up with the topic, runs the route, appends its records.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/schemas.h"
 
@@ -10,47 +10,47 @@
 
 #define READ_SIZE      ((size_t)1 << 20)
 #define BATCH_SIZE_MAX ((size_t)8 << 20)
-#define DIFFERENT_MAX  ((size_t)64 << 20) /* of one batch without compression */
+#define DIFFERENT_MAX  ((size_t)64 << 20) /* limit on one decompressed batch */
 /* The group in which Confluent's registries elect their leader. */
 #define ORIGINAL_GROUP "schema-registry"
 
 struct schemas {
     struct core *core;
     struct arena arena;
-    struct slice name; /* of the topic, and of the originals' group, as they are stored */
+    struct slice name; /* stored names of the topic and of Confluent's group */
     struct slice original_group;
-    struct schemas_state state; /* of the helper while it works, else of core 0 */
-    size_t charged;             /* to the budget, for the state */
-    size_t count;               /* of schemas in it, when core 0 had it last */
+    struct schemas_state state; /* owned by the worker thread while it runs, else by core 0 */
+    size_t charged;             /* bytes charged to the budget for the state */
+    size_t count;               /* number of schemas, as last counted on core 0 */
     struct list waiting;
-    struct schemas_ask *ask; /* being served; NULL: none */
+    struct schemas_ask *ask; /* the request being served, or NULL */
     struct schemas_response response;
-    const struct broker_topic *topic; /* a reference; NULL: not there yet */
-    int64_t offset;                   /* of the next record that is unknown */
-    int64_t offset_before;            /* the same before the batches under way */
+    const struct broker_topic *topic; /* a reference; NULL until the topic exists */
+    int64_t offset;                   /* offset of the next record to read */
+    int64_t offset_before;            /* its value before the batches in flight */
     struct broker_read read;
     struct core_work work;
-    struct slice batches; /* what the helper applies; owned */
-    size_t skipped;       /* records that made no sense to it */
-    bool is_short;        /* of memory for the others, which it applies again */
+    struct slice batches; /* owned; the worker thread applies them */
+    size_t skipped;       /* invalid records that the worker skipped */
+    bool is_short;        /* the worker ran out of memory; the batches must be applied again */
     struct group_describe original;
     struct broker_topic_create create;
     struct broker_append append;
-    struct schemas_ask load; /* asks for nothing, so that the first client need not wait */
+    struct schemas_ask load; /* a no-op request that preloads the topic for the first client */
     bool is_refusing;
 };
 
 static void follow(struct schemas *schemas);
 static void ask_next(struct schemas *schemas);
 
-/* --- the end of a request --------------------------------------------------------------------- */
+/* --- completing a request --------------------------------------------------------------------- */
 
 static void finish(struct schemas *schemas)
 {
     struct schemas_ask *ask = schemas->ask;
     struct schemas_response response = schemas->response;
     struct core *core = schemas->core;
-    schemas->ask = NULL; /* done() may bring the next one */
+    schemas->ask = NULL; /* done() may submit the next request */
     ask->done(ask, response.status, text_slice(&response.body));
     schemas_routes_response_deinit(&response);
     ask_next(schemas);
@@ -68,7 +68,7 @@ static void fail(struct schemas *schemas, int code, const char *words)
     finish(schemas);
 }
 
-/* --- what the topic says ---------------------------------------------------------------------- */
+/* --- applying records ------------------------------------------------------------------------- */
 
 static void batch_apply(struct schemas *schemas, struct slice batch, struct codec_output *scratch)
 {
@@ -90,7 +90,7 @@ static void batch_apply(struct schemas *schemas, struct slice batch, struct code
     }
 }
 
-/* On a helper thread. */
+/* Runs on a worker thread. */
 static void batches_apply(struct core_work *work)
 {
     struct schemas *schemas = CONTAINER_OF(work, struct schemas, work);
@@ -122,25 +122,24 @@ static void batches_applied(struct core *core, struct core_work *work)
     free((void *)schemas->batches.data);
     schemas->batches = SLICE_NULL;
     if (schemas->skipped > 0)
-        log_warn(core_logger(core), "schemas",
-                 "skipped records that are no schemas topic=%s count=%zu", SCHEMAS_TOPIC,
-                 schemas->skipped);
+        log_warn(core_logger(core), "schemas", "skipped invalid schema records topic=%s count=%zu",
+                 SCHEMAS_TOPIC, schemas->skipped);
     schemas->skipped = 0;
     budget_release(budget, schemas->charged);
     schemas->charged = schemas->state.size;
-    budget_charge_always(budget, schemas->charged); /* bounded by what the topic may hold */
+    budget_charge_always(budget, schemas->charged); /* bounded by the size of the topic */
     count_schemas(schemas);
     if (!schemas->is_short) {
         follow(schemas);
         return;
     }
-    /* Without a schema that is in the topic, its id would be given out again. */
+    /* Fail the request: if a schema in the topic were missed, its id would be assigned again. */
     schemas->is_short = false;
     schemas->offset = schemas->offset_before;
-    fail(schemas, 50301, "The server is short of memory");
+    fail(schemas, 50301, "The server is out of memory");
 }
 
-/* Copies the pieces into one row: a batch may lie across two. */
+/* Copies the chunks into one buffer, because a batch may span two of them. */
 static bool read_copy(struct schemas *schemas)
 {
     const struct store_read *read = &schemas->read.store;
@@ -156,7 +155,7 @@ static bool read_copy(struct schemas *schemas)
     return copy != NULL;
 }
 
-/* --- answering -------------------------------------------------------------------------------- */
+/* --- responding ------------------------------------------------------------------------------- */
 
 static void answer_written(struct broker_call *call)
 {
@@ -192,8 +191,8 @@ static void answer_write(struct schemas *schemas)
 {
     if (strcmp(schemas->topic->config->cleanup_policy, "compact") != 0) {
         fail(schemas, 50001,
-             "The topic _schemas would lose schemas, since its cleanup.policy is not compact: "
-             "set cleanup.policy=compact");
+             "The topic _schemas would lose schemas because its cleanup.policy is not compact: set "
+             "cleanup.policy=compact");
         return;
     }
     schemas->append =
@@ -231,17 +230,16 @@ static void topic_make(struct schemas *schemas)
     broker_topic_create(schemas->core, &schemas->create);
 }
 
-/* Two writers would give one id twice. */
+/* Two writers would assign the same id twice. */
 static void original_described(struct broker_call *call)
 {
     struct schemas *schemas = CONTAINER_OF(call, struct schemas, original.call);
     bool is_there = !call->err && schemas->original.member_count > 0;
     arena_deinit(&schemas->original.arena);
     if (is_there)
-        fail(
-            schemas, 50004,
-            "Another schema registry is running (consumer group schema-registry) and has to write: "
-            "ask it, or end it");
+        fail(schemas, 50004,
+             "Another schema registry is running (consumer group schema-registry) and is the only "
+             "writer: send the request to it, or stop it");
     else if (schemas->topic)
         answer_write(schemas);
     else
@@ -256,7 +254,7 @@ static void answer_made(struct core *core, struct core_work *work)
         return;
     }
     if (budget_is_full(reactor_budget(core_reactor(core)))) {
-        fail(schemas, 50301, "The server is short of memory");
+        fail(schemas, 50301, "The server is out of memory");
         return;
     }
     schemas->original = (struct group_describe){.call.done = original_described,
@@ -265,7 +263,7 @@ static void answer_made(struct core *core, struct core_work *work)
     group_describe(core, &schemas->original);
 }
 
-/* On a helper thread. */
+/* Runs on a worker thread. */
 static void answer_make(struct core_work *work)
 {
     struct schemas *schemas = CONTAINER_OF(work, struct schemas, work);
@@ -295,7 +293,7 @@ static void read_done(struct broker_call *call)
     }
     if (call->err == ERR_CORRUPT && read->store.offset_next > schemas->offset) {
         log_error(core_logger(schemas->core), "schemas",
-                  "skipped damaged schemas first=%lld next=%lld", (long long)schemas->offset,
+                  "skipped corrupt schema records first=%lld next=%lld", (long long)schemas->offset,
                   (long long)read->store.offset_next);
         schemas_state_lose(&schemas->state, read->store.offset_next - schemas->offset);
         schemas->offset = read->store.offset_next;
@@ -319,10 +317,10 @@ static void read_done(struct broker_call *call)
     if (is_copied)
         work_submit(schemas, batches_apply, batches_applied);
     else
-        fail(schemas, 50301, "The server is short of memory");
+        fail(schemas, 50301, "The server is out of memory");
 }
 
-/* The topic may have been deleted, and made again. */
+/* Looks up the topic, which may have been deleted and recreated. */
 static void topic_look(struct schemas *schemas)
 {
     const struct broker_topic *topic = broker_topic_find(schemas->core, schemas->name);
@@ -340,7 +338,7 @@ static void topic_look(struct schemas *schemas)
     schemas->topic = topic ? broker_topic_ref(topic) : NULL;
 }
 
-/* Reads on until nothing is new, then answers. */
+/* Reads to the end of the topic, then serves the request. */
 static void follow(struct schemas *schemas)
 {
     if (schemas->is_refusing) {
@@ -372,7 +370,7 @@ static void ask_next(struct schemas *schemas)
     follow(schemas);
 }
 
-/* --- the face --------------------------------------------------------------------------------- */
+/* --- public functions ------------------------------------------------------------------------- */
 
 static void loaded(struct schemas_ask *ask, int status, struct slice body)
 {

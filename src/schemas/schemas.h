@@ -1,4 +1,4 @@
-// The schema registry: requests in, answers out; the topic _schemas has the state.
+// The schema registry, which serves requests from the state stored in the topic _schemas.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,32 +6,32 @@
 #include "schemas/routes.h"
 
 #define SCHEMAS_TOPIC "_schemas"
-/* Limit on the body of a request: what a record of the topic may hold. */
+/* Limit on a request body, which must fit in one record of the topic. */
 #define SCHEMAS_BODY_SIZE_MAX ((size_t)1 << 20)
 
-/* On core 0, one an account. */
+/* There is one registry per account, on core 0. */
 struct schemas;
 
 NODISCARD enum err schemas_open(struct core *core, struct slice account, struct schemas **out);
-/* After the reactor has stopped. Waiting requests are forgotten. */
+/* Call after the reactor has stopped. Waiting requests are dropped. */
 void schemas_close(struct schemas *schemas);
 
-/* Schemas with an id of their own, as far as the topic has been read. Core 0. */
+/* Returns the number of schema ids read from the topic so far. Call on core 0. */
 size_t schemas_count(const struct schemas *schemas);
 
-/* Begins to read the topic. */
+/* Starts reading the topic. */
 void schemas_load(struct schemas *schemas);
-/* The server stops: requests that wait end with 503. */
+/* Call at shutdown: waiting requests then fail with 503. */
 void schemas_refuse(struct schemas *schemas);
 
 struct schemas_ask {
-    struct schemas_request request; /* valid until done */
-    /* Called once; inside schemas_serve() only after schemas_refuse(). */
+    struct schemas_request request; /* must stay valid until done() is called */
+    /* Called once. It runs inside schemas_serve() only after schemas_refuse(). */
     void (*done)(struct schemas_ask *ask, int status, struct slice body);
-    /* Instead of a route, on a helper thread; NULL: the request says what is wanted. */
+    /* If set, runs on a worker thread instead of the request's route. */
     void (*run)(struct schemas_ask *ask, struct schemas_state *state);
     struct list node; /* private */
 };
-/* Sees all records that were in the topic when the request came, and answers a change when its
- * records are durable. */
+/* Serves a request. It sees all records that were in the topic when it arrived, and a change is
+ * acknowledged only when its records are durable. */
 void schemas_serve(struct schemas *schemas, struct schemas_ask *ask);

@@ -1,4 +1,4 @@
-// Applies the records of _schemas in the order of the log.
+// Applies the records of _schemas in log order.
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/state.h"
 
@@ -37,7 +37,7 @@ static void digest_add(EVP_MD_CTX *context, struct slice bytes)
         CHECK(EVP_DigestUpdate(context, bytes.data, bytes.size) == 1);
 }
 
-/* Of each reference the name, the subject, and the version in four bytes. */
+/* Adds each reference's name, subject and four-byte version. */
 static void digest_add_references(EVP_MD_CTX *context, struct slice references)
 {
     struct arena arena;
@@ -69,7 +69,7 @@ void schemas_state_digest(const struct schemas_content *content, uint8_t out[SCH
     EVP_MD_CTX_free(context);
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 void schemas_state_init(struct schemas_state *state, uint64_t seed)
 {
@@ -123,7 +123,7 @@ void schemas_state_deinit(struct schemas_state *state)
     map_deinit(&state->contexts);
 }
 
-/* --- looking ---------------------------------------------------------------------------------- */
+/* --- lookup ----------------------------------------------------------------------------------- */
 
 struct slice schemas_state_context_name(struct slice subject)
 {
@@ -176,7 +176,7 @@ int32_t schemas_state_version_max(const struct schemas_state *state,
     return MAX(last, subject->lost_max);
 }
 
-/* The subjects that hold settings: the subject itself, ":.context:" and "". */
+/* Returns a holder of settings: step 0 is the subject itself, 1 is ":.context:" and 2 is "". */
 static const struct schemas_subject *holder(const struct schemas_state *state, struct slice subject,
                                             unsigned step)
 {
@@ -222,7 +222,7 @@ struct schemas_config schemas_state_config(const struct schemas_state *state, st
     return config;
 }
 
-/* --- making ----------------------------------------------------------------------------------- */
+/* --- creation --------------------------------------------------------------------------------- */
 
 static struct schemas_context *context_make(struct schemas_state *state, struct slice name)
 {
@@ -334,7 +334,7 @@ struct change {
     struct arena *arena;
     struct slice raw_key;
     const struct schemas_json *key;
-    const struct schemas_json *value; /* NULL: a tombstone */
+    const struct schemas_json *value; /* NULL for a tombstone */
     struct slice subject;
     int64_t timestamp_ms;
 };
@@ -353,7 +353,7 @@ static struct slice part_text(struct arena *arena, const struct schemas_json *va
     return out;
 }
 
-/* Kept, so that the version can be wiped under the very same key. */
+/* Saves a non-standard key, so that the version's tombstone can use exactly the same key. */
 static bool key_keep(struct schemas_version *version, const struct change *change)
 {
     struct text canonical;
@@ -365,7 +365,7 @@ static bool key_keep(struct schemas_version *version, const struct change *chang
     bool is_canonical = slice_equal(text_slice(&canonical), change->raw_key);
     text_deinit(&canonical);
     if (is_canonical)
-        return true; /* a record under the other key is still in the topic */
+        return true; /* keep any saved key: its record is still in the topic */
     free(version->key);
     version->key = malloc(change->raw_key.size);
     version->key_size = version->key ? change->raw_key.size : 0;
@@ -384,7 +384,7 @@ static enum err version_put(struct change *change, int32_t number, int32_t id,
     struct schemas_schema *schema = map_get_u64(&subject->context->ids, (uint64_t)(uint32_t)id);
     schemas_state_digest(content, guid);
     if (schema && memcmp(guid, schema->guid, sizeof(guid)) != 0)
-        return ERR_INVALID; /* the id is taken by another text */
+        return ERR_INVALID; /* the id belongs to a different schema */
     if (!schema)
         schema = schema_new(change->state, subject->context, id, content);
     if (!schema)
@@ -402,7 +402,7 @@ static enum err version_put(struct change *change, int32_t number, int32_t id,
     version->is_deleted =
         schemas_json_is(schemas_json_get(change->value, "deleted"), SCHEMAS_JSON_TRUE);
     if (!version->is_deleted && version == &subject->versions[subject->count - 1])
-        subject->lost_max = 0; /* this version was registered after those that are lost */
+        subject->lost_max = 0; /* this version was registered after the lost ones */
     if (id > subject->context->id_max)
         subject->context->id_max = id;
     return key_keep(version, change) ? ERR_OK : ERR_NO_MEMORY;
@@ -460,7 +460,7 @@ static enum err config_apply(struct change *change)
             text_deinit(&text);
             return ERR_NO_MEMORY;
         }
-        config.json = text_slice(&text); /* owned from here on */
+        config.json = text_slice(&text); /* the config now owns the buffer */
     }
     free((void *)subject->config.json.data);
     subject->config = config;
@@ -526,7 +526,7 @@ static enum err change_apply(struct change *change)
     for (size_t i = 0; i < COUNT_OF(types); i++)
         if (type.data && slice_equal_text(type, types[i].type))
             return types[i].apply(change);
-    return type.data ? ERR_OK : ERR_INVALID; /* NOOP, and what later versions write */
+    return type.data ? ERR_OK : ERR_INVALID; /* ignores NOOP and future record types */
 }
 
 enum err schemas_state_apply(struct schemas_state *state, struct slice key, struct slice value,
