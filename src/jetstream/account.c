@@ -1,7 +1,7 @@
-// Finds accounts, serves each one's API, and names the topics of its streams.
+// Looks up accounts, subscribes to each account's API, and names the topics of its streams.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Names of hidden topics are those of broker/account.h.
+// broker/account.h defines the names of hidden topics.
 #include "jetstream/account.h"
 
 #include <stdlib.h>
@@ -127,7 +127,7 @@ static void account_run(struct core *core, struct core_task *task)
 {
     enum err err = take_all(CONTAINER_OF(task, struct jetstream, account_task));
     if (err)
-        log_error(core_logger(core), "jetstream", "an account is not served error=%s",
+        log_error(core_logger(core), "jetstream", "cannot enable JetStream for an account error=%s",
                   err_text(err));
 }
 
@@ -158,7 +158,7 @@ void jetstream_account_close(struct jetstream *js)
     }
 }
 
-/* --- names of topics -------------------------------------------------------------------------- */
+/* --- topic names ------------------------------------------------------------------------------ */
 
 static void escape(struct slice name, struct text *out)
 {
@@ -203,7 +203,7 @@ struct jetstream_account *jetstream_account_of_topic(struct jetstream *js, struc
     return account ? account : account_new(js, name);
 }
 
-/* --- how much it has -------------------------------------------------------------------------- */
+/* --- storage usage ---------------------------------------------------------------------------- */
 
 void jetstream_account_count(struct jetstream_stream *stream)
 {
@@ -211,7 +211,7 @@ void jetstream_account_count(struct jetstream_stream *stream)
     enum jetstream_storage storage = stream->config->storage;
     if (stream->index && stream->stage != JETSTREAM_STAGE_CLOSED)
         jetstream_index_state(stream->index, &state);
-    uint64_t more = state.bytes - stream->size; /* wraps when it is less */
+    uint64_t more = state.bytes - stream->size; /* wraps around if the stream shrank */
     stream->account->sizes[storage] += more;
     stream->js->sizes[storage] += more;
     stream->size = state.bytes;

@@ -1,4 +1,4 @@
-// Reads the subjects of acknowledgements, in nats-server's old form and in its new one.
+// Parses acknowledgement subjects, in both the old and the new format of nats-server.
 // SPDX-License-Identifier: Apache-2.0
 //
 //   $JS.ACK.<stream>.<consumer>.<deliveries>.<stream seq>.<consumer seq>.<ns>.<pending>
@@ -11,8 +11,8 @@
 #include "wire/nats_headers.h"
 
 #define TOKENS_MAX 12
-#define TOKENS_OLD 9  /* exactly */
-#define TOKENS_NEW 11 /* at least */
+#define TOKENS_OLD 9  /* exact token count */
+#define TOKENS_NEW 11 /* minimum token count */
 
 static size_t split(struct slice subject, struct slice tokens[TOKENS_MAX])
 {
@@ -47,7 +47,7 @@ static bool read_numbers(const struct slice *tokens, struct jetstream_delivery *
            text_parse_u64(tokens[2], &out->consumer_seq);
 }
 
-/* Takes "text." from the start of *rest. */
+/* Consumes text and a dot from the start of *rest. */
 static INLINE bool take_name(struct slice *rest, struct slice text)
 {
     if (rest->size <= text.size || rest->data[text.size] != '.' ||
@@ -57,7 +57,7 @@ static INLINE bool take_name(struct slice *rest, struct slice text)
     return true;
 }
 
-/* Takes "<number>.". False also for what text_parse_u64() may know. */
+/* Consumes "<number>.". Also returns false for some numbers that text_parse_u64() accepts. */
 static INLINE bool take_number(struct slice *rest, uint64_t *out)
 {
     uint64_t number = 0;
@@ -72,7 +72,7 @@ static INLINE bool take_number(struct slice *rest, uint64_t *out)
     return true;
 }
 
-/* "<ns>.<pending>", which tell the client, not the server. */
+/* Whether text has the form "<ns>.<pending>". Only clients use these two tokens. */
 static bool is_rest(struct slice text)
 {
     const uint8_t *end = text.data + text.size;
@@ -81,7 +81,7 @@ static bool is_rest(struct slice text)
            !memchr(dot + 1, '.', (size_t)(end - dot - 1));
 }
 
-/* The old form for the consumer that was acknowledged last: most are. */
+/* Fast path: parses the old format for the same consumer as the previous acknowledgement. */
 static struct jetstream_outlet *read_next(const struct jetstream_account *account,
                                           struct slice subject, struct jetstream_delivery *out)
 {

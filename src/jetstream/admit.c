@@ -1,4 +1,4 @@
-// Whether a stream takes a batch of a Kafka producer: the limits are those for NATS clients.
+// Checks a Kafka producer's batch against the stream limits that apply to NATS clients.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/admit.h"
 
@@ -12,11 +12,11 @@
 #include "jetstream/stream.h"
 #include "jetstream/walk.h"
 
-/* What the batch has added so far. */
+/* Running totals of the records checked so far. */
 struct tally {
     struct jetstream_stream *stream;
     struct jetstream_staged staged;
-    struct map subjects; /* subject to uint64_t: its records */
+    struct map subjects; /* subject to uint64_t record count */
     struct arena arena;
 };
 
@@ -33,7 +33,8 @@ static uint64_t *count_of(struct tally *tally, struct slice subject)
     return map_put(&tally->subjects, key, count, NULL) ? count : NULL;
 }
 
-/* A schedule goes on with the right of who made it, which a record does not tell. */
+/* With ACLs, a schedule runs with its creator's permissions, but a Kafka record names no
+ * creator. */
 static bool asks_makers(const struct jetstream_stream *stream)
 {
     return stream->config->allow_schedules && broker_guard_is_on(stream->js->core);
@@ -56,7 +57,7 @@ static enum err admit_record(struct tally *tally, const struct record *record, s
     struct jetstream_asked asked;
     jetstream_asked_read(parts.header, &asked);
     if (asked.has_schedule && asks_makers(stream)) {
-        diag_set(diag, "with ACLs, schedules are taken from NATS clients alone");
+        diag_set(diag, "with ACLs enabled, only NATS clients can create schedules");
         return ERR_INVALID;
     }
     if (stream->config->discard != JETSTREAM_DISCARD_NEW)
@@ -107,23 +108,23 @@ enum err jetstream_admit(struct jetstream_stream *stream, struct broker_append *
         (jetstream_prune_is_busy(stream) && jetstream_limits_may_refuse(config)))
         return ERR_BUSY;
     if (append->store.header.attributes & BATCH_CONTROL)
-        return ERR_OK; /* the end of a transaction, whose records were refused or are older */
+        return ERR_OK; /* a transaction marker; its records were rejected or predate the stream */
     if (append->store.header.attributes & BATCH_TRANSACTIONAL)
-        why = "a JetStream stream takes no transactions";
+        why = "a JetStream stream does not support transactions";
     else if (config->mirror_count > 0)
-        why = "the stream is a mirror, which takes messages of its origin alone";
+        why = "the stream is a mirror and accepts messages only from its origin stream";
     else if (config->sealed)
         why = "the stream is sealed";
     else if (config->allow_counter)
-        why = "the stream counts, and takes increments of NATS clients alone";
+        why = "the stream is a counter stream and accepts only increments from NATS clients";
     else if (!jetstream_account_has_room(stream, append->store.batch.size))
-        why = "the account's storage is used up";
+        why = "the account's storage limit is exceeded";
     if (why) {
         diag_set(diag, "%s", why);
         return ERR_INVALID;
     }
     if (!budget_admits(stream->js->budget))
-        return ERR_NO_MEMORY; /* the index could not refuse the records after their append */
+        return ERR_NO_MEMORY; /* the index cannot reject records after the append */
     bool asks_records = config->max_msg_size >= 0 || config->discard == JETSTREAM_DISCARD_NEW ||
                         asks_makers(stream);
     return asks_records ? admit_records(stream, append) : ERR_OK;

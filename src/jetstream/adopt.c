@@ -12,7 +12,7 @@
 
 #define READ_SIZE       ((size_t)1 << 20)
 #define NAME_SHOWN_MAX  64
-#define SUBJECT_CHARGED 64 /* bytes that the map needs for one subject, besides its entry */
+#define SUBJECT_CHARGED 64 /* map overhead per subject, in bytes */
 
 struct subject {
     int64_t count;
@@ -21,22 +21,22 @@ struct subject {
 
 /* One pass over the topic's records. */
 struct scan {
-    struct jetstream_adopt_options options; /* holds a reference of the topic */
+    struct jetstream_adopt_options options; /* holds a reference to the topic */
     struct jetstream *js;
     struct broker_read read;
     struct jetstream_walk walk;
     struct core_task task;
-    struct broker_binding binding; /* these three: the topic as the stream would see it */
+    struct broker_binding binding; /* with the next two: the topic as the stream would see it */
     struct broker_topic as_stream;
     struct jetstream_place place;
     uint8_t prefix[256 + 8];
     struct map subjects; /* struct subject */
     size_t charged;
-    int64_t end; /* of the log when the scan began; -1: not known yet */
+    int64_t end; /* log end when the scan began; -1 if not known yet */
     int64_t count;
     int64_t size;
     const char *limit;    /* the first limit that would remove a record, or NULL */
-    bool has_transaction; /* an open one, which would keep the stream from loading */
+    bool has_transaction; /* an open transaction would keep the stream from loading */
 };
 
 static bool may_adopt(const struct jetstream_adopt_options *options)
@@ -104,9 +104,10 @@ static void scan_end(struct scan *scan, enum err err)
         refuse(&scan->options, "it has offsets of its own", "",
                "a mirror or a stream with first_seq needs a new name");
     else if (scan->has_transaction)
-        refuse(&scan->options, "it has an open transaction", "", "try again when that has ended");
+        refuse(&scan->options, "it has an open transaction", "",
+               "try again after the transaction ends");
     else if (scan->limit)
-        refuse(&scan->options, "records of it would be removed by ", scan->limit, remedy);
+        refuse(&scan->options, "some of its records would be removed by ", scan->limit, remedy);
     else if (err && must_check_records(scan->options.config))
         refuse(&scan->options, "its records cannot be checked: ", err_text(err), remedy);
     else
@@ -115,7 +116,7 @@ static void scan_end(struct scan *scan, enum err err)
     free(scan);
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct subject *subject_of(struct scan *scan, struct slice name)
 {
     struct subject *subject = map_get(&scan->subjects, name);

@@ -11,7 +11,8 @@ struct jetstream_adopt_options {
     const struct jetstream_request *request;
     const struct jetstream_stream_config *config; /* valid until done is called */
     const struct broker_topic *topic;
-    /* Called once, perhaps inside jetstream_adopt_check(). fault NULL: the topic may be adopted. */
+    /* Called once, possibly from within jetstream_adopt_check(). If api_error is NULL, the topic
+     * may be adopted. */
     void (*done)(void *arg, const struct jetstream_fault *fault);
     void *arg;
 };

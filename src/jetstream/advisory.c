@@ -1,4 +1,4 @@
-// Publishes events as nats-server does.
+// Publishes advisories in the format of nats-server.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/advisory.h"
 

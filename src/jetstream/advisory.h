@@ -1,4 +1,4 @@
-// Events below $JS.EVENT. that tell clients of what happens to streams and consumers.
+// Publishes advisories about streams and consumers on subjects under $JS.EVENT.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,10 +10,9 @@ enum jetstream_advisory {
     JETSTREAM_ADVISORY_DELETED,
 };
 
-/* to: the subject behind $JS.EVENT.; type: io.nats.jetstream.advisory.v1.max_deliver; text: the
- * fields behind "timestamp", without a comma before the first. Without a subscriber nothing is
- * written.
- */
+/* Publishes an advisory if it has a subscriber. to is the subject after "$JS.EVENT."; type is for
+ * example io.nats.jetstream.advisory.v1.max_deliver; text is the JSON members after "timestamp",
+ * without a leading comma. */
 void jetstream_advisory_send(struct jetstream *js, uint32_t account, struct slice to,
                              struct slice type, struct slice text);
 void jetstream_advisory_stream(const struct jetstream_stream *stream,

@@ -1,4 +1,4 @@
-// Receives requests of the JetStream API, finds who serves them, and sends the responses.
+// Receives JetStream API requests, dispatches them to their handlers, and sends the responses.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api.h"
 
@@ -15,7 +15,7 @@
 
 #define PREFIX         "$JS.API."
 #define ARENA_SIZE_MAX ((size_t)256 << 20)
-#define REQUESTS_MAX   10000 /* as nats-server: more are dropped */
+#define REQUESTS_MAX   10000 /* as in nats-server; further requests are dropped */
 
 struct api {
     const char *name;
@@ -30,7 +30,7 @@ static const struct api apis[] = {
 #undef JETSTREAM_API
 };
 
-/* NULL: the request is dropped. */
+/* Returns NULL if the request is dropped. */
 static struct jetstream_request *enqueue(struct jetstream_account *account,
                                          const struct exchange_message *message)
 {
@@ -64,7 +64,7 @@ bool jetstream_api_receive(struct exchange_service *service, struct exchange_mes
 {
     struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, api);
     if (message->is_forwarded && !account->limits.has_jetstream)
-        return false; /* the account uses the JetStream of another one */
+        return false; /* the account uses another account's JetStream */
     (void)enqueue(account, message);
     return true;
 }
@@ -77,7 +77,7 @@ void jetstream_api_restored(struct jetstream_account *account,
         request->is_restored = true;
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 void jetstream_api_drop(struct jetstream_request *request)
 {
@@ -107,7 +107,7 @@ void jetstream_api_send(struct jetstream_request *request)
                                      .is_last = true};
     if (request->reply.data && !request->out.failed)
         (void)exchange->ops->publish(exchange, &letter);
-    if (strcmp(request->type, "stream_msg_get_response") != 0) /* as nats-server */
+    if (strcmp(request->type, "stream_msg_get_response") != 0) /* as in nats-server */
         jetstream_transfer_audit(request);
     exchange->ops->flush(exchange);
     jetstream_api_drop(request);
@@ -174,7 +174,7 @@ void jetstream_api_alone(struct jetstream_request *request, struct slice rest)
     jetstream_api_refuse_with(request, JETSTREAM_ERROR_CLUSTER_REQUIRED);
 }
 
-/* --- serving ---------------------------------------------------------------------------------- */
+/* --- dispatch --------------------------------------------------------------------------------- */
 
 struct jetstream_stream *jetstream_api_stream(struct jetstream_request *request, struct slice *rest)
 {
@@ -201,7 +201,7 @@ static const struct api *api_of(struct slice name)
     return NULL;
 }
 
-/* The header by which a client asks for a newer server. */
+/* Whether the Nats-Required-Api-Level header demands a newer server. */
 static bool asks_too_much(const struct jetstream_request *request)
 {
     struct slice value;
@@ -212,7 +212,7 @@ static bool asks_too_much(const struct jetstream_request *request)
     return !text_parse_i64(value, &level) || level > JETSTREAM_API_LEVEL;
 }
 
-/* nats-server leaves out requests for messages, and resets. */
+/* Like nats-server, the API statistics omit requests for messages and consumer resets. */
 static bool is_counted(const struct api *api)
 {
     return api->type[0] && api->serve != jetstream_api_message_get &&
@@ -224,7 +224,7 @@ static void serve(struct jetstream_request *request)
     size_t size = sizeof(PREFIX) - 1;
     struct slice name = slice_make(request->subject.data + size, request->subject.size - size);
     const struct api *api = api_of(name);
-    if (!api) { /* nats-server does not answer either */
+    if (!api) { /* nats-server does not respond either */
         jetstream_api_drop(request);
         return;
     }

@@ -1,4 +1,4 @@
-// Requests about accounts: what they use, and the end of all that they have.
+// Handles the account requests: INFO reports usage, and ACCOUNT.PURGE deletes all streams.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdlib.h>
@@ -6,15 +6,15 @@
 #include "jetstream/account.h"
 #include "jetstream/advisory.h"
 #include "jetstream/api.h"
+#include "jetstream/drain.h"
 #include "jetstream/info.h"
 #include "jetstream/maker.h"
-#include "jetstream/memo.h"
 #include "jetstream/outlet.h"
 #include "jetstream/stream.h"
 
 /* --- INFO ------------------------------------------------------------------------------------- */
 
-/* Arrays are by enum jetstream_storage. */
+/* The arrays are indexed by enum jetstream_storage. */
 struct usage {
     uint64_t sizes[2];
     uint64_t reserved[2];
@@ -79,7 +79,7 @@ void jetstream_api_account_info(struct jetstream_request *request, struct slice 
 
 /* --- ACCOUNT.PURGE ---------------------------------------------------------------------------- */
 
-/* Deletes one stream after the other. */
+/* State of an account purge, which deletes the streams one at a time. */
 struct purge {
     struct broker_topic_delete delete;
     struct jetstream_request *request;
@@ -103,7 +103,7 @@ static void purge_end(struct purge *purge, enum err err, const char *why)
         jetstream_api_send(request);
     }
     free(purge);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
 static void topic_deleted(struct broker_call *call)
@@ -138,7 +138,7 @@ void jetstream_api_account_purge(struct jetstream_request *request, struct slice
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     struct slice system = js->options.system_account;
     if (system.size == 0 || !slice_equal(request->account->name, system)) {
-        jetstream_api_drop(request); /* others get no answer from nats-server either */
+        jetstream_api_drop(request); /* nats-server also ignores other accounts */
         return;
     }
     while (account && !slice_equal(account->name, name))
@@ -150,10 +150,9 @@ void jetstream_api_account_purge(struct jetstream_request *request, struct slice
     }
     purge->request = request;
     purge->account = account;
-    jetstream_memo_hold(js);
-    log_info(core_logger(js->core), "jetstream",
-             "all streams of an account are deleted account=%.*s", (int)name.size,
-             (const char *)name.data);
+    jetstream_drain_hold(js);
+    log_info(core_logger(js->core), "jetstream", "deleting all streams of an account account=%.*s",
+             (int)name.size, (const char *)name.data);
     if (account)
         purge_next(purge);
     else

@@ -1,4 +1,4 @@
-// Requests about consumers: make, change, list, delete, pause them, and ask them for messages.
+// Handles the consumer requests: create, update, list, delete, pause, and pull.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdlib.h>
@@ -30,7 +30,7 @@ static void answer_info(struct jetstream_request *request, const struct jetstrea
     jetstream_api_send(request);
 }
 
-/* The response is written when the record is durable, and sent as it was then. */
+/* Sends the prepared response once the consumer's record is durable. */
 static void made_durable(void *arg, enum err err)
 {
     struct jetstream_request *request = arg;
@@ -43,7 +43,8 @@ static void made_durable(void *arg, enum err err)
     jetstream_api_refuse(request, &fault);
 }
 
-/* Once the consumer's messages are counted: until then the request is served again and again. */
+/* Responds to a create or update. Requeues the request until the consumer's pending messages have
+ * been counted. */
 static void answer_made(struct jetstream_request *request, struct jetstream_outlet *outlet)
 {
     if (!jetstream_outlet_is_counted(outlet)) {
@@ -68,7 +69,7 @@ static bool filters_collide(const struct jetstream_consumer_config *a,
            jetstream_overlap_between(a->filters, a->filter_count, b->filters, b->filter_count);
 }
 
-/* Consumers of a work queue share no message. */
+/* The consumers of a work queue must not have overlapping filters. */
 static bool is_unique(const struct jetstream_stream *stream,
                       const struct jetstream_consumer_config *config)
 {
@@ -80,7 +81,7 @@ static bool is_unique(const struct jetstream_stream *stream,
     return true;
 }
 
-/* Whether the stream takes one more consumer, with this configuration. */
+/* Whether the stream accepts another consumer with this configuration. */
 static bool fits(const struct jetstream_stream *stream,
                  const struct jetstream_consumer_config *config, struct jetstream_fault *fault)
 {
@@ -186,8 +187,8 @@ static void make(struct jetstream_request *request, struct jetstream_stream *str
     answer_made(request, outlet);
 }
 
-/* A start removes the messages that the stored consumers no longer need. Before the consumers
- * change, the removals that followed from them must therefore be durable. */
+/* Startup removes the messages that the stored consumers no longer need. The removals caused by the
+ * current consumers must therefore be durable before the consumers change. */
 static bool settle(struct jetstream_stream *stream, struct jetstream_request *request)
 {
     return stream->config->retention == JETSTREAM_RETENTION_LIMITS ||
@@ -270,7 +271,7 @@ static void add_info(const struct jetstream_outlet *outlet, struct text *out)
     text_add_text(out, "}");
 }
 
-/* Whether it is known how many messages each of the outlets has before it. */
+/* Whether the pending message count is known for count consumers, starting at this one. */
 static bool are_counted(struct jetstream_outlet *outlet, size_t count)
 {
     for (; outlet && count > 0; outlet = jetstream_outlet_next(outlet), count--)
@@ -325,7 +326,8 @@ void jetstream_api_consumer_list(struct jetstream_request *request, struct slice
 
 /* --- one consumer ----------------------------------------------------------------------------- */
 
-/* The outlet that "stream.consumer" names. NULL: the request is taken care of. */
+/* Returns the dispatcher named by "stream.consumer", or NULL after rejecting or queueing the
+ * request. */
 static struct jetstream_outlet *outlet_of(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
@@ -346,7 +348,7 @@ void jetstream_api_consumer_info(struct jetstream_request *request, struct slice
         jetstream_api_again(request);
 }
 
-/* Leat's own: what the consumer waits for. */
+/* A Leat extension: explains what the consumer is waiting for. */
 void jetstream_api_consumer_why(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_outlet *outlet = outlet_of(request, rest);
@@ -358,7 +360,8 @@ void jetstream_api_consumer_why(struct jetstream_request *request, struct slice 
     text_init(&why);
     jetstream_consumer_state(outlet->consumer, now_ns, &state);
     if (outlet->is_denied)
-        text_add_text(&why, "who made the consumer may no longer read the stream, or ask for it");
+        text_add_text(
+            &why, "the consumer's creator may no longer read the stream or create the consumer");
     else
         jetstream_consumer_why(outlet->consumer, now_ns, &why);
     jetstream_api_begin(request);
@@ -366,7 +369,7 @@ void jetstream_api_consumer_why(struct jetstream_request *request, struct slice 
     text_add_json(&request->out, text_slice(&why));
     text_add_format(&request->out, ",\"num_pending\":%" PRIu64, state.pending);
     const char *fix = outlet->is_denied
-                          ? "give the user the right back, or make the consumer as another one"
+                          ? "restore the user's permission, or create the consumer as another user"
                           : jetstream_consumer_fix(outlet->consumer, now_ns);
     if (fix && (state.pending > 0 || state.ack_pending > 0)) {
         text_add_text(&request->out, ",\"fix\":");
@@ -452,7 +455,7 @@ void jetstream_api_consumer_reset(struct jetstream_request *request, struct slic
 {
     struct jetstream_fault fault;
     uint64_t seq;
-    request->type = ""; /* nats-server does not answer for a consumer that is not there */
+    request->type = ""; /* nats-server does not respond if the consumer does not exist */
     request->is_silent = true;
     struct jetstream_outlet *outlet = outlet_of(request, rest);
     if (!outlet)
@@ -468,7 +471,7 @@ void jetstream_api_consumer_reset(struct jetstream_request *request, struct slic
     jetstream_api_begin(request);
     text_add_text(&request->out, ",");
     jetstream_info_consumer(outlet, JETSTREAM_INFO_CREATED, &request->out);
-    /* What it has left out may go; nats-server does not look for it when no message is left. */
+    /* Skipped messages may now be removed. nats-server omits this scan if no message is left. */
     if (outlet->stream->config->retention == JETSTREAM_RETENTION_INTEREST &&
         seq <= outlet->stream->next_seq)
         jetstream_release_start(outlet->stream);

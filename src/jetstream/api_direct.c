@@ -1,4 +1,4 @@
-// DIRECT.GET: messages as they are, one, several in a row, or the last ones of many subjects.
+// Handles DIRECT.GET: one raw message, a batch, or the last message of several subjects.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,17 +15,17 @@
 
 #define LASTS_MAX 1024
 
-/* A request with several answers, on its way. It lies in the request's arena. */
+/* State of a request with several responses. Allocated in the request's arena. */
 struct jetstream_direct {
     const struct jetstream_stream *stream;
     struct jetstream_request_get asked;
-    struct jetstream_filter *filter; /* of a batch */
-    uint64_t *lasts;                 /* of multi_last, ascending */
+    struct jetstream_filter *filter; /* for a batch */
+    uint64_t *lasts;                 /* sequences for multi_last, ascending */
     size_t last_count;
     size_t at;
-    uint64_t seq;    /* of the next message; 0: that was all */
-    uint64_t before; /* of the message sent last */
-    uint64_t left;   /* messages behind seq */
+    uint64_t seq;    /* next message to send; 0 at the end */
+    uint64_t before; /* sequence of the last message sent */
+    uint64_t left;   /* messages not yet sent */
     uint64_t up_to;
     int64_t sent;
     int64_t sent_size;
@@ -84,7 +84,7 @@ static void get_one(struct jetstream_request *request, struct jetstream_stream *
     jetstream_api_drop(request);
 }
 
-/* --- several ---------------------------------------------------------------------------------- */
+/* --- several messages ------------------------------------------------------------------------- */
 
 static int compare(const void *a, const void *b)
 {
@@ -93,7 +93,8 @@ static int compare(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
-/* The last message of the subject up to a sequence; 0: none. False: out of memory. */
+/* Finds the subject's last message at or before up_to (0 if none). Returns false if out of
+ * memory. */
 static bool last_up_to(struct jetstream_stream *stream, const struct jetstream_subject *subject,
                        uint64_t up_to, uint64_t *out_seq)
 {
@@ -108,7 +109,7 @@ static bool last_up_to(struct jetstream_stream *stream, const struct jetstream_s
     return true;
 }
 
-/* NULL, or the status that ends the request. */
+/* Returns NULL on success, or the status that ends the request. */
 static const char *find_lasts(struct jetstream_request *request, struct jetstream_stream *stream,
                               struct jetstream_direct *direct)
 {
@@ -216,7 +217,7 @@ static bool is_enough(const struct jetstream_direct *direct)
            (asked->max_bytes > 0 && direct->sent_size >= asked->max_bytes);
 }
 
-/* Sends what can be sent; what must be read is waited for. */
+/* Sends messages until the request is complete or has to wait for a read. */
 static void get_many(struct jetstream_request *request, struct jetstream_stream *stream)
 {
     struct jetstream_direct *direct = request->direct;
@@ -253,7 +254,8 @@ static void get_many(struct jetstream_request *request, struct jetstream_stream 
     direct_end(request, NULL);
 }
 
-/* The stream, or a mirror that answers in its place. NULL: the request waits or was answered. */
+/* Returns the stream, or a mirror that responds in its place. Returns NULL after rejecting or
+ * queueing the request. */
 static struct jetstream_stream *direct_stream(struct jetstream_request *request, struct slice *rest)
 {
     struct slice behind = *rest;
@@ -281,7 +283,7 @@ void jetstream_api_direct_get(struct jetstream_request *request, struct slice re
         get_many(request, stream);
         return;
     }
-    if (request->direct) { /* another one stands in for it now: the client asks again */
+    if (request->direct) { /* a different mirror serves the stream now; the client must retry */
         jetstream_api_unheard(request);
         return;
     }

@@ -1,4 +1,4 @@
-// Requests for single messages: STREAM.MSG.GET, STREAM.MSG.DELETE.
+// Handles the requests for single messages: STREAM.MSG.GET and STREAM.MSG.DELETE.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdlib.h>
@@ -87,7 +87,7 @@ static void delete_durable(void *arg, enum err err)
     jetstream_api_refuse(request, &fault);
 }
 
-/* Why there is nothing to delete, in the words of nats-server's two stores. */
+/* Sets the error for a missing message, as nats-server's file store or memory store words it. */
 static void explain_missing(const struct jetstream_stream *stream, uint64_t seq,
                             struct jetstream_fault *fault)
 {
@@ -121,7 +121,7 @@ void jetstream_api_message_delete(struct jetstream_request *request, struct slic
     else if (!request->is_settled && jetstream_limits_remove(stream, seq) > 0)
         is_fine = true;
     else if (jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED))
-        explain_missing(stream, seq, &fault); /* which a crash cannot make untrue any more */
+        explain_missing(stream, seq, &fault); /* earlier removals are durable by now */
     else
         return;
     if (is_fine)

@@ -1,4 +1,4 @@
-// Requests about streams: make, change, list, purge and delete them.
+// Handles the stream requests: create, update, list, purge and delete.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,13 +12,13 @@
 #include "jetstream/adopt.h"
 #include "jetstream/advisory.h"
 #include "jetstream/api.h"
+#include "jetstream/drain.h"
 #include "jetstream/filter.h"
 #include "jetstream/info.h"
 #include "jetstream/json.h"
 #include "jetstream/limits.h"
 #include "jetstream/listing.h"
 #include "jetstream/maker.h"
-#include "jetstream/memo.h"
 #include "jetstream/overlap.h"
 #include "jetstream/purge.h"
 #include "jetstream/request.h"
@@ -28,12 +28,12 @@
 #define NAMES_MAX     1024
 #define LIST_MAX      256
 #define SEGMENT_BYTES "67108864"
-#define BATCH_MORE    (1 << 20) /* of max.message.bytes, besides the largest message */
+#define BATCH_MORE    (1 << 20) /* max.message.bytes is the maximum payload plus this */
 #define SETTINGS_MAX  8
 
-/* --- the topic that a stream is --------------------------------------------------------------- */
+/* --- the stream's topic ----------------------------------------------------------------------- */
 
-/* A stream's topic on its way. */
+/* State of a pending creation or update of a stream's topic. */
 struct making {
     struct jetstream_request *request;
     struct jetstream_stream_config *config;
@@ -71,7 +71,8 @@ static struct slice number(char *text, int64_t value)
     return slice_make(text, (size_t)size);
 }
 
-/* What Kafka has a name for is a setting with this name, the rest is the note. */
+/* Maps options that have a Kafka equivalent to topic settings. The rest is stored as JSON in the
+ * nats.stream setting. */
 static bool add_settings(struct making *making)
 {
     const struct jetstream_stream_config *config = making->config;
@@ -99,7 +100,7 @@ static bool add_settings(struct making *making)
     return !making->subjects.failed && !making->note.failed;
 }
 
-/* Takes the configuration. NULL: out of memory, and answered. */
+/* Takes ownership of the configuration. On error, rejects the request and returns NULL. */
 static struct making *making_new(struct jetstream_request *request,
                                  struct jetstream_stream_config *take_config)
 {
@@ -137,10 +138,10 @@ static void making_done(struct making *making, const struct broker_call *call,
     struct jetstream_fault fault;
     if (!call->err) {
         request->is_done = true;
-        request->is_settled = false; /* new limits may have removed more */
+        request->is_settled = false; /* new limits may have removed more messages */
         making_free(making);
         jetstream_api_again(request);
-        jetstream_memo_release(js);
+        jetstream_drain_release(js);
         return;
     }
     if (strstr(call->diag.text, "overlap"))
@@ -150,7 +151,7 @@ static void making_done(struct making *making, const struct broker_call *call,
                                call->diag.text[0] ? call->diag.text : err_text(call->err));
     making_free(making);
     jetstream_api_refuse(request, &fault);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
 static void topic_created(struct broker_call *call)
@@ -175,7 +176,7 @@ static void topic_create(struct making *making)
         .setting_count = making->count,
         .is_kept = true,
     };
-    jetstream_memo_hold(making->request->js);
+    jetstream_drain_hold(making->request->js);
     broker_topic_create(making->request->js->core, &making->create);
 }
 
@@ -188,7 +189,7 @@ static void topic_alter(struct making *making, const struct broker_topic *topic)
         .change_count = making->count,
         .is_kept = true,
     };
-    jetstream_memo_hold(making->request->js);
+    jetstream_drain_hold(making->request->js);
     broker_settings_alter(making->request->js->core, &making->alter);
 }
 
@@ -204,18 +205,18 @@ static void adoption_checked(void *arg, const struct jetstream_fault *fault)
         making_free(making);
         if (fault)
             jetstream_api_refuse(request, fault);
-        else if (topic) /* another request has adopted it meanwhile */
+        else if (topic) /* another request adopted the topic in the meantime */
             jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NAME_EXIST);
         else
             jetstream_api_again(request);
     }
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
 static void topic_adopt(struct making *making, const struct broker_topic *topic)
 {
     making->alter.topic_id = topic->id;
-    jetstream_memo_hold(making->request->js);
+    jetstream_drain_hold(making->request->js);
     jetstream_adopt_check(&(struct jetstream_adopt_options){.request = making->request,
                                                             .config = making->config,
                                                             .topic = topic,
@@ -225,7 +226,7 @@ static void topic_adopt(struct making *making, const struct broker_topic *topic)
 
 /* --- STREAM.CREATE, STREAM.UPDATE ------------------------------------------------------------- */
 
-/* Whether the consumers keep to limits of the stream that are new. */
+/* Whether the existing consumers satisfy the stream's changed consumer limits. */
 static bool suits_consumers(const struct jetstream_stream *stream,
                             const struct jetstream_stream_config *config,
                             struct jetstream_fault *fault)
@@ -257,7 +258,7 @@ static bool suits_consumers(const struct jetstream_stream *stream,
     return is_fine;
 }
 
-/* Whether another stream of the account, or a topic of $G, has some of the subjects. */
+/* Whether the subjects overlap those of another stream of the account or, in $G, of a topic. */
 static bool is_taken(const struct jetstream_account *account,
                      const struct jetstream_stream_config *config)
 {
@@ -278,7 +279,7 @@ static bool is_taken(const struct jetstream_account *account,
     return false;
 }
 
-/* A topic that has the stream's name, whether it is a stream or not; NULL: none. */
+/* Returns the topic with the stream's name, even if it is not a stream, or NULL. */
 static const struct broker_topic *topic_of(const struct jetstream_account *account,
                                            struct slice stream)
 {
@@ -292,7 +293,7 @@ static const struct broker_topic *topic_of(const struct jetstream_account *accou
     return topic;
 }
 
-/* Whether the configuration fits what is there besides the stream itself. */
+/* Checks the configuration against permissions, account limits, other streams and topics. */
 static bool fits(const struct jetstream_request *request,
                  const struct jetstream_stream_config *config, struct jetstream_fault *fault)
 {
@@ -318,9 +319,10 @@ static bool fits(const struct jetstream_request *request,
         return false;
     }
     if (topic && topic->partition_count > 1) {
-        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                               "there is a topic of this name with %u partitions; a stream has one",
-                               topic->partition_count);
+        jetstream_fault_format(
+            fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+            "a topic with this name exists and has %u partitions; a stream needs exactly one",
+            topic->partition_count);
         return false;
     }
     return true;
@@ -428,7 +430,7 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
     struct jetstream_fault fault;
-    /* A start repeats only the removals that follow from the newest configuration. */
+    /* Startup repeats only the removals that follow from the newest configuration. */
     if (stream && (!jetstream_stream_enter(stream, request) ||
                    !jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_UPDATE)))
         return;
@@ -483,7 +485,7 @@ static uint64_t count_listed(const struct jetstream_request *request, struct sli
     return count;
 }
 
-/* The streams of a page, by add(). */
+/* Responds with one page of streams, each written by add(). */
 static void add_page(struct jetstream_request *request, const struct jetstream_request_page *page,
                      size_t max, void (*add)(const struct jetstream_stream *, struct text *))
 {
@@ -530,7 +532,7 @@ void jetstream_api_stream_names(struct jetstream_request *request, struct slice 
         jetstream_api_refuse(request, &fault);
 }
 
-/* All must be open for their state. */
+/* Every listed stream must be open to report its state. */
 void jetstream_api_stream_list(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_request_page page;
@@ -600,7 +602,7 @@ static void topic_deleted(struct broker_call *call)
         jetstream_api_refuse(request, &fault);
     else
         jetstream_api_succeed(request);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
 void jetstream_api_stream_delete(struct jetstream_request *request, struct slice rest)
@@ -620,7 +622,7 @@ void jetstream_api_stream_delete(struct jetstream_request *request, struct slice
     deletion->request = request;
     deletion->delete =
         (struct broker_topic_delete){.call.done = topic_deleted, .id = stream->topic->id};
-    jetstream_memo_hold(request->js);
+    jetstream_drain_hold(request->js);
     broker_topic_delete(request->js->core, &deletion->delete);
 }
 

@@ -1,4 +1,4 @@
-// Keeps the messages of atomic batches until they are committed.
+// Stages the messages of atomic batches until they are committed.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/atomic.h"
 
@@ -12,16 +12,16 @@
 #include "jetstream/memory.h"
 #include "jetstream/stream.h"
 
-/* Default limits of nats-server, and one on the bytes: a batch becomes one record batch. */
+/* The default limits of nats-server, plus a size limit because a batch becomes one record batch. */
 #define ID_SIZE_MAX   64u
 #define MESSAGES_MAX  1000
 #define OF_STREAM_MAX 50
 #define OF_SERVER_MAX 1000
 #define BYTES_MAX     (32u << 20)
-#define RECORDS_MAX   (48u << 20) /* bytes of the record batch: headers take more room there */
+#define RECORDS_MAX   (48u << 20) /* record batch size; headers are larger in that format */
 #define TIMEOUT_MS    10000
 
-/* A message among the bytes of its batch: subject, headers and payload follow. */
+/* Header of a staged message. Its subject, headers and payload follow. */
 struct part {
     uint32_t subject_size;
     uint32_t header_size;
@@ -32,11 +32,11 @@ struct jetstream_atomic {
     struct list node;
     struct jetstream_stream *stream;
     struct core_timer timer;
-    uint64_t last;  /* the number of the newest message in the batch */
-    uint8_t *bytes; /* parts */
+    uint64_t last;  /* batch sequence of the newest message */
+    uint8_t *bytes; /* the staged messages, each starting with a struct part */
     size_t size;
     size_t capacity;
-    size_t newest; /* where its part begins */
+    size_t newest; /* offset of the newest message in bytes[] */
     size_t id_size;
     uint8_t id[ID_SIZE_MAX];
 };
@@ -58,7 +58,7 @@ void jetstream_atomic_close(struct jetstream_stream *stream)
         atomic_free(CONTAINER_OF(list_first(&stream->atomics), struct jetstream_atomic, node));
 }
 
-/* Frees the batch, and says so to whom it concerns. */
+/* Publishes a BATCH_ABANDONED advisory and frees the batch. */
 static void abandon(struct jetstream_atomic *atomic, const char *reason)
 {
     const struct jetstream_stream *stream = atomic->stream;
@@ -105,7 +105,7 @@ static uint64_t messages_max(const struct jetstream_stream *stream)
     return jetstream_server_limits_or(stream->js->options.limits.batch_messages_max, MESSAGES_MAX);
 }
 
-/* NULL: see fault. */
+/* Starts a batch. On error, sets api_error and returns NULL. */
 static struct jetstream_atomic *begin(struct jetstream_stream *stream,
                                       const struct jetstream_asked *asked, bool is_end,
                                       struct jetstream_fault *fault)
@@ -138,7 +138,7 @@ static struct jetstream_atomic *begin(struct jetstream_stream *stream,
     return atomic;
 }
 
-/* --- messages that wait ----------------------------------------------------------------------- */
+/* --- staged messages -------------------------------------------------------------------------- */
 
 static enum err reserve(struct jetstream_atomic *atomic, size_t more)
 {
@@ -177,7 +177,7 @@ static enum err stage(struct jetstream_atomic *atomic, const struct jetstream_it
     return ERR_OK;
 }
 
-/* The message that says that the batch ends is not stored: the newest one gets its header. */
+/* The end-of-batch message is not stored, so the newest staged message gets the commit header. */
 static enum err mark_newest(struct jetstream_atomic *atomic)
 {
     static const char line[] = "Nats-Batch-Commit: 1\r\n";
@@ -188,7 +188,7 @@ static enum err mark_newest(struct jetstream_atomic *atomic)
         return err;
     memcpy(&part, atomic->bytes + atomic->newest, sizeof(part));
     uint8_t *end = atomic->bytes + atomic->newest + sizeof(part) + part.subject_size +
-                   part.header_size - 2; /* its empty line */
+                   part.header_size - 2; /* the blank line that ends the headers */
     memmove(end + size, end, part.payload_size + 2);
     memcpy(end, line, size);
     part.header_size += (uint32_t)size;
@@ -207,7 +207,7 @@ static uint64_t count_of(const struct jetstream_batch *batch, struct slice subje
     return count;
 }
 
-/* What a message may not ask because of others in its batch. */
+/* Rejects expected-sequence headers that conflict with earlier messages of the batch. */
 static bool is_order_fine(const struct jetstream_batch *batch, const struct jetstream_item *item,
                           struct jetstream_fault *fault)
 {
@@ -269,8 +269,8 @@ static bool add(struct jetstream_batch *batch, struct jetstream_item *item,
     return true;
 }
 
-/* Fills the record batch from buf, which has the parts and then the reply subject of the last one.
- */
+/* Fills the record batch from buf, which holds the staged messages and then the last reply
+ * subject. */
 static bool fill(struct jetstream_batch *batch, struct buf *buf, size_t size, struct slice reply,
                  struct jetstream_fault *fault)
 {
@@ -343,7 +343,7 @@ static bool commit(struct jetstream_atomic *atomic, struct slice reply,
 
 /* --- one message ------------------------------------------------------------------------------ */
 
-/* What is checked before the message is held against its batch. */
+/* The checks that come before the message's batch is looked up. */
 static enum jetstream_error refuse_early(const struct jetstream_stream *stream,
                                          const struct jetstream_item *item)
 {
@@ -358,7 +358,7 @@ static enum jetstream_error refuse_early(const struct jetstream_stream *stream,
                                      : JETSTREAM_ERROR_ATOMIC_PUBLISH_MISSING_SEQ;
 }
 
-/* Adds the message to its batch. False: the batch is gone, see fault. */
+/* Adds the message to its batch. On error, abandons the batch, sets api_error and returns false. */
 static bool extend(struct jetstream_atomic *atomic, const struct jetstream_item *item,
                    struct slice payload, bool is_end, struct jetstream_fault *fault)
 {

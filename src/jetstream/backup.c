@@ -1,4 +1,4 @@
-// Reads the entries of a backup from what has come of it, and writes them.
+// Parses the entries of a backup incrementally, and writes them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/backup.h"
 
@@ -9,10 +9,11 @@
 
 #define ARCHIVE_HEAD  "NATSARC1"
 #define CONSUMERS     "consumers/"
-#define FILE_SIZE_MAX ((uint64_t)256 << 20) /* of one entry or file */
+#define FILE_SIZE_MAX ((uint64_t)256 << 20) /* per entry or file */
 #define TAR_BLOCK     512
 
-/* In a block of messages: size, sequence, time, size of the subject; a checksum ends the record. */
+/* A record in a message block starts with size, sequence, time and subject size, and ends with a
+ * checksum. */
 #define RECORD_HEAD  22
 #define RECORD_SUM   8
 #define INDEX_MAGIC  22
@@ -37,7 +38,7 @@ void jetstream_backup_deinit(struct jetstream_backup *backup)
 
 static struct slice rest_of(const struct jetstream_backup *backup)
 {
-    if (backup->at == 0) /* there may be no memory yet */
+    if (backup->at == 0) /* data may still be NULL */
         return slice_make(backup->bytes.data, backup->bytes.size);
     return slice_make(backup->bytes.data + backup->at, backup->bytes.size - backup->at);
 }
@@ -58,7 +59,7 @@ struct entry {
     uint64_t payload_size;
 };
 
-/* The bytes read; 0: there are not enough. */
+/* Returns the number of bytes read, or 0 if the input is too short. */
 static size_t read_entry(struct slice in, struct entry *out)
 {
     uint64_t *const numbers[] = {&out->seq, &out->header_size, &out->payload_size};
@@ -71,7 +72,7 @@ static size_t read_entry(struct slice in, struct entry *out)
     return size > 0 ? at + size : 0;
 }
 
-/* ERR_NOT_FOUND: an entry that says nothing new. */
+/* Returns ERR_NOT_FOUND for an entry that is skipped. */
 static enum err read_one(struct jetstream_backup *backup, struct jetstream_backup_item *out)
 {
     struct slice in = rest_of(backup);
@@ -101,7 +102,7 @@ static enum err read_one(struct jetstream_backup *backup, struct jetstream_backu
         return ERR_OK;
     }
     if (!begins_with(out->name, CONSUMERS))
-        return ERR_NOT_FOUND; /* state.json: the request has it */
+        return ERR_NOT_FOUND; /* state.json, which the request already has */
     out->kind = JETSTREAM_BACKUP_CONSUMER;
     out->name = slice_make(out->name.data + strlen(CONSUMERS), out->name.size - strlen(CONSUMERS));
     out->is_json = true;
@@ -140,9 +141,9 @@ enum err jetstream_backup_write(const struct jetstream_backup_item *item, bool i
     return err;
 }
 
-/* --- the older format: blocks of messages ----------------------------------------------------- */
+/* --- the older format: message blocks --------------------------------------------------------- */
 
-/* ERR_NOT_FOUND: a record that says nothing. */
+/* Returns ERR_NOT_FOUND for a record that is skipped. */
 static enum err read_record(struct slice in, size_t *out_size, struct jetstream_backup_item *out)
 {
     if (in.size < RECORD_HEAD + RECORD_SUM)
@@ -189,7 +190,8 @@ static enum err next_record(struct jetstream_backup *backup, struct jetstream_ba
 
 /* --- the older format: deleted messages, before nats-server 2.10 ------------------------------ */
 
-/* Finds the list in the index of a block: behind its counts, ends and a checksum. */
+/* Finds the deleted list in a block's index file. It follows the counts, the first and last
+ * message, and a checksum. */
 static void begin_removed(struct jetstream_backup *backup)
 {
     enum { MESSAGES, BYTES, FIRST, FIRST_TIME, LAST, LAST_TIME, REMOVED, COUNT };
@@ -238,7 +240,7 @@ static enum err next_removed(struct jetstream_backup *backup, struct jetstream_b
 struct file {
     struct slice name;
     struct slice content;
-    size_t whole; /* with its head and what fills its last block */
+    size_t whole; /* size including the tar header and padding */
     uint8_t type;
 };
 
@@ -253,7 +255,7 @@ static bool read_octal(const uint8_t *digits, size_t count, uint64_t *out)
     return true;
 }
 
-/* ERR_NOT_FOUND: the archive ends. */
+/* Returns ERR_NOT_FOUND at the end of the archive. */
 static enum err read_file(struct slice in, struct file *out)
 {
     uint64_t size = 0;
@@ -277,7 +279,7 @@ static enum err read_file(struct slice in, struct file *out)
     return ERR_OK;
 }
 
-/* "30 path=obs/name/o.dat\n" among the lines of an extended header. */
+/* Saves the path from a tar extended header, a line such as "30 path=obs/name/o.dat\n". */
 static enum err keep_path(struct jetstream_backup *backup, struct slice lines)
 {
     static const char key[] = " path=";
@@ -297,7 +299,7 @@ static bool ends_with(struct slice text, const char *end)
     return text.size >= size && memcmp(text.data + text.size - size, end, size) == 0;
 }
 
-/* obs/<consumer>/meta.inf, then its o.dat. ERR_NOT_FOUND: nothing yet. */
+/* Reads obs/<consumer>/meta.inf, then its o.dat. Returns ERR_NOT_FOUND until both are read. */
 static enum err take_consumer_file(struct jetstream_backup *backup, const struct file *file,
                                    struct jetstream_backup_item *out)
 {
@@ -321,7 +323,7 @@ static enum err take_consumer_file(struct jetstream_backup *backup, const struct
     return ERR_OK;
 }
 
-/* The records or the deletions of a block are read one by one. */
+/* Starts to iterate over the records or the deleted sequences of a block. */
 static void begin_block(struct jetstream_backup *backup, const struct file *file, bool is_index)
 {
     backup->at += TAR_BLOCK;
@@ -332,7 +334,7 @@ static void begin_block(struct jetstream_backup *backup, const struct file *file
         begin_removed(backup);
 }
 
-/* ERR_NOT_FOUND: nothing yet. */
+/* Reads one file. Returns ERR_NOT_FOUND if it yields no item yet. */
 static enum err take_file(struct jetstream_backup *backup, struct jetstream_backup_item *out)
 {
     struct file file;
@@ -350,7 +352,7 @@ static enum err take_file(struct jetstream_backup *backup, struct jetstream_back
     }
     if (backup->path.size > 0)
         file.name = slice_make(backup->path.data, backup->path.size);
-    backup->path.size = 0; /* the bytes stay */
+    backup->path.size = 0; /* file.name stays valid */
     bool is_index = ends_with(file.name, ".idx");
     if (is_index || ends_with(file.name, ".blk")) {
         begin_block(backup, &file, is_index);
@@ -376,9 +378,9 @@ static enum err next_file(struct jetstream_backup *backup, struct jetstream_back
     return err;
 }
 
-/* --- both ------------------------------------------------------------------------------------- */
+/* --- both formats ----------------------------------------------------------------------------- */
 
-/* Makes room for what comes. */
+/* Discards consumed input to make room for more. */
 static void forget_read(struct jetstream_backup *backup)
 {
     if (backup->at == 0 || backup->at < backup->bytes.size / 2)

@@ -1,15 +1,16 @@
-// The content of a stream's backup: what nats-server 2.15 writes, and what earlier ones wrote.
+// The formats of stream backups: that of nats-server 2.15, and that of earlier versions.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Both are unpacked (s2.h) series of entries. The newer one has an entry for each message. The
-// older one is a tar archive with the server's files: blocks of messages, and two files a consumer.
+// After decompression (s2.h), both formats are a series of entries. The newer format has one entry
+// per message. The older one is a tar archive of the server's files: message blocks, and two files
+// per consumer.
 #pragma once
 
 #include "record/codec.h"
 
 enum jetstream_backup_kind {
     JETSTREAM_BACKUP_MESSAGE,
-    JETSTREAM_BACKUP_DELETED, /* of a message that came before: seq */
+    JETSTREAM_BACKUP_DELETED, /* deletes the earlier message with sequence seq */
     JETSTREAM_BACKUP_CONSUMER,
     JETSTREAM_BACKUP_END,
 };
@@ -17,32 +18,32 @@ struct jetstream_backup_item {
     enum jetstream_backup_kind kind;
     uint64_t seq;
     int64_t time_ns;
-    struct slice name;    /* subject, or consumer */
-    struct slice header;  /* of a consumer: its configuration as JSON */
-    struct slice payload; /* of a consumer: its state */
-    bool is_json;         /* the state */
+    struct slice name;    /* subject or consumer name */
+    struct slice header;  /* for a consumer: its configuration as JSON */
+    struct slice payload; /* for a consumer: its state */
+    bool is_json;         /* the consumer state is JSON */
 };
 
 struct jetstream_backup {
-    struct codec_output bytes; /* unpacked; add to it */
-    size_t at;                 /* what is before was read */
+    struct codec_output bytes; /* decompressed input; the caller appends to it */
+    size_t at;                 /* read position in bytes */
     enum { JETSTREAM_BACKUP_NEW, JETSTREAM_BACKUP_ARCHIVE, JETSTREAM_BACKUP_FILES } format;
-    bool is_index;              /* such a list is being read */
-    uint64_t removed_left;      /* sequences in a list of deleted messages that is being read */
-    uint64_t removed_first;     /* which they are counted from */
-    size_t block_left;          /* of a block of messages that is being read */
-    size_t block_skip;          /* behind it */
-    struct codec_output path;   /* of the next file, if it is a long one */
-    struct codec_output config; /* of the consumer whose state is still to come */
+    bool is_index;              /* a list of deleted messages is being read */
+    uint64_t removed_left;      /* sequences left in that list */
+    uint64_t removed_first;     /* base sequence of that list */
+    size_t block_left;          /* bytes left in the current message block */
+    size_t block_skip;          /* padding after the block */
+    struct codec_output path;   /* name of the next file, if it is long */
+    struct codec_output config; /* configuration of the consumer whose state follows */
 };
 
 void jetstream_backup_init(struct jetstream_backup *backup);
 void jetstream_backup_deinit(struct jetstream_backup *backup);
-/* *out points into the backup, until the next call. ERR_AGAIN: more bytes are needed; ERR_CORRUPT,
- * ERR_TOO_LARGE, ERR_NO_MEMORY. */
+/* Reads the next item. *out points into the backup and is valid until the next call. Returns
+ * ERR_AGAIN if more input is needed. Other errors: ERR_CORRUPT, ERR_TOO_LARGE, ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_backup_next(struct jetstream_backup *backup,
                                          struct jetstream_backup_item *out);
 
-/* Adds an entry of the newer format; is_first: behind the archive's head. */
+/* Appends an entry in the newer format. With is_first, the archive header is written before it. */
 NODISCARD enum err jetstream_backup_write(const struct jetstream_backup_item *item, bool is_first,
                                           struct codec_output *out);

@@ -1,4 +1,4 @@
-// Fuzz target of unpacked backups and of the states of consumers in them.
+// Fuzz target for decompressed backups and the consumer states in them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/backup.h"
 #include "jetstream/consumer_foreign.h"
@@ -17,7 +17,7 @@ static void use_consumer(const struct jetstream_backup_item *item)
     text_deinit(&text);
 }
 
-/* What was read is written, and read again. */
+/* Writes a parsed item and parses it again. */
 static void use(const struct jetstream_backup_item *item)
 {
     struct jetstream_backup copy;

@@ -1,4 +1,4 @@
-// Sends messages to a stream's log, and answers their publishers when they are durable.
+// Appends messages to a stream's log, and acknowledges them once they are durable.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/batch.h"
 
@@ -7,24 +7,24 @@
 #include "base/digits.h"
 #include "jetstream/bookmark.h"
 #include "jetstream/counters.h"
+#include "jetstream/drain.h"
 #include "jetstream/fast.h"
 #include "jetstream/info.h"
 #include "jetstream/json.h"
 #include "jetstream/lane.h"
 #include "jetstream/limits.h"
-#include "jetstream/memo.h"
 #include "jetstream/publish.h"
 #include "jetstream/stream.h"
 
 #define ITEMS_MIN      16
-#define BUILD_SIZE_MAX ((size_t)1 << 20) /* of memory that is kept for the next batch */
+#define BUILD_SIZE_MAX ((size_t)1 << 20) /* largest buffer that is kept for the next batch */
 
 static struct jetstream_batch *batch_of(const struct broker_append *append)
 {
     return CONTAINER_OF((struct broker_append *)append, struct jetstream_batch, append);
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- replies ---------------------------------------------------------------------------------- */
 
 void jetstream_batch_begin_answer(const struct jetstream_stream *stream, struct text *out)
 {
@@ -77,18 +77,18 @@ static const struct jetstream_asked *asked_of(const struct jetstream_batch *batc
     return item->header_size > 0 ? &batch->askeds[item->asked] : &nothing;
 }
 
-/* The answers to a batch's publishers. */
+/* State for writing the PubAcks of one batch. */
 struct answers {
     struct jetstream_stream *stream;
-    struct exchange_lane lane;  /* that is open */
-    struct exchange_lane found; /* while it is: for this reply subject */
+    struct exchange_lane lane;  /* the open direct writer */
+    struct exchange_lane found; /* while it is open: the lookup result for reply */
     struct slice reply;
     struct text text;
-    size_t start_size; /* bytes of text that all confirmations begin with */
-    uint64_t seq;      /* text confirms this sequence and says nothing else; 0: it does not */
+    size_t start_size; /* size of the prefix of text that all PubAcks share */
+    uint64_t seq;      /* text is a plain PubAck for this sequence; 0 if not */
 };
 
-/* Makes the text that of the next sequence, if that changes the last digit alone. */
+/* Reuses the previous PubAck for the next sequence if only the last digit changes. */
 static bool count_on(struct answers *answers, uint64_t seq)
 {
     struct text *text = &answers->text;
@@ -147,7 +147,7 @@ static void send_confirmation(struct answers *answers, struct slice reply)
     jetstream_batch_answer(stream, reply, &answers->text);
 }
 
-/* For a message that is lost, or whose batch has failed. */
+/* Rejects a message that could not be indexed or whose append failed. */
 static void refuse(struct jetstream_batch *batch, const struct jetstream_batched *item)
 {
     const struct broker_call *call = &batch->append.call;
@@ -236,7 +236,7 @@ struct jetstream_batch *jetstream_batch_new(struct jetstream_stream *stream, siz
     return batch;
 }
 
-/* The log has not taken the batch: its ids and counters were never there. */
+/* Rolls back the message ids and counter values of a batch that the log did not accept. */
 static void batch_undo(struct jetstream_batch *batch)
 {
     if (!batch->is_undone) {
@@ -259,7 +259,7 @@ static void batch_done(struct broker_call *call)
     struct jetstream_stream *stream = batch->stream;
     struct exchange *exchange = stream->js->exchange;
     if (!call->err && batch->stored > 0 && batch->first_seq == 0)
-        call->err = ERR_BUSY; /* the batch was checked against an index that is given up */
+        call->err = ERR_BUSY; /* the batch was checked against an index that was discarded */
     if (call->err && batch->first_seq == 0)
         batch_undo(batch);
     batch_answer(batch);
@@ -268,7 +268,7 @@ static void batch_done(struct broker_call *call)
     stream->appends_out--;
     jetstream_publish_resume(stream);
     batch_free(batch);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
 static enum err batch_close(struct jetstream_batch *batch)
@@ -284,13 +284,12 @@ static enum err batch_close(struct jetstream_batch *batch)
     return buf ? ERR_OK : ERR_NO_MEMORY;
 }
 
-/* Gives the batch to the log, which takes it at once: then the index has its messages. */
 void jetstream_batch_send(struct jetstream_batch *batch)
 {
     struct jetstream_stream *stream = batch->stream;
     struct core *core = stream->js->core;
     stream->appends_out++;
-    jetstream_memo_hold(stream->js);
+    jetstream_drain_hold(stream->js);
     enum err err = batch->stored > 0 ? batch_close(batch) : ERR_OK;
     batch->append.call.done = batch_done;
     if (err || batch->stored == 0) {
@@ -306,7 +305,7 @@ void jetstream_batch_send(struct jetstream_batch *batch)
         batch_undo(batch);
 }
 
-/* Adds the messages behind item `at`, which the stream has, as long as they have its subject and no
+/* Indexes the messages after the already indexed item `at` while they have the same subject and no
  * headers. Returns their number. */
 static size_t add_alike(struct jetstream_batch *batch, size_t at)
 {
@@ -360,7 +359,7 @@ void jetstream_batch_appended(struct jetstream_stream *stream, const struct brok
         jetstream_bookmark_move(stream, batch->bookmark, batch->bookmark_seq, seq - 1);
 }
 
-/* The array with room for more. NULL: no memory, and it stays as it is. */
+/* Returns the enlarged array. If out of memory, returns NULL and leaves the array unchanged. */
 static void *grow(void *array, size_t *capacity, size_t size)
 {
     size_t more = MAX(*capacity * 2, (size_t)ITEMS_MIN);
@@ -387,7 +386,7 @@ static INLINE bool batch_reserve(struct jetstream_batch *batch, const struct jet
     return true;
 }
 
-/* There is room for it. */
+/* Stores the item. The caller has reserved room for it. */
 static INLINE void batch_keep(struct jetstream_batch *batch, const struct jetstream_item *item)
 {
     size_t size = (size_t)item->header_size + item->payload_size + sizeof(*batch->items);
@@ -413,7 +412,7 @@ static INLINE void batch_keep(struct jetstream_batch *batch, const struct jetstr
     batch->stream->out_size += size;
 }
 
-/* The id counts from now on, so that a repeat in the same batch is seen. */
+/* Records the message id at once, so that a duplicate in the same batch is detected. */
 static enum err remember(struct jetstream_stream *stream, const struct jetstream_batch *batch,
                          const struct jetstream_item *item)
 {
@@ -457,7 +456,7 @@ bool jetstream_batch_add_plain(struct jetstream_batch *batch,
                                const struct jetstream_publish *publish)
 {
     struct build_record record;
-    struct jetstream_item item; /* what it asks is not looked at, and not cleared */
+    struct jetstream_item item; /* item.headers is never read, so it is left uninitialized */
     item.subject = publish->subject;
     item.reply = publish->reply;
     item.header_size = 0;
@@ -477,7 +476,7 @@ bool jetstream_batch_add_plain(struct jetstream_batch *batch,
     return true;
 }
 
-/* --- other contents --------------------------------------------------------------------------- */
+/* --- rewriting messages ----------------------------------------------------------------------- */
 
 bool jetstream_batch_rewrite(struct jetstream_item *item, struct slice content, size_t header_size)
 {

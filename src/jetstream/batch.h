@@ -1,4 +1,4 @@
-// Messages on their way to a stream's log, and the answers to their publishers.
+// Batches of messages being appended to a stream's log, and the replies to their publishers.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,40 +6,40 @@
 #include "jetstream/state.h"
 #include "record/build.h"
 
-/* A message. Subject, reply and batch id lie in buf. */
+/* A published message. Its subject, reply subject and batch id point into buf. */
 struct jetstream_item {
     struct jetstream_asked asked;
     struct slice subject;
-    struct slice reply; /* null: no answer */
+    struct slice reply; /* null if no reply is expected */
     uint32_t header_size;
     uint32_t payload_size;
     struct buf *buf;
     const uint8_t *content; /* headers and payload, in buf */
-    uint64_t seq;           /* of a repeat's original */
+    uint64_t seq;           /* for a duplicate: sequence of the original */
     bool is_repeat;
-    bool is_fast;      /* of a fast batch */
-    bool is_own;       /* of the server, not of a client */
-    bool is_rewritten; /* the item has a reference of buf */
+    bool is_fast;      /* belongs to a fast batch */
+    bool is_own;       /* published by the server, not by a client */
+    bool is_rewritten; /* the item holds a reference to buf */
 };
 
-/* What a batch keeps of an item until the publisher is answered. */
+/* The part of an item that a batch keeps until it replies to the publisher. */
 struct jetstream_batched {
     struct slice subject;
     struct slice reply;
-    struct buf *buf; /* a reference; NULL: an earlier message of the batch has it */
+    struct buf *buf; /* a reference; NULL if an earlier message holds it */
     const uint8_t *content;
     uint32_t header_size;
     uint32_t payload_size;
-    uint64_t seq;   /* once it is appended; of the original for a repeat */
-    uint32_t asked; /* with headers: index in the batch's askeds */
+    uint64_t seq;   /* set by the append; for a duplicate, the original's sequence */
+    uint32_t asked; /* index in the batch's parsed_headers, if there are headers */
     bool is_repeat;
-    bool is_lost; /* there was no memory to know it */
+    bool is_lost; /* could not be indexed: out of memory */
     bool is_fast;
 };
 
 struct jetstream_bookmark;
 
-/* Messages on their way to the log. */
+/* Messages that are appended to the log as one record batch. */
 struct jetstream_batch {
     struct broker_append append;
     struct jetstream_stream *stream; /* a reference */
@@ -47,51 +47,50 @@ struct jetstream_batch {
     struct jetstream_batched *items;
     size_t count;
     size_t capacity;
-    struct jetstream_asked *askeds; /* of the items with headers */
+    struct jetstream_asked *askeds; /* parsed headers of the items that have any */
     size_t asked_count;
     size_t asked_capacity;
-    struct buf *buf;    /* that was referenced last */
-    bool is_atomic;     /* the items are an atomic batch of a client */
-    size_t stored;      /* items that are no repeats */
-    uint64_t first_seq; /* 0: the log has not taken it */
+    struct buf *buf;    /* the buffer referenced last */
+    bool is_atomic;     /* the items are a client's atomic batch */
+    size_t stored;      /* number of items that are not duplicates */
+    uint64_t first_seq; /* 0 until the log accepts the batch */
     size_t size;
-    uint32_t plain_size_max; /* of a message without headers that has passed the checks */
-    struct jetstream_bookmark *bookmark; /* of the source that it was copied from; NULL: none */
-    uint64_t bookmark_seq;               /* of the source's last message in it */
+    uint32_t plain_size_max; /* largest message without headers that passed the checks */
+    struct jetstream_bookmark *bookmark; /* position in the source copied from, or NULL */
+    uint64_t bookmark_seq;               /* origin sequence of the last message */
     bool is_undone;
 };
 
-/* size_max: limit on the record batch. count: messages that are expected; 0: not known. NULL: no
- * memory. */
+/* size_max limits the record batch. count is the expected number of messages, or 0 if unknown.
+ * Returns NULL if out of memory. */
 struct jetstream_batch *jetstream_batch_new(struct jetstream_stream *stream, size_t size_max,
                                             size_t count);
-/* Its message id counts from now on, so that a repeat in the same batch is seen. */
+/* Adds a message. Its id is recorded at once, so that a duplicate in the same batch is detected. */
 NODISCARD enum err jetstream_batch_add(struct jetstream_batch *batch,
                                        const struct jetstream_item *item);
-/* The same for a message without headers that is no fast one, right behind another such message.
- * False: not added, and jetstream_batch_add() decides. */
+/* Fast path for a message that has no headers, is not part of a fast batch, and directly follows
+ * another such message. If it returns false, the caller must use jetstream_batch_add(). */
 NODISCARD bool jetstream_batch_add_plain(struct jetstream_batch *batch,
                                          const struct jetstream_publish *publish);
-/* Gives the item other headers and another payload, whose bytes follow each other. False: no
- * memory.
- */
+/* Replaces the item's headers and payload with content, which holds both. Returns false if out of
+ * memory. */
 NODISCARD bool jetstream_batch_rewrite(struct jetstream_item *item, struct slice content,
                                        size_t header_size);
-/* After the item was added, or refused. */
+/* Releases a rewritten item's buffer. Call it after the item was added or rejected. */
 void jetstream_batch_release(struct jetstream_item *item);
-/* Gives the batch to the log, which takes it at once: then the index has its messages. */
+/* Appends the batch to the log. The messages are in the index when the call returns. */
 void jetstream_batch_send(struct jetstream_batch *batch);
-/* Frees a batch that shall not be sent; nobody is answered. */
+/* Frees a batch without appending it or replying to its publishers. */
 void jetstream_batch_drop(struct jetstream_batch *batch);
-/* The log has an own batch, with these offsets. */
+/* Indexes a batch from jetstream_batch_send() once the log has assigned its offsets. */
 void jetstream_batch_appended(struct jetstream_stream *stream, const struct broker_append *append);
-/* Adds the members of a publish acknowledgement that come before its sequence. */
+/* Appends the JSON members of a PubAck that precede the sequence. */
 void jetstream_batch_begin_answer(const struct jetstream_stream *stream, struct text *out);
-/* No effect without a reply subject or where the stream does not acknowledge. */
+/* Sends a reply. Does nothing without a reply subject, or if the stream has no_ack set. */
 void jetstream_batch_answer(struct jetstream_stream *stream, struct slice reply,
                             const struct text *text);
 void jetstream_batch_refuse(struct jetstream_stream *stream, struct slice reply,
                             const struct jetstream_fault *fault);
-/* Refuses it for want of memory or because it is too large. */
+/* Rejects a message that is too large or for which there is no memory. */
 void jetstream_batch_fail(struct jetstream_stream *stream, const struct jetstream_item *item,
                           enum err err);

@@ -1,4 +1,4 @@
-// Keeps the positions of a stream in its sources: in memory, found in its log, and in a record.
+// Tracks a stream's source positions in memory, recovers them from its log, and stores them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/bookmark.h"
 
@@ -9,7 +9,7 @@
 #include "jetstream/stream.h"
 #include "wire/nats_headers.h"
 
-#define NAME "*sources" /* no consumer has such a name */
+#define NAME "*sources" /* not a valid consumer name */
 
 static struct jetstream_bookmark *bookmark_at(struct list *node)
 {
@@ -47,7 +47,8 @@ void jetstream_bookmark_move(struct jetstream_stream *stream, struct jetstream_b
 {
     bookmark->seq = seq;
     stream->bookmarks_version++;
-    /* The last one may wait for the next: then the origin hears a little later. */
+    /* If the array is full, the last entry is overwritten and the origin is notified a little
+     * later. */
     bookmark->copy_count = MIN(bookmark->copy_count + 1, (size_t)JETSTREAM_COPIES_MAX);
     bookmark->copies[bookmark->copy_count - 1].own_seq = own_seq;
     bookmark->copies[bookmark->copy_count - 1].seq = seq;
@@ -68,9 +69,9 @@ void jetstream_bookmark_durable(struct jetstream_stream *stream)
     }
 }
 
-/* --- in the log ------------------------------------------------------------------------------- */
+/* --- recovery from the log -------------------------------------------------------------------- */
 
-/* The text up to a blank, which is removed from *rest with it. */
+/* Returns the text before the separator, and removes both from *rest. */
 static struct slice next_word(struct slice *rest, char blank)
 {
     const uint8_t *end = rest->size > 0 ? memchr(rest->data, blank, rest->size) : NULL;
@@ -87,7 +88,7 @@ static void set(struct jetstream_stream *stream, struct slice key, uint64_t seq,
     struct jetstream_bookmark *bookmark = jetstream_bookmark_get(stream, key);
     if (!bookmark) {
         log_error(core_logger(stream->js->core), "jetstream",
-                  "no memory for the position in a source stream=%.*s", (int)stream->name.size,
+                  "out of memory for a source position stream=%.*s", (int)stream->name.size,
                   (const char *)stream->name.data);
         return;
     }
@@ -120,7 +121,7 @@ void jetstream_bookmark_seen(struct jetstream_stream *stream, uint64_t own_seq, 
     text_deinit(&key);
 }
 
-/* --- the record ------------------------------------------------------------------------------- */
+/* --- the stored record ------------------------------------------------------------------------ */
 
 void jetstream_bookmark_read(struct jetstream_stream *stream, struct slice state)
 {
@@ -144,7 +145,7 @@ void jetstream_bookmark_load(struct jetstream_stream *stream)
     jetstream_bookmark_read(stream, jetstream_memo_state(stream, SLICE_LITERAL(NAME)));
 }
 
-/* A record on its way. */
+/* A pending write of the record. */
 struct storing {
     struct jetstream_stream *stream; /* a reference */
     uint64_t version;
@@ -194,7 +195,7 @@ void jetstream_bookmark_store(struct jetstream_stream *stream, jetstream_memo_do
     jetstream_bookmark_write(stream, &state);
     list_for_each (node, &stream->bookmarks)
         if (bookmark_at(node)->copy_count > 0)
-            storing->version = 0; /* there will be more to say */
+            storing->version = 0; /* some copies are not durable yet: store again later */
     struct jetstream_memo_record record = {
         .name = SLICE_LITERAL(NAME), .config = SLICE_LITERAL("{}"), .state = text_slice(&state)};
     if (state.failed)
@@ -217,9 +218,10 @@ static void one_is_stored(void *arg, enum err err)
     struct storing_all *storing = arg;
     struct jetstream *js = storing->js;
     if (err)
-        log_error(core_logger(js->core), "jetstream",
-                  "positions in sources are not stored, logs will be read for them error=%s",
-                  err_text(err));
+        log_error(
+            core_logger(js->core), "jetstream",
+            "cannot store source positions; the next start recovers them from the logs error=%s",
+            err_text(err));
     if (--storing->left > 0)
         return;
     storing->done(js);
@@ -241,7 +243,7 @@ void jetstream_bookmark_store_all(struct jetstream *js, void (*done)(struct jets
             if (stream->stage != JETSTREAM_STAGE_OPEN || stream->config->source_count == 0)
                 continue;
             storing->left++;
-            stream->bookmarks_version++; /* at least the sequence up to which they count */
+            stream->bookmarks_version++; /* at least the covered sequence may have changed */
             jetstream_bookmark_store(stream, one_is_stored, storing);
         }
     }

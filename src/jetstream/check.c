@@ -1,4 +1,4 @@
-// Whether a stream takes a published message: what its headers ask, and the limits.
+// Checks a published message against its header conditions and the stream's limits.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/check.h"
 
@@ -17,7 +17,8 @@
 
 /* --- one message ------------------------------------------------------------------------------ */
 
-/* The subject's last message, or the one that another header names. */
+/* Checks the expected last sequence of the message's subject, or of the subject in the header
+ * Nats-Expected-Last-Subject-Sequence-Subject. */
 static bool is_last_of_subject(struct jetstream_stream *stream, const struct jetstream_item *item,
                                struct jetstream_fault *fault)
 {
@@ -48,7 +49,7 @@ static enum jetstream_error refuse_increment(const struct jetstream_stream *stre
     return asks_more ? JETSTREAM_ERROR_MESSAGE_INCR_INVALID : JETSTREAM_ERROR_NONE;
 }
 
-/* What can be said of the headers without a look at other messages. */
+/* The header checks that do not depend on other messages. */
 static enum jetstream_error refuse_alone(const struct jetstream_stream *stream,
                                          const struct jetstream_item *item)
 {
@@ -64,7 +65,7 @@ static enum jetstream_error refuse_alone(const struct jetstream_stream *stream,
                : JETSTREAM_ERROR_NONE;
 }
 
-/* The same for a message of a batch. */
+/* Like refuse_alone(), with the additional checks for a message of a batch. */
 static enum jetstream_error refuse_batched(const struct jetstream_stream *stream,
                                            const struct jetstream_item *item)
 {
@@ -92,7 +93,7 @@ bool jetstream_check_batched(const struct jetstream_stream *stream,
     return error == JETSTREAM_ERROR_NONE;
 }
 
-/* What the headers ask, in nats-server's order. */
+/* Checks the header conditions, in the same order as nats-server. */
 static bool are_headers_fine(struct jetstream_stream *stream, const struct jetstream_item *item,
                              const struct jetstream_staged *staged, struct jetstream_fault *fault)
 {
@@ -100,7 +101,7 @@ static bool are_headers_fine(struct jetstream_stream *stream, const struct jetst
     enum jetstream_error error =
         item->is_fast ? refuse_batched(stream, item) : refuse_alone(stream, item);
     if (error == JETSTREAM_ERROR_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE)
-        return true; /* a fast batch passes over a repeat, whatever else the repeat asks */
+        return true; /* a fast batch skips a duplicate and ignores its other headers */
     if (error != JETSTREAM_ERROR_NONE) {
         jetstream_fault_set(fault, error);
         return false;
@@ -173,7 +174,7 @@ static bool is_there_room(const struct jetstream_stream *stream, const struct je
         jetstream_fault_set(fault, JETSTREAM_ERROR_MESSAGE_TTL_INVALID);
         return false;
     }
-    if (!jetstream_limits_may_refuse(stream->config)) /* saves the message's size and the call */
+    if (!jetstream_limits_may_refuse(stream->config)) /* avoids computing the size */
         return true;
     const char *why = jetstream_limits_refuse(
         stream, item->subject,
@@ -200,7 +201,7 @@ enum jetstream_error jetstream_check_early(const struct jetstream_stream *stream
                : JETSTREAM_ERROR_NONE;
 }
 
-/* A stream that counts takes nothing but increments. */
+/* A counter stream accepts only increments. */
 static bool count(struct jetstream_stream *stream, struct jetstream_item *item,
                   struct jetstream_fault *fault)
 {
@@ -210,7 +211,6 @@ static bool count(struct jetstream_stream *stream, struct jetstream_item *item,
     return item->asked.increment.size > 0 && jetstream_counters_apply(stream, item, fault);
 }
 
-/* False: see fault. A repeat has the sequence of its original. */
 bool jetstream_check(struct jetstream_stream *stream, struct jetstream_item *item,
                      const struct jetstream_staged *staged, struct jetstream_fault *fault)
 {

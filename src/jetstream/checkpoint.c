@@ -1,36 +1,33 @@
-// Cuts streams when that is due, has the file written, and reads it at a start.
+// Schedules and writes the checkpoints of streams, and loads them at startup.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/checkpoint.h"
 
 #include <stdlib.h>
 
 #include "jetstream/account.h"
-#include "jetstream/bookmark.h"
 #include "jetstream/checkpoint_state.h"
-#include "jetstream/damage.h"
+#include "jetstream/drain.h"
 #include "jetstream/index_steps.h"
 #include "jetstream/limits.h"
 #include "jetstream/load.h"
-#include "jetstream/memo.h"
 #include "jetstream/memory.h"
 #include "jetstream/prune.h"
 #include "jetstream/removals.h"
 #include "jetstream/reopen.h"
-#include "jetstream/schedules.h"
 #include "jetstream/stream.h"
 
-#define MESSAGES_MIN 10000 /* a stream with fewer has no checkpoint: its log is read as fast */
+#define MESSAGES_MIN 10000 /* smaller streams get no checkpoint; their logs load as fast */
 #define MESSAGES_DUE 50000 /* since the last checkpoint */
-#define STEPS_FEW    ((size_t)3 << 20) /* bytes: a start makes them again in a moment */
-#define STEPS_MANY   ((size_t)8 << 20) /* new pieces are worth what they cost */
-/* A checkpoint is due when new ids and steps exceed this fraction of the memory. */
+#define STEPS_FEW    ((size_t)3 << 20) /* bytes of deltas that startup replays quickly */
+#define STEPS_MANY   ((size_t)8 << 20) /* above this, writing new pieces pays off */
+/* A checkpoint is due when new message ids and deltas exceed this fraction of the memory budget. */
 #define NEWS_SHARE 32
 #define RUNS_MAX   512
 #define PAUSE_NS   UINT64_C(250000000)   /* between two checkpoints */
-#define IDLE_NS    UINT64_C(5000000000)  /* a stream at rest gets one, however few the news */
+#define IDLE_NS    UINT64_C(5000000000)  /* an idle stream gets one even after few changes */
 #define RETRY_NS   UINT64_C(60000000000) /* after an error */
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 static void free_checkpoint(struct jetstream_checkpoint *checkpoint)
 {
@@ -54,10 +51,11 @@ static void remove_done(struct core *core, struct core_work *work)
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(work, struct jetstream_checkpoint, work);
     struct jetstream *js = checkpoint->js;
     free_checkpoint(checkpoint);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
-/* Nothing of it is on a helper thread. */
+/* Frees the checkpoint, and removes the file of a deleted stream. No worker thread may be using
+ * it. */
 static void end(struct jetstream_checkpoint *checkpoint, bool is_deleted)
 {
     if (!is_deleted) {
@@ -66,7 +64,7 @@ static void end(struct jetstream_checkpoint *checkpoint, bool is_deleted)
     }
     checkpoint->work.run = remove_run;
     checkpoint->work.done = remove_done;
-    jetstream_memo_hold(checkpoint->js);
+    jetstream_drain_hold(checkpoint->js);
     core_work_submit(checkpoint->js->core, CORE_LANE_BULK, &checkpoint->work);
 }
 
@@ -80,8 +78,8 @@ static void submit(struct jetstream_checkpoint *checkpoint, void (*run)(struct c
     core_work_submit(core, CORE_LANE_BULK, &checkpoint->work);
 }
 
-/* The same once more. Long work leaves half of the disk's time to others, unless the server stops.
- */
+/* Resubmits the job after a pause as long as its last run, which leaves half of the disk time to
+ * other work. There is no pause during shutdown. */
 static void go_on(struct jetstream_checkpoint *checkpoint)
 {
     struct core *core = checkpoint->js->core;
@@ -99,14 +97,14 @@ static void pause_over(struct core *core, struct core_timer *timer)
     submit(checkpoint, checkpoint->work.run, checkpoint->work.done);
 }
 
-/* A helper thread works for the stream, which stays until let_go(). */
+/* Marks the checkpoint busy for a worker thread, and references the stream until let_go(). */
 static void hold(struct jetstream_checkpoint *checkpoint)
 {
     checkpoint->is_busy = true;
     (void)jetstream_stream_ref(checkpoint->stream);
 }
 
-/* False: the stream was closed meanwhile, and the checkpoint is gone. */
+/* Returns false if the stream was closed in the meantime; the checkpoint is then freed. */
 static bool let_go(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
@@ -124,7 +122,7 @@ static bool let_go(struct jetstream_checkpoint *checkpoint)
 
 static void save_one(struct jetstream_checkpoint *checkpoint);
 
-/* Not while a helper thread has the ledger. */
+/* Must not be called while a worker thread is using the checkpoint file. */
 static void count_overhead(struct jetstream_checkpoint *checkpoint)
 {
     size_t size = sizeof(*checkpoint) + checkpoint->ledger.rest.size;
@@ -145,13 +143,13 @@ static void saved_one(struct jetstream *js)
 {
     if (--js->saves_left > 0)
         return;
-    /* Records that count no more are on their way to the log. */
+    /* Deletions of obsolete removal records may still be in flight. */
     js->memos_drained = js->saved;
-    jetstream_memo_hold(js);
-    jetstream_memo_release(js);
+    jetstream_drain_hold(js);
+    jetstream_drain_release(js);
 }
 
-/* The file has the stream as it was when news were taken. */
+/* Called when the file holds the stream's state as of the last take_news(). */
 static void published(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
@@ -167,11 +165,12 @@ static void written(struct jetstream_checkpoint *checkpoint, enum err err)
     struct jetstream_ledger *ledger = &checkpoint->ledger;
     struct jetstream *js = checkpoint->js;
     bool is_last = checkpoint->is_last;
-    checkpoint->is_held = false; /* until the end of this */
+    checkpoint->is_held = false; /* the drain hold is released below */
     if (err)
-        log_warn(core_logger(js->core), "jetstream",
-                 "no checkpoint, the next start reads more of the log stream=%.*s error=%s",
-                 (int)stream->name.size, (const char *)stream->name.data, err_text(err));
+        log_warn(
+            core_logger(js->core), "jetstream",
+            "cannot write a checkpoint; the next start reads more of the log stream=%.*s error=%s",
+            (int)stream->name.size, (const char *)stream->name.data, err_text(err));
     if (err && ledger->shelf.fd < 0) {
         jetstream_index_cut_anew(stream->index);
         checkpoint->seq = 0;
@@ -185,10 +184,10 @@ static void written(struct jetstream_checkpoint *checkpoint, enum err err)
         saved_one(js);
     else if (is_there && checkpoint->wants_last)
         save_one(checkpoint);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
-/* The index takes back what it has lent, some pieces at a time. */
+/* Returns the pieces that were being written to the index, a few per turn. */
 static void end_some(struct core *core, struct core_task *task)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(task, struct jetstream_checkpoint, task);
@@ -210,7 +209,8 @@ static void end_some(struct core *core, struct core_task *task)
     written(checkpoint, ledger->err);
 }
 
-/* Notes and steps until now, for the helper thread. False: out of memory. */
+/* Collects the deltas and the other state so far for the worker thread. Returns false if out of
+ * memory. */
 static bool take_news(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
@@ -237,15 +237,16 @@ static void write_run(struct core_work *work)
 
 static void write_done(struct core *core, struct core_work *work);
 
-/* A drain waits for what a helper thread writes, but not for messages. May end the checkpoint. */
+/* A drain waits for the worker thread's write, but not for messages to become durable. May free the
+ * checkpoint. */
 static void set_held(struct jetstream_checkpoint *checkpoint, bool is_held)
 {
     bool was_held = checkpoint->is_held;
     checkpoint->is_held = is_held;
     if (is_held && !was_held)
-        jetstream_memo_hold(checkpoint->js);
+        jetstream_drain_hold(checkpoint->js);
     else if (was_held && !is_held)
-        jetstream_memo_release(checkpoint->js);
+        jetstream_drain_release(checkpoint->js);
 }
 
 static void write_if_durable(struct jetstream_checkpoint *checkpoint)
@@ -259,7 +260,7 @@ static void write_if_durable(struct jetstream_checkpoint *checkpoint)
     set_held(checkpoint, !checkpoint->is_waiting);
 }
 
-/* While pieces are being written, messages come: the steps before them do not wait. */
+/* Messages keep arriving while pieces are written. Their deltas are written in between. */
 static void write_done(struct core *core, struct core_work *work)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(work, struct jetstream_checkpoint, work);
@@ -283,7 +284,7 @@ static void write_done(struct core *core, struct core_work *work)
         go_on(checkpoint);
 }
 
-/* Whether the file shall get new pieces, too: then a start makes fewer steps. */
+/* Whether to write new pieces as well, so that startup replays fewer deltas. */
 static bool wants_pieces(const struct jetstream_checkpoint *checkpoint, bool is_at_rest)
 {
     const struct jetstream_ledger *ledger = &checkpoint->ledger;
@@ -294,8 +295,8 @@ static bool wants_pieces(const struct jetstream_checkpoint *checkpoint, bool is_
            jetstream_index_cut_is_cheap(checkpoint->stream->index);
 }
 
-/* False: out of memory. */
-static bool cut(struct jetstream_checkpoint *checkpoint, bool is_at_rest)
+/* Starts a checkpoint. Returns false if out of memory. */
+static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_at_rest)
 {
     struct jetstream_index *index = checkpoint->stream->index;
     struct jetstream_ledger *ledger = &checkpoint->ledger;
@@ -318,7 +319,7 @@ static bool cut(struct jetstream_checkpoint *checkpoint, bool is_at_rest)
     return true;
 }
 
-/* The messages of the cut will not be durable, or nobody needs the file any more. */
+/* Cancels the checkpoint: its messages will never be durable, or the file is no longer needed. */
 static void give_up(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream *js = checkpoint->js;
@@ -330,10 +331,10 @@ static void give_up(struct jetstream_checkpoint *checkpoint)
     checkpoint->stream->checkpoint_at = checkpoint->seq + JETSTREAM_CHECKPOINT_FIRST;
     (void)let_go(checkpoint);
     if (was_held)
-        jetstream_memo_release(js);
+        jetstream_drain_release(js);
 }
 
-/* --- what a start has used without a look ----------------------------------------------------- */
+/* --- background verification after startup ---------------------------------------------------- */
 
 static void check_run(struct core_work *work)
 {
@@ -342,13 +343,13 @@ static void check_run(struct core_work *work)
     ledger->err = jetstream_ledger_check(ledger);
 }
 
-/* The pieces are in use while they are checked: the index must not be trusted any more. */
+/* The pieces are already in use while they are verified, so the index can no longer be trusted. */
 static void damaged(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
     log_error(core_logger(checkpoint->js->core), "jetstream",
-              "the checkpoint of a stream is damaged and was removed: the stream's log is read "
-              "again, requests wait stream=%.*s",
+              "the checkpoint is damaged and was removed; requests wait while the stream's log is "
+              "read again stream=%.*s",
               (int)stream->name.size, (const char *)stream->name.data);
     jetstream_ledger_discard(&checkpoint->ledger);
     checkpoint->is_off = true;
@@ -373,7 +374,7 @@ static void check_done(struct core *core, struct core_work *work)
         core_timer_set(core, &checkpoint->check, now_ns * 2 - checkpoint->began_ns);
 }
 
-/* Some pieces at a time, so that new checkpoints do not wait. */
+/* Verifies a few pieces at a time, so that new checkpoints are not delayed. */
 static void check_some(struct core *core, struct core_timer *timer)
 {
     struct jetstream_checkpoint *checkpoint =
@@ -388,7 +389,7 @@ static void check_some(struct core *core, struct core_timer *timer)
     submit(checkpoint, check_run, check_done);
 }
 
-/* --- when ------------------------------------------------------------------------------------- */
+/* --- scheduling ------------------------------------------------------------------------------- */
 
 static bool is_large(const struct jetstream_checkpoint *checkpoint)
 {
@@ -409,7 +410,7 @@ static void look_again(struct core *core, struct core_timer *timer)
         return;
     bool is_free = !checkpoint->is_busy && jetstream_limits_are_settled(stream) &&
                    core_now_ns(core) >= checkpoint->next_ns;
-    if (!is_idle || !is_free || !cut(checkpoint, true))
+    if (!is_idle || !is_free || !checkpoint_start(checkpoint, true))
         core_timer_set(core, timer, core_now_ns(core) + IDLE_NS);
 }
 
@@ -428,7 +429,7 @@ static struct jetstream_checkpoint *make(struct jetstream_stream *stream)
     core_timer_init(&checkpoint->pause, pause_over);
     core_timer_init(&checkpoint->check, check_some);
     text_init(&checkpoint->lives);
-    /* Not those of a run that had a checkpoint. */
+    /* A random base avoids the record numbers of an earlier checkpoint. */
     checkpoint->removals_first = checkpoint->removals_next = (uint32_t)core_random(js->core);
     if (jetstream_ledger_init(&checkpoint->ledger, core_os(js->core), js->options.data_dir,
                               &stream->topic->id))
@@ -467,118 +468,24 @@ void jetstream_checkpoint_look(struct jetstream_stream *stream)
     if (has_many_news(checkpoint) && jetstream_limits_are_settled(stream) &&
         core_now_ns(core) >= checkpoint->next_ns &&
         (checkpoint->ledger.is_chained || jetstream_index_cut_is_cheap(stream->index)))
-        (void)cut(checkpoint, false);
+        (void)checkpoint_start(checkpoint, false);
 }
 
-/* --- the start -------------------------------------------------------------------------------- */
-
-/* Where the log is read from; 0: the checkpoint is of no use. */
-static int64_t take(struct jetstream_checkpoint *checkpoint)
-{
-    struct jetstream_stream *stream = checkpoint->stream;
-    struct jetstream_ledger *ledger = &checkpoint->ledger;
-    struct jetstream_index_state state;
-    const void *mapped = ledger->mapped;
-    ledger->mapped = NULL; /* the index has it */
-    stream->index = checkpoint->index;
-    checkpoint->index = NULL;
-    jetstream_index_state(stream->index, &state);
-    uint64_t seq = state.last_seq + 1;
-    if (seq > (uint64_t)stream->keeping.next + 1)
-        return -1; /* the log has lost messages */
-    if (jetstream_damage_is_new(stream))
-        return -1; /* records of removals may be missing */
-    if (!jetstream_checkpoint_read_rest(checkpoint, mapped))
-        return -1;
-    jetstream_index_steps_start(stream->index);
-    ledger->is_chained = true;
-    checkpoint->seq = stream->next_seq = seq;
-    checkpoint->has_lost_lives = false;
-    if ((uint64_t)stream->keeping.start + 1 > state.first_seq)
-        (void)jetstream_limits_trim(stream, (uint64_t)stream->keeping.start + 1);
-    jetstream_removals_apply(stream);
-    checkpoint->proof_seq = jetstream_index_last(stream->index, UINT64_MAX);
-    uint64_t first = checkpoint->proof_seq ? checkpoint->proof_seq : seq;
-    if (stream->config->source_count > 0)
-        first = MIN(first, stream->bookmarks_seq + 1);
-    return MAX((int64_t)first - 1, stream->keeping.start);
-}
-
-static void refuse(struct jetstream_checkpoint *checkpoint)
-{
-    struct jetstream_stream *stream = checkpoint->stream;
-    log_info(core_logger(stream->js->core), "jetstream",
-             "the checkpoint of a stream is of no use, the log is read stream=%.*s",
-             (int)stream->name.size, (const char *)stream->name.data);
-    jetstream_prune_stop(stream);
-    jetstream_index_free(stream->index);
-    stream->index = NULL;
-    jetstream_repeats_expire(&stream->repeats, INT64_MAX);
-    jetstream_limits_forget(stream);
-    jetstream_schedules_forget_before(stream, UINT64_MAX);
-    stream->sweep.count = 0;
-    stream->applied = 0;
-    jetstream_ledger_discard(&checkpoint->ledger);
-    checkpoint->ledger.is_chained = false;
-    checkpoint->seq = checkpoint->proof_seq = 0;
-    checkpoint->has_lost_lives = true;
-    jetstream_stream_read(stream);
-}
-
-/* The index as it was: the pieces, then the steps since. */
-static enum err make_index(struct jetstream_checkpoint *checkpoint)
-{
-    struct jetstream_ledger *ledger = &checkpoint->ledger;
-    const uint8_t *mapped = ledger->mapped;
-    struct jetstream_index *index =
-        jetstream_index_restore(checkpoint->js->budget, &ledger->cut, mapped, ledger->mapped_size);
-    enum err err = index ? ERR_OK : ERR_CORRUPT;
-    for (size_t i = 0; i < ledger->run_count && !err; i++) {
-        const struct jetstream_notes *run = &ledger->runs[i];
-        size_t start = (size_t)run->copy.unit * JETSTREAM_SHELF_UNIT;
-        if (run->kind != JETSTREAM_NOTES_STEPS)
-            continue;
-        err = ERR_CORRUPT;
-        if (start + run->copy.size <= ledger->mapped_size)
-            err = jetstream_index_steps_apply(index, slice_make(mapped + start, run->copy.size));
-        if (!err)
-            os_map_forget(mapped + start, run->copy.size);
-    }
-    if (err && index)
-        jetstream_index_release(index);
-    else
-        checkpoint->index = index;
-    return err;
-}
-
-/* What the last runs have not checked is checked before it is used. */
-static void read_run(struct core_work *work)
-{
-    struct jetstream_checkpoint *checkpoint = CONTAINER_OF(work, struct jetstream_checkpoint, work);
-    struct jetstream_ledger *ledger = &checkpoint->ledger;
-    if (ledger->shelf.fd < 0)
-        jetstream_ledger_read(ledger);
-    if (ledger->err)
-        return;
-    if (ledger->is_doubtful && ledger->unchecked_count > 0)
-        ledger->err = jetstream_ledger_check(ledger);
-    else
-        ledger->err = make_index(checkpoint);
-}
+/* --- startup ---------------------------------------------------------------------------------- */
 
 static void read_done(struct core *core, struct core_work *work)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(work, struct jetstream_checkpoint, work);
     struct jetstream_stream *stream = checkpoint->stream;
     if (stream->stage == JETSTREAM_STAGE_LOADING && !checkpoint->ledger.err && !checkpoint->index) {
-        submit(checkpoint, read_run, read_done);
+        submit(checkpoint, jetstream_checkpoint_load_run, read_done);
         return;
     }
     if (!let_go(checkpoint))
         return;
-    int64_t from = checkpoint->index ? take(checkpoint) : -1;
+    int64_t from = checkpoint->index ? jetstream_checkpoint_install(checkpoint) : -1;
     if (from < 0)
-        refuse(checkpoint);
+        jetstream_checkpoint_discard(checkpoint);
     else
         jetstream_load_start(stream, from);
 }
@@ -596,29 +503,8 @@ bool jetstream_checkpoint_load(struct jetstream_stream *stream)
     }
     stream->checkpoint = checkpoint;
     hold(checkpoint);
-    submit(checkpoint, read_run, read_done);
+    submit(checkpoint, jetstream_checkpoint_load_run, read_done);
     return true;
-}
-
-enum err jetstream_checkpoint_prove(struct jetstream_stream *stream,
-                                    const struct jetstream_walk *walk, const struct record *record)
-{
-    struct jetstream_checkpoint *checkpoint = stream->checkpoint;
-    struct jetstream_message message;
-    struct jetstream_parts parts;
-    uint64_t seq = (uint64_t)jetstream_walk_offset(walk, record) + 1;
-    bool is_ours = walk->header.attributes & BATCH_DELIVERED;
-    enum err err =
-        jetstream_record_read(&stream->place, is_ours, record, &stream->js->scratch, &parts);
-    if (err)
-        return err;
-    if (stream->config->source_count > 0 && is_ours)
-        jetstream_bookmark_seen(stream, seq, parts.header);
-    if (seq == checkpoint->proof_seq && jetstream_index_get(stream->index, seq, &message) &&
-        message.time_ms == jetstream_walk_time_ms(walk, record) &&
-        slice_equal(message.subject, parts.subject))
-        checkpoint->proof_seq = 0;
-    return ERR_OK;
 }
 
 bool jetstream_checkpoint_is_true(struct jetstream_stream *stream)
@@ -627,7 +513,7 @@ bool jetstream_checkpoint_is_true(struct jetstream_stream *stream)
     if (!checkpoint || checkpoint->seq == 0)
         return true;
     if (checkpoint->proof_seq > 0) {
-        refuse(checkpoint);
+        jetstream_checkpoint_discard(checkpoint);
         return false;
     }
     stream->checkpoint_at = checkpoint->seq + JETSTREAM_CHECKPOINT_FIRST;
@@ -637,9 +523,9 @@ bool jetstream_checkpoint_is_true(struct jetstream_stream *stream)
     return true;
 }
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- shutdown --------------------------------------------------------------------------------- */
 
-/* Nothing changes the stream any more. */
+/* Writes the final checkpoint. The stream must not change after this. */
 static void save_one(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
@@ -650,7 +536,8 @@ static void save_one(struct jetstream_checkpoint *checkpoint)
     checkpoint->wants_last = false;
     checkpoint->is_last = checkpoint->ledger.is_last = true;
     jetstream_prune_finish(stream);
-    if (checkpoint->is_off || stream->stage != JETSTREAM_STAGE_OPEN || !cut(checkpoint, true))
+    if (checkpoint->is_off || stream->stage != JETSTREAM_STAGE_OPEN ||
+        !checkpoint_start(checkpoint, true))
         saved_one(js);
 }
 
@@ -697,7 +584,7 @@ void jetstream_checkpoint_close(struct jetstream_stream *stream)
     if (stream->is_deleted)
         jetstream_removals_forget(stream, checkpoint->removals_next);
     if (checkpoint->is_waiting) {
-        give_up(checkpoint); /* which ends it, too */
+        give_up(checkpoint); /* also frees the checkpoint */
     } else if (core_timer_is_set(&checkpoint->pause)) {
         core_timer_cancel(stream->js->core, &checkpoint->pause);
         give_up(checkpoint);

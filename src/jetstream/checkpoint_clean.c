@@ -1,4 +1,4 @@
-// Removes the checkpoints of streams that are gone, at a start.
+// Removes the checkpoints of deleted streams at startup.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/account.h"
 #include "jetstream/checkpoint.h"
@@ -7,9 +7,9 @@
 
 struct cleaning {
     struct jetstream *js;
-    struct map ids; /* of streams */
+    struct map ids; /* topic ids of the existing streams */
     struct text path;
-    struct text gone; /* names, each with its end */
+    struct text gone; /* file names to remove, each NUL-terminated */
 };
 
 static void file_found(void *arg, const char *name, bool is_directory)

@@ -1,23 +1,24 @@
-// What a checkpoint has besides the index: message ids, times to live, schedules, removals.
+// Stores a checkpoint's state besides the index: message ids, TTLs, schedules and removals.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The rest of the directory, numbers little-endian: struct rest; for each schedule seq u64, due i64
-// (ns), size u64 and subject; the offsets of removed messages that the log has not heard of, i64;
-// the id of the last message; the positions in sources (bookmark.c), as text.
+// The checkpoint's directory ends with the following, in little-endian order: struct rest; for each
+// schedule seq u64, due i64 (ns), size u64 and subject; the offsets (i64) of removed messages that
+// are not yet deleted from the log; the id of the last message; the source positions (bookmark.c)
+// as text.
 #include "jetstream/checkpoint_state.h"
 
 #include "jetstream/bookmark.h"
 #include "jetstream/limits.h"
 #include "jetstream/schedules.h"
 
-#define ID_SIZE_MAX       UINT16_MAX        /* more has no header block */
-#define LIVES_FEW         ((size_t)1 << 20) /* bytes of runs that are not worth a new one */
-#define RESIDENT_SIZE_MAX ((size_t)1 << 20) /* bytes of a mapped run that were copied already */
+#define ID_SIZE_MAX       UINT16_MAX        /* a header block cannot be larger */
+#define LIVES_FEW         ((size_t)1 << 20) /* obsolete bytes that do not justify a rewrite */
+#define RESIDENT_SIZE_MAX ((size_t)1 << 20) /* bytes of a mapped run kept after copying */
 
 struct rest {
-    uint32_t removals_first; /* number of the first record of removals that is not in the index */
+    uint32_t removals_first; /* first removal record that the index does not reflect */
     uint32_t zero;
-    int64_t applied; /* max_msgs_per_subject that the index keeps */
+    int64_t applied; /* the max_msgs_per_subject that the index satisfies */
     uint64_t schedules;
     uint64_t holes;
     uint64_t id_size;
@@ -56,7 +57,7 @@ static void write_ids(struct jetstream_checkpoint *checkpoint, struct text *out)
     while (jetstream_repeats_next(repeats, &at, &repeat)) {
         struct id id = {repeat.seq, repeat.time_ms, repeat.id.size};
         if (repeat.seq < checkpoint->seq || repeat.seq >= checkpoint->cut_seq)
-            continue; /* on its way to the log */
+            continue; /* saved before, or still in flight to the log */
         text_add(out, slice_make(&id, sizeof(id)));
         text_add(out, repeat.id);
         checkpoint->ledger.newest_ms = repeat.time_ms;
@@ -104,7 +105,7 @@ bool jetstream_checkpoint_write_rest(struct jetstream_checkpoint *checkpoint)
     struct text *out = &ledger->rest;
     struct slice last = stream->repeats.last;
     struct text bookmarks;
-    text_deinit(&ledger->fresh[JETSTREAM_NOTES_IDS]); /* steps that were not written stay */
+    text_deinit(&ledger->fresh[JETSTREAM_NOTES_IDS]); /* unwritten deltas are kept */
     text_deinit(&ledger->fresh[JETSTREAM_NOTES_LIVES]);
     ledger->ids_from_ms = core_wall_ms(checkpoint->js->core) -
                           stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
@@ -151,7 +152,7 @@ static bool take(struct slice *from, void *out, size_t size)
     return true;
 }
 
-/* Null: there are not so many bytes. */
+/* Returns a null slice if fewer than size bytes are left. */
 static struct slice take_text(struct slice *from, uint64_t size)
 {
     if (size > from->size)
@@ -215,7 +216,7 @@ static bool read_runs(struct jetstream_checkpoint *checkpoint, const uint8_t *ma
             is_good = read_lives(checkpoint->stream, bytes);
         os_map_forget(bytes.data, bytes.size);
     }
-    text_deinit(&checkpoint->lives); /* the file has them */
+    text_deinit(&checkpoint->lives); /* they are already in the file */
     return is_good;
 }
 

@@ -1,4 +1,4 @@
-// What the files checkpoint*.c share.
+// State shared by the checkpoint*.c files.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -14,29 +14,42 @@ struct jetstream_checkpoint {
     struct core_timer pause;
     struct core_timer check;
     struct jetstream_ledger ledger;
-    bool is_busy;    /* a helper has the ledger, or is about to: the stream has a reference */
-    bool is_waiting; /* for messages of the cut to be durable */
-    bool is_held;    /* a drain waits for it */
-    bool is_off;     /* the file was damaged: none until a restart */
-    bool wants_last; /* the server stops */
+    bool is_busy;    /* a worker job is running or due; holds a stream reference */
+    bool is_waiting; /* waiting for the covered messages to be durable */
+    bool is_held;    /* holds up a drain */
+    bool is_off;     /* the file was damaged: no checkpoints until a restart */
+    bool wants_last; /* shutting down: write the final checkpoint next */
     bool is_last;
-    struct jetstream_index *index; /* while loading: made by a helper thread */
-    uint64_t seq;                  /* the next one when the checkpoint was cut; 0: there is none */
-    uint64_t cut_seq;              /* the same of the one on its way */
-    uint64_t seen_seq;             /* at the last look of the timer */
-    uint64_t next_ns;              /* no other one before */
-    uint64_t began_ns;             /* the step of a helper thread */
-    uint64_t proof_seq; /* while loading: this message must be in the log; 0: it was there */
-    struct text lives;  /* struct jetstream_life, since the last cut */
+    struct jetstream_index *index; /* while loading: built by a worker thread */
+    uint64_t seq;                  /* next_seq at the last checkpoint; 0 if none */
+    uint64_t cut_seq;              /* next_seq at the checkpoint in progress */
+    uint64_t seen_seq;             /* next_seq when the timer last fired */
+    uint64_t next_ns;              /* earliest time for the next checkpoint */
+    uint64_t began_ns;             /* start of the current worker job */
+    uint64_t proof_seq;            /* while loading: must be found in the log; 0 once found */
+    struct text lives;             /* struct jetstream_life entries since the last checkpoint */
     bool has_lost_lives;
-    struct budget_overhead overhead; /* counts the ledger's buffers */
-    uint32_t removals_first;         /* number of the first record that counts (removals.h) */
+    struct budget_overhead overhead; /* accounts for the file's buffers */
+    uint32_t removals_first;         /* first removal record in effect (removals.h) */
     uint32_t removals_next;
     uint32_t cut_removals;
 };
 
-/* checkpoint_rest.c. Puts all but the index into the ledger. False: out of memory. */
+/* Serializes everything except the index into the file's buffers (checkpoint_rest.c). Returns false
+ * if out of memory. */
 NODISCARD bool jetstream_checkpoint_write_rest(struct jetstream_checkpoint *checkpoint);
-/* Gives it to the stream, whose index is there. False: it cannot be read, or no memory. */
+/* Restores that state; the stream must already have its index. Returns false if the data is corrupt
+ * or memory runs out. */
 NODISCARD bool jetstream_checkpoint_read_rest(struct jetstream_checkpoint *checkpoint,
                                               const void *mapped);
+
+/* --- checkpoint_load.c ------------------------------------------------------------------------ */
+
+/* Worker job that reads the file and builds checkpoint->index. It is repeated until there is an
+ * index or an error. */
+void jetstream_checkpoint_load_run(struct core_work *work);
+/* Installs the loaded index. Returns the offset to read the log from, or -1 if the checkpoint is
+ * unusable. */
+int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint);
+/* Discards an unusable checkpoint, and starts reading the whole log. */
+void jetstream_checkpoint_discard(struct jetstream_checkpoint *checkpoint);

@@ -1,4 +1,4 @@
-// Keeps the filters of a stream's consumers as an interest once there are many.
+// Indexes the filters of a stream's consumers in a subject trie once there are many consumers.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/concern.h"
 
@@ -6,10 +6,10 @@
 
 #include "base/subject.h"
 
-#define CONSUMERS_MIN 64 /* below, to ask each of them is cheaper than the memory */
-#define CACHE_ENTRIES 64 /* hardly used: messages are matched as a series */
+#define CONSUMERS_MIN 64 /* with fewer, testing each one is cheaper than the trie */
+#define CACHE_ENTRIES 64 /* rarely used: messages are matched as a series */
 
-/* A filter of a consumer; its text follows those of all its filters. */
+/* One filter of a consumer. The filter strings follow the consumer's array of these. */
 struct jetstream_concern {
     struct interest_sub sub;
     struct jetstream_outlet *outlet;
@@ -29,7 +29,7 @@ void jetstream_concern_leave(struct jetstream_outlet *outlet)
     outlet->concern_count = 0;
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool join(struct jetstream_outlet *outlet)
 {
     static const struct slice all = SLICE_LITERAL(">");
@@ -89,7 +89,7 @@ void jetstream_concern_join(struct jetstream_outlet *outlet)
 bool jetstream_concern_find(const struct jetstream_stream *stream, struct slice subject,
                             const struct interest_match **out)
 {
-    /* What a Kafka producer wrote may be no subject that a filter could name. */
+    /* A record from a Kafka producer may not have a valid literal subject. */
     return stream->concerns && subject_is_literal(subject) &&
            interest_match_series(stream->concerns, subject, out) == ERR_OK;
 }

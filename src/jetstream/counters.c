@@ -1,4 +1,4 @@
-// Keeps the last values of counters that are in use; the others are read from the log.
+// Caches the last values of active counters, and reads the others from the log.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/counters.h"
 
@@ -12,13 +12,13 @@
 #include "wire/nats_headers.h"
 #include "wire/nats_json.h"
 
-#define SIZE_MAX_KEPT ((size_t)1 << 20) /* of a stream */
+#define SIZE_MAX_KEPT ((size_t)1 << 20) /* cache bytes per stream */
 #define SOURCES       "Nats-Counter-Sources"
 
 struct counter {
-    struct list node; /* the one used last comes first */
-    uint64_t seq;     /* of the message with the value */
-    bool is_broken;   /* that message has none */
+    struct list node; /* most recently used first */
+    uint64_t seq;     /* sequence of the message with the value */
+    bool is_broken;   /* that message has no valid value */
     size_t subject_size;
     size_t value_size;
     size_t sources_size;
@@ -53,7 +53,7 @@ static void counter_free(struct jetstream_stream *stream, struct counter *counte
     (void)jetstream_memory_resize(stream->js->budget, counter, size_of(counter), 0);
 }
 
-/* Replaces what is known of the subject. value null: the counter is broken. */
+/* Replaces the subject's cache entry. A null value marks the counter as broken. */
 static enum err remember(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
                          struct slice value, struct slice sources)
 {
@@ -96,7 +96,7 @@ enum err jetstream_counters_read(struct slice payload, struct arena *arena, stru
     return err;
 }
 
-/* Takes the value from a message that is stored. */
+/* Caches the value of a stored message. */
 static enum err learn(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
                       struct slice header, struct slice payload)
 {
@@ -123,7 +123,7 @@ static uint64_t last_seq(const struct jetstream_stream *stream, struct slice nam
     return jetstream_index_subject(stream->index, name, &subject) ? subject.last_seq : 0;
 }
 
-/* NULL: not known, or the subject has no message. */
+/* Returns NULL if the value is not cached or the subject has no message. */
 static struct counter *find(const struct jetstream_stream *stream, struct slice subject)
 {
     struct counter *counter = map_get(&stream->counters.by_subject, subject);
@@ -144,7 +144,7 @@ bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subj
     if (seq == 0)
         return true;
     if (seq > stream->durable_seq)
-        return false; /* once it is on disk, publishes are taken again */
+        return false; /* publishing resumes once the message is durable */
     enum err err = jetstream_read_get(stream, seq, false, &counters->wait, &found);
     if (err == ERR_OK)
         (void)learn(stream, subject, seq, found.parts.header, found.parts.payload);
@@ -193,7 +193,7 @@ bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_
     if (sources.size > 0 && !text.failed) {
         size_t size =
             wire_nats_headers_strip(header, SLICE_LITERAL(SOURCES), false, (uint8_t *)text.data);
-        text.size = size - 2; /* the increment is left */
+        text.size = size - 2; /* drops the final CRLF; the increment header remains */
         text_add_text(&text, SOURCES ": ");
         text_add(&text, sources);
         text_add_text(&text, "\r\n\r\n");

@@ -1,39 +1,39 @@
-// Streams that count: each message of a subject has the sum of all increments so far.
+// Counter streams, in which each message holds the sum of all increments on its subject.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/batch.h"
 
-/* Whether the subject's last value is known, or cannot be. False: the log is being asked for it,
- * and publishes are taken again then. */
+/* Returns true if the subject's last value is known or cannot be determined. Returns false while it
+ * is being read from the log; publishing resumes afterwards. */
 bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subject);
-/* Makes an increment the message that is stored. False: see fault. */
+/* Rewrites an increment into the message that is stored. On error, sets api_error and returns
+ * false. */
 NODISCARD bool jetstream_counters_apply(struct jetstream_stream *stream,
                                         struct jetstream_item *item, struct jetstream_fault *fault);
-/* The value of a message of a stream that counts, in payload or the arena. ERR_INVALID: it has
- * none.
- */
+/* Parses the value of a counter message; *out points into payload or the arena. Returns ERR_INVALID
+ * if the message has no value. */
 NODISCARD enum err jetstream_counters_read(struct slice payload, struct arena *arena,
                                            struct slice *out);
-/* The subject's last value, and what its message says of the sources, which is null without any.
- * Valid until the next call. ERR_INVALID: that message has no value. ERR_NO_MEMORY: it is not
- * known.
- */
+/* Returns the subject's last value and its Nats-Counter-Sources header (null if absent), valid
+ * until the next call. Returns ERR_INVALID if the last message has no value, and ERR_NO_MEMORY if
+ * the value is not cached. */
 NODISCARD enum err jetstream_counters_last(const struct jetstream_stream *stream,
                                            struct slice subject, struct slice *out_value,
                                            struct slice *out_sources);
-/* A message of a source, which has the source's own sum: adds what that has grown by since the
- * subject got the one before. from: the source's subject. ERR_INVALID: it does not count. */
+/* Rewrites a sourced message, which holds the source's own total: adds the growth of that total
+ * since the previous message. from is the subject in the source. Returns ERR_INVALID if the message
+ * is not a counter message. */
 NODISCARD enum err jetstream_counters_merge(const struct jetstream_stream *stream,
                                             struct jetstream_item *item, struct slice source,
                                             struct slice from);
-/* The item will be the subject's last message, with this sequence. ERR_NO_MEMORY: its value is not
- * known until it is in the log. */
+/* Caches the item as its subject's last message, with sequence seq. After ERR_NO_MEMORY, the value
+ * is unknown until the message is in the log. */
 NODISCARD enum err jetstream_counters_note(struct jetstream_stream *stream,
                                            const struct jetstream_item *item, uint64_t seq);
-/* Forgets values from this sequence on: the log has not taken them. */
+/* Discards the cached values from this sequence on, because the log did not accept them. */
 void jetstream_counters_undo(struct jetstream_stream *stream, uint64_t seq);
-/* Forgets what was not used for long, if there is much. */
+/* Evicts the least recently used values while the cache is over its limit. */
 void jetstream_counters_trim(struct jetstream_stream *stream);
 void jetstream_counters_init(struct jetstream_stream *stream);
 void jetstream_counters_deinit(struct jetstream_stream *stream);

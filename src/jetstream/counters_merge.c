@@ -1,8 +1,8 @@
-// Adds what the sources of a stream count to its own sums.
+// Merges the counters of a stream's sources into its own totals.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A source's message has the sum of the source. The header Nats-Counter-Sources of a subject's last
-// message says which sum of each source is in its value: {"SOURCE":{"subject":"5"}}.
+// A source's message holds that source's total. The header Nats-Counter-Sources of a subject's last
+// message lists the total of each source that its value includes: {"SOURCE":{"subject":"5"}}.
 #include "jetstream/counters.h"
 
 #include <stdlib.h>
@@ -15,7 +15,7 @@
 #define INCREMENT "Nats-Incr"
 #define SOURCES   "Nats-Counter-Sources"
 
-/* What one subject of a source has counted. */
+/* The total of one subject of one source. */
 struct share {
     struct slice source;
     struct slice subject;
@@ -29,7 +29,7 @@ static int share_compare(const void *a, const void *b)
     return order != 0 ? order : slice_compare(one->subject, other->subject);
 }
 
-/* shares: room for all that fit in the text. */
+/* shares must have room for as many entries as text can hold. */
 static enum err read_shares(struct slice text, struct arena *arena, struct share *shares,
                             size_t *out_count)
 {
@@ -94,7 +94,8 @@ static void add_field(struct text *out, const char *name, struct slice value)
     text_add_text(out, "\r\n");
 }
 
-/* The block with another increment, and the shares in their old place or at the end. */
+/* Copies the header block with a new increment. The source totals replace the old ones or are
+ * appended. */
 static void rewrite_header(struct slice block, struct slice increment, struct slice shares,
                            struct text *out)
 {

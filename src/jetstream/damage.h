@@ -1,4 +1,4 @@
-// Suspends retention by consumers while a stream's stored consumers may be incomplete.
+// Suspends consumer-based retention while a stream's stored consumers may be incomplete.
 // SPDX-License-Identifier: Apache-2.0
 //
 // A damaged record of __jetstream may have been the only record of any consumer. An interest or
@@ -9,13 +9,14 @@
 
 #include "jetstream/state.h"
 
-#define JETSTREAM_DAMAGE_RECORD "*confirmed" /* no consumer has such a name */
+#define JETSTREAM_DAMAGE_RECORD "*confirmed" /* not a valid consumer name */
 
 /* Whether records of the stream may have been lost since its last confirmation. */
 bool jetstream_damage_is_new(const struct jetstream_stream *stream);
-/* A stored consumer of the stream cannot be restored. */
+/* Records that a stored consumer of the stream cannot be restored. */
 void jetstream_damage_add(struct jetstream_stream *stream, struct slice consumer);
-/* After the consumers are restored and before anything is released: sets stream->is_suspended. */
+/* Sets stream->is_suspended. Call it after the consumers are restored and before retention removes
+ * anything. */
 void jetstream_damage_check(struct jetstream_stream *stream);
-/* Serves STREAM.CONFIRM. */
+/* Handles STREAM.CONFIRM. */
 void jetstream_damage_confirm(struct jetstream_request *request, struct slice rest);

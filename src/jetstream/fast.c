@@ -1,4 +1,4 @@
-// Follows fast batches, and tells their publishers how many messages may be on their way.
+// Tracks fast batches and sends flow control acknowledgements to their publishers.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/fast.h"
 
@@ -12,23 +12,23 @@
 #define ID_SIZE_MAX   64u
 #define OF_STREAM_MAX 1000
 #define OF_SERVER_MAX 50000
-#define STEP_MAX      500 /* messages for each acknowledgement, of all batches of a stream */
+#define STEP_MAX      500 /* messages per acknowledgement, shared by a stream's batches */
 #define STEP_DEFAULT  10
 #define TIMEOUT_MS    10000
 
 struct jetstream_fast {
     struct jetstream_stream *stream;
     struct core_timer timer;
-    uint64_t last;       /* number of the newest message */
-    uint64_t durable;    /* all up to this one are stored or were refused */
-    uint64_t told;       /* the publisher knows of all up to this one */
-    uint64_t stream_seq; /* of the newest message that is durable */
-    uint64_t pending;    /* messages on their way to the disk */
-    uint16_t step;       /* messages for each acknowledgement */
-    uint16_t step_max;   /* what the publisher allows */
+    uint64_t last;       /* batch sequence of the newest message */
+    uint64_t durable;    /* messages up to here are stored or rejected */
+    uint64_t told;       /* messages up to here are acknowledged */
+    uint64_t stream_seq; /* stream sequence of the newest durable message */
+    uint64_t pending;    /* messages not yet durable */
+    uint16_t step;       /* messages per acknowledgement */
+    uint16_t step_max;   /* largest step that the publisher allows */
     bool may_have_gaps;
     bool is_ending;
-    struct slice end_reply; /* of the request that waits for the end, in its own memory; or null */
+    struct slice end_reply; /* reply subject for the final PubAck (owned), or null */
     size_t id_size;
     uint8_t id[ID_SIZE_MAX];
 };
@@ -39,8 +39,8 @@ enum operation {
     OPERATION_START,
     OPERATION_APPEND,
     OPERATION_COMMIT,     /* this is the last message */
-    OPERATION_COMMIT_END, /* the one before was; this one is not stored */
-    OPERATION_PING,       /* say again how far it is; seq is the newest message */
+    OPERATION_COMMIT_END, /* the previous message was the last; this one is not stored */
+    OPERATION_PING,       /* requests the progress again; seq is the newest message */
 };
 
 struct asked {
@@ -56,7 +56,7 @@ bool jetstream_fast_is_meant(struct slice reply)
     return reply.size > 4 && memcmp(reply.data + reply.size - 4, ".$FI", 4) == 0;
 }
 
-/* Cuts the last token off. */
+/* Removes the last token from *rest and returns it. */
 static struct slice cut_token(struct slice *rest)
 {
     size_t at = rest->size;
@@ -137,7 +137,7 @@ static struct jetstream_fast *begin(struct jetstream_stream *stream, const struc
     memcpy(fast->id, asked->id.data, asked->id.size);
     fast->may_have_gaps = asked->may_have_gaps;
     fast->step_max = (uint16_t)asked->step;
-    /* Beside others it begins slowly. */
+    /* A batch starts slowly if other batches are active. */
     fast->step = stream->fasts.count > 0 ? 1 : MIN(fast->step_max, (uint16_t)STEP_MAX);
     core_timer_init(&fast->timer, expire);
     if (!map_put(&stream->fasts, slice_make(fast->id, fast->id_size), fast, NULL)) {
@@ -149,7 +149,7 @@ static struct jetstream_fast *begin(struct jetstream_stream *stream, const struc
     return fast;
 }
 
-/* --- what publishers are told ----------------------------------------------------------------- */
+/* --- replies to publishers -------------------------------------------------------------------- */
 
 static void tell_progress(const struct jetstream_fast *fast, struct slice reply)
 {
@@ -171,7 +171,7 @@ static void tell_gap(const struct jetstream_fast *fast, struct slice reply, uint
     text_deinit(&text);
 }
 
-/* Tells the progress if it is time, and lets the publisher go faster or slower. */
+/* Sends an acknowledgement if one is due, and adjusts the publisher's rate. */
 static bool advance(struct jetstream_fast *fast, struct slice reply)
 {
     if (fast->durable < fast->told + fast->step)
@@ -187,7 +187,7 @@ static bool advance(struct jetstream_fast *fast, struct slice reply)
     return true;
 }
 
-/* Without memory, the reply subject of the batch's last message gets the answer. */
+/* If out of memory, the final PubAck goes to the reply subject of the batch's last message. */
 static void keep_end_reply(struct jetstream_fast *fast, struct slice reply)
 {
     uint8_t *copy = fast->end_reply.data ? NULL : malloc(reply.size);
@@ -197,8 +197,8 @@ static void keep_end_reply(struct jetstream_fast *fast, struct slice reply)
     fast->end_reply = slice_make(copy, reply.size);
 }
 
-/* Ends the batch behind its newest message, as soon as that is durable. The first request that ends
- * it gets the answer. */
+/* Ends the batch after its newest message, once that is durable. The first request to end the batch
+ * receives the PubAck. */
 static bool end(struct jetstream_fast *fast, struct slice reply, bool is_repeat)
 {
     struct jetstream_stream *stream = fast->stream;
@@ -242,7 +242,7 @@ static void answer_ping(struct jetstream_fast *fast, const struct asked *asked, 
         tell_progress(fast, reply);
 }
 
-/* False: the batch ends before this message. */
+/* Returns false if the batch ends before this message. */
 static bool follows(struct jetstream_fast *fast, const struct asked *asked, struct slice reply)
 {
     if (asked->seq != fast->last + 1)
@@ -260,7 +260,7 @@ static bool follows(struct jetstream_fast *fast, const struct asked *asked, stru
     return true;
 }
 
-/* What is checked before the message is held against its batch. */
+/* The checks that come before the message's batch is looked up. */
 static enum jetstream_error refuse_early(const struct jetstream_stream *stream,
                                          const struct jetstream_item *item, struct asked *out)
 {
@@ -339,14 +339,14 @@ void jetstream_fast_confirm(struct jetstream_stream *stream, const struct jetstr
     struct jetstream_fast *fast =
         parse(item->reply, &asked) ? map_get(&stream->fasts, asked.id) : NULL;
     if (!fast)
-        return; /* it was silent for too long */
+        return; /* the batch timed out */
     fast->pending--;
     if (fast->pending == 0)
         fast->durable = fast->last;
-    else if (!item->is_repeat) /* a repeat may overtake messages that wait for the disk */
+    else if (!item->is_repeat) /* a duplicate may overtake messages that are not durable yet */
         fast->durable = asked.seq;
     bool is_over = fast->is_ending && fast->durable == fast->last;
-    /* A batch of one repeat is answered as a publish is; else a repeat has no sequence to tell. */
+    /* A batch of a single duplicate gets a normal PubAck. Other duplicates report no sequence. */
     bool tells_repeat = item->is_repeat && is_over && fast->last == 1 && !fast->may_have_gaps;
     if (!item->is_repeat || tells_repeat)
         fast->stream_seq = item->seq;

@@ -1,10 +1,10 @@
-// Builds record batches with a stand-in for each missing sequence, and takes these out again.
+// Builds record batches with a placeholder for each missing sequence, then removes those.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/filling.h"
 
 #include <stdlib.h>
 
-#define STEP 8192 /* records that more bits are for */
+#define STEP 8192 /* the bitmap grows by this many records */
 
 static void begin(struct jetstream_filling *filling)
 {

@@ -1,4 +1,4 @@
-// Finds messages by what requests say of them.
+// Finds messages by the sequence, time or subject in a request.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/find.h"
 
@@ -12,7 +12,7 @@
 
 #define SUBJECTS_FEW 1000
 
-/* A request that waits for its message. */
+/* A request that is waiting for its message to be read. */
 struct getting {
     struct jetstream_wait wait;
     struct jetstream_request *request;
@@ -51,7 +51,7 @@ uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice
     for (size_t i = 0; jetstream_index_subject_after(stream->index, filter, subject.name, &subject);
          i++) {
         last = MAX(last, subject.last_seq);
-        /* Where many subjects match, one of the last messages does. */
+        /* If many subjects match, searching backwards through the messages finds a match sooner. */
         struct jetstream_filter *messages =
             i == SUBJECTS_FEW ? jetstream_filter_new(stream->index, &filter, 1) : NULL;
         if (!messages)
@@ -103,8 +103,8 @@ enum err jetstream_find_read(struct jetstream_request *request, struct jetstream
         return ERR_NO_MEMORY;
     while (!err &&
            (err = jetstream_read_get(stream, *out_seq, false, wait, out)) == ERR_NOT_FOUND) {
-        /* The message is damaged. Publishers must not be held to a sequence that nobody can read.
-         */
+        /* The message is damaged. Drop it, or publishers would have to expect an unreadable
+         * sequence. */
         jetstream_limits_lose(stream, *out_seq);
         err = find_first(stream, asked, out_seq);
     }

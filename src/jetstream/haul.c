@@ -1,8 +1,8 @@
-// Gathers messages of an origin and appends them to the log of its copy.
+// Collects messages of an origin stream and appends them to the log of the destination stream.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A mirror's messages keep their sequences and times, so that the end of its log says what it has.
-// Those of a source get new ones, and a header that says where they come from.
+// Mirrored messages keep their sequences and timestamps, so the end of a mirror's log is its
+// position. Sourced messages get new ones, and a header that names their origin.
 #include "jetstream/haul.h"
 
 #include <inttypes.h>
@@ -12,26 +12,26 @@
 #include "jetstream/batch.h"
 #include "jetstream/bookmark.h"
 #include "jetstream/counters.h"
-#include "jetstream/memo.h"
+#include "jetstream/drain.h"
 #include "jetstream/publish.h"
 #include "jetstream/stream.h"
 #include "record/build.h"
 #include "wire/nats_headers.h"
 
-#define SIZE_MAX_BYTES ((size_t)1 << 20) /* of several messages */
+#define SIZE_MAX_BYTES ((size_t)1 << 20) /* limit for a batch of several messages */
 
 struct jetstream_haul {
     struct broker_append append;
     struct jetstream_stream *stream; /* a reference */
-    struct jetstream_inlet *inlet;   /* until it is sent */
+    struct jetstream_inlet *inlet;   /* valid until the batch is sent */
     struct build build;
-    struct jetstream_batch *batch; /* of a source instead */
-    bool is_complete;              /* nothing more may follow in it */
-    uint64_t first_seq;            /* of the origin */
+    struct jetstream_batch *batch; /* for a source; a mirror uses build */
+    bool is_complete;              /* no further message may be added */
+    uint64_t first_seq;            /* in the origin stream */
     uint64_t last_seq;
 };
 
-/* --- what is gathered ------------------------------------------------------------------------- */
+/* --- collecting messages ---------------------------------------------------------------------- */
 
 static void haul_free(struct jetstream_haul *haul)
 {
@@ -68,7 +68,7 @@ struct jetstream_haul *jetstream_haul_new(struct jetstream_inlet *inlet)
     return NULL;
 }
 
-/* The message's name in the copy: by the origin's transforms, then by the stream's own. */
+/* Returns the destination subject: applies the source's transforms, then the stream's own. */
 static struct slice rename_subject(const struct jetstream_inlet *inlet, struct slice subject,
                                    struct text out[2])
 {
@@ -88,7 +88,7 @@ static struct slice rename_subject(const struct jetstream_inlet *inlet, struct s
     return text_slice(&out[1]);
 }
 
-/* Without what was asked of the origin alone. memory: as large as the header. */
+/* Removes the headers that applied only to the origin stream. memory must be as large as header. */
 static struct slice strip(struct slice header, bool is_mirror, uint8_t *memory)
 {
     static const char *const prefixes[] = {"Nats-Expected-", "Nats-Batch-", "Nats-Stream-Source",
@@ -118,7 +118,7 @@ static enum err add_mirrored(struct jetstream_haul *haul, uint64_t seq,
     return err;
 }
 
-/* The block with a line that says where the message comes from. */
+/* Writes the header block with an added Nats-Stream-Source header. */
 static void add_source(const struct jetstream_inlet *inlet, uint64_t seq, struct slice subject,
                        struct slice header, struct text *out)
 {
@@ -139,7 +139,7 @@ static void add_source(const struct jetstream_inlet *inlet, uint64_t seq, struct
     text_add_text(out, "\r\n\r\n");
 }
 
-/* A stream that counts has sums of its own. */
+/* A counter stream merges the message into its own totals. */
 static enum err add_item(struct jetstream_haul *haul, struct jetstream_item *item,
                          struct slice subject)
 {
@@ -156,7 +156,7 @@ static enum err add_item(struct jetstream_haul *haul, struct jetstream_item *ite
     return err;
 }
 
-/* subject: at the origin. */
+/* subject is the message's subject in the origin stream. */
 static enum err add_sourced(struct jetstream_haul *haul, uint64_t seq,
                             const struct jetstream_parts *parts, struct slice subject)
 {
@@ -229,9 +229,9 @@ enum err jetstream_haul_add(struct jetstream_haul *haul, uint64_t seq,
     return err;
 }
 
-/* --- the log ---------------------------------------------------------------------------------- */
+/* --- appending -------------------------------------------------------------------------------- */
 
-/* The sender reports a refusal; after a failed write the stream is reopened. */
+/* Ignores errors: the sender reports a rejection, and a failed write reopens the stream. */
 static void appended(struct broker_call *call)
 {
     struct jetstream_haul *haul = CONTAINER_OF(call, struct jetstream_haul, append.call);
@@ -241,10 +241,10 @@ static void appended(struct broker_call *call)
     stream->out_size -= haul->append.batch.size;
     jetstream_publish_resume(stream);
     haul_free(haul);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
-/* bytes: one batch. The log takes it at once, or not at all. */
+/* Appends bytes, which hold one record batch. The log accepts it synchronously or not at all. */
 static enum err append(struct jetstream_haul *take_haul, struct slice bytes)
 {
     struct jetstream_haul *haul = take_haul;
@@ -266,7 +266,7 @@ static enum err append(struct jetstream_haul *take_haul, struct slice bytes)
     };
     stream->appends_out++;
     stream->out_size += bytes.size;
-    jetstream_memo_hold(stream->js);
+    jetstream_drain_hold(stream->js);
     broker_append(core, stream->topic, 0, &haul->append);
     buf_unref(buf);
     if (stream->next_seq > haul->last_seq)
@@ -298,7 +298,7 @@ static enum err send_sourced(struct jetstream_haul *take_haul)
 
 enum err jetstream_haul_send(struct jetstream_haul *take_haul)
 {
-    if (take_haul->last_seq == 0) { /* nothing could be added */
+    if (take_haul->last_seq == 0) { /* the batch is empty */
         if (take_haul->batch)
             jetstream_batch_drop(take_haul->batch);
         haul_free(take_haul);

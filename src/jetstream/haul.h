@@ -1,4 +1,4 @@
-// Messages of one turn on their way from an origin into the log of its copy.
+// The messages that a mirror or source copies from its origin stream in one turn.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,16 +6,18 @@
 
 struct jetstream_haul;
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 struct jetstream_haul *jetstream_haul_new(struct jetstream_inlet *inlet);
-/* Adds the origin's message. ERR_TOO_LARGE: what was added must be sent first. ERR_BUSY: the
- * copy's last value is being read; jetstream_inlet_resume() follows. ERR_INVALID: the copy counts,
- * but not the message. ERR_NO_MEMORY. */
+/* Adds a message of the origin stream. Errors:
+ * - ERR_TOO_LARGE: the batch is full and must be sent first.
+ * - ERR_BUSY: a counter's last value is being read; jetstream_inlet_resume() follows.
+ * - ERR_INVALID: the destination is a counter stream, but this is not a counter message.
+ * - ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_haul_add(struct jetstream_haul *haul, uint64_t seq,
                                       const struct jetstream_found *found);
-/* Gives the messages to the log of the copy and frees the haul. ERR_BUSY: the log has not taken
- * them yet, and perhaps never will; jetstream_inlet_resume() follows. Any other error: it has not.
- */
+/* Appends the messages to the destination's log and frees the batch. ERR_BUSY means that the log
+ * has not accepted them yet and may never do so; jetstream_inlet_resume() follows. After any other
+ * error, nothing was appended. */
 NODISCARD enum err jetstream_haul_send(struct jetstream_haul *take_haul);
-/* Moves the end of the stream's log forward, so that the next message gets the sequence seq. */
+/* Advances the end of the stream's log, so that the next message gets the sequence seq. */
 NODISCARD enum err jetstream_haul_skip_to(struct jetstream_stream *stream, uint64_t seq);

@@ -1,4 +1,4 @@
-// Writes the state of streams and consumers in nats-server's order of fields.
+// Writes the state of streams and consumers, with the fields in nats-server's order.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/info.h"
 

@@ -1,4 +1,4 @@
-// Follows the origins of streams: wakes when they grow, copies what is durable there.
+// Runs mirrors and sources: wakes when an origin stream grows, and copies its durable messages.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/inlet.h"
 
@@ -18,7 +18,7 @@
 #include "jetstream/stream.h"
 #include "jetstream/time.h"
 
-#define LOOK_EVERY          32                  /* messages between two looks at the clock */
+#define LOOK_EVERY          32                  /* messages between clock checks */
 #define RETRY_NS            UINT64_C(125000000) /* after the first error */
 #define RETRY_DOUBLINGS_MAX 3U
 
@@ -32,9 +32,9 @@ static struct jetstream_inlet *follower_at(const struct list *node)
     return LIST_ENTRY((struct list *)(uintptr_t)node, struct jetstream_inlet, following);
 }
 
-/* --- what the origin may forget --------------------------------------------------------------- */
+/* --- retention in the origin stream ----------------------------------------------------------- */
 
-/* The stream has the origin's messages up to this one, durably. */
+/* Returns the last origin sequence that the destination has stored durably. */
 static uint64_t kept_seq(const struct jetstream_inlet *inlet)
 {
     if (inlet->stream->stage != JETSTREAM_STAGE_OPEN)
@@ -77,7 +77,8 @@ bool jetstream_inlet_needs(const struct jetstream_stream *stream, uint64_t seq)
     return false;
 }
 
-/* An origin that keeps messages for its consumers alone hears what the stream has now. */
+/* Removes durably copied messages from an interest or work-queue origin, unless they are still
+ * needed there. */
 static void release(struct jetstream_inlet *inlet)
 {
     struct jetstream_stream *origin = inlet->origin;
@@ -95,12 +96,12 @@ static void release(struct jetstream_inlet *inlet)
 
 static void wake(struct jetstream_inlet *inlet)
 {
-    /* A message that is being read wakes it as well. */
+    /* If a read is pending, its completion wakes the source. */
     if (inlet->filter && list_empty(&inlet->wait.node) && !core_timer_is_set(&inlet->retry))
         core_task_post(inlet->stream->js->core, &inlet->task);
 }
 
-/* Where a stream begins that has nothing of the origin yet. */
+/* Returns the origin sequence to start from when nothing has been copied yet. */
 static uint64_t first_seq(const struct jetstream_inlet *inlet)
 {
     const struct jetstream_origin *config = inlet->config;
@@ -126,8 +127,8 @@ static enum err begin_mirror(struct jetstream_inlet *inlet)
     return err;
 }
 
-/* Whether the bookmark is about an earlier stream of the same name. One that was restored from a
- * backup has messages from before its creation, and counts as the earlier one. */
+/* Whether the stored position belongs to an earlier stream of the same name. A stream restored from
+ * a backup has messages older than its creation, and counts as the same stream. */
 static bool is_new(const struct jetstream_stream *origin, const char *before, const char *now)
 {
     struct jetstream_index_state state;
@@ -148,10 +149,11 @@ static enum err begin(struct jetstream_inlet *inlet)
     inlet->bookmark = bookmark;
     jetstream_bookmark_identify(inlet->origin, identity);
     if (is_new(inlet->origin, bookmark->identity, identity)) {
-        log_info(core_logger(inlet->stream->js->core), "jetstream",
-                 "source was made anew and is copied from its start source=%.*s stream=%.*s",
-                 (int)inlet->origin->name.size, (const char *)inlet->origin->name.data,
-                 (int)inlet->stream->name.size, (const char *)inlet->stream->name.data);
+        log_info(
+            core_logger(inlet->stream->js->core), "jetstream",
+            "the source stream was recreated; copying it from the start source=%.*s stream=%.*s",
+            (int)inlet->origin->name.size, (const char *)inlet->origin->name.data,
+            (int)inlet->stream->name.size, (const char *)inlet->stream->name.data);
         bookmark->seq = 0;
         bookmark->copy_count = 0;
     }
@@ -174,11 +176,12 @@ static enum err send_haul(struct jetstream_inlet *inlet, struct jetstream_haul *
     enum err err = *haul ? jetstream_haul_send(*haul) : ERR_OK;
     *haul = NULL;
     if (err)
-        inlet->next_seq = 0; /* the log knows what it has */
+        inlet->next_seq = 0; /* recomputed from the log by the next run */
     return err;
 }
 
-/* Whether the stream's own limits admit the message. ERR_AGAIN: not before others have gone. */
+/* Checks the message against the destination's limits. Returns ERR_AGAIN if other messages must be
+ * removed first. */
 static enum err admit(struct jetstream_inlet *inlet, const struct jetstream_found *found)
 {
     struct jetstream_stream *stream = inlet->stream;
@@ -199,11 +202,11 @@ static enum err admit(struct jetstream_inlet *inlet, const struct jetstream_foun
     return is_full ? ERR_AGAIN : ERR_OK;
 }
 
-/* ERR_AGAIN: all is copied that can be now. */
+/* Returns ERR_AGAIN if nothing more can be copied now. */
 static enum err copy_one(struct jetstream_inlet *inlet, struct jetstream_haul **haul)
 {
     struct jetstream_found found;
-    /* What a message adds decides whether the next one has room. */
+    /* With discard: new, each message must be appended before the next one is checked. */
     enum err err =
         inlet->stream->config->discard == JETSTREAM_DISCARD_NEW ? send_haul(inlet, haul) : ERR_OK;
     if (err)
@@ -224,14 +227,14 @@ static enum err copy_one(struct jetstream_inlet *inlet, struct jetstream_haul **
     if (!err)
         err = jetstream_haul_add(*haul, seq, &found);
     if (err == ERR_TOO_LARGE && !is_first)
-        return send_haul(inlet, haul); /* the message must be read again after that */
-    if (err && err != ERR_NOT_FOUND)   /* that one is gone, or damaged */
+        return send_haul(inlet, haul); /* the message is read again afterwards */
+    if (err && err != ERR_NOT_FOUND)   /* a deleted or damaged message is skipped */
         return err;
     inlet->next_seq = seq + 1;
     return ERR_OK;
 }
 
-/* Who made the stream must still be allowed to read the origin and to write to the stream. */
+/* The stream's creator must still be allowed to read the origin and to write to the stream. */
 static bool may_copy(const struct jetstream_inlet *inlet)
 {
     struct jetstream_stream *stream = inlet->stream;
@@ -244,24 +247,25 @@ static bool may_copy(const struct jetstream_inlet *inlet)
     struct slice maker = jetstream_maker_name(mandate);
     if (inlet->err != ERR_ACCESS)
         log_warn(core_logger(stream->js->core), "jetstream",
-                 "stream gets no more messages: its maker may not read their origin or write "
-                 "to the stream stream=%.*s origin=%.*s maker=%.*s",
+                 "copying has stopped: the stream's creator may not read the origin or write to "
+                 "the stream stream=%.*s origin=%.*s maker=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data, (int)origin.size,
                  (const char *)origin.data, (int)maker.size, (const char *)maker.data);
     return false;
 }
 
-/* The pause grows with each error in a row; only the first one is logged. */
+/* The delay grows with each consecutive error. Only the first error is logged. */
 static void retry_later(struct jetstream_inlet *inlet, enum err err)
 {
     const struct jetstream_stream *stream = inlet->stream;
     struct core *core = stream->js->core;
     if (inlet->failures == 0 && err != ERR_ACCESS)
-        log_warn(
-            core_logger(core), "jetstream",
-            "messages of an origin cannot be copied, will retry stream=%.*s origin=%.*s error=%s",
-            (int)stream->name.size, (const char *)stream->name.data, (int)inlet->config->name.size,
-            (const char *)inlet->config->name.data, err_text(err));
+        log_warn(core_logger(core), "jetstream",
+                 "cannot copy messages from an origin stream, will retry stream=%.*s origin=%.*s "
+                 "error=%s",
+                 (int)stream->name.size, (const char *)stream->name.data,
+                 (int)inlet->config->name.size, (const char *)inlet->config->name.data,
+                 err_text(err));
     uint64_t pause_ns = RETRY_NS << MIN(inlet->failures, RETRY_DOUBLINGS_MAX);
     inlet->failures++;
     core_task_cancel(&inlet->task);
@@ -295,7 +299,7 @@ static void inlet_run(struct core *core, struct core_task *task)
         inlet->is_blocked = true; /* until the log or the configuration changes */
     else if (err)
         retry_later(inlet, err);
-    else if (list_empty(&inlet->wait.node)) /* else it has not tried yet */
+    else if (list_empty(&inlet->wait.node)) /* otherwise a read is still pending */
         inlet->failures = 0;
     jetstream_account_count(inlet->stream);
     inlet->heard_ns = jetstream_state_now_ns(inlet->stream->js);
@@ -312,9 +316,9 @@ static void message_ready(struct jetstream_wait *wait)
     core_task_post(inlet->stream->js->core, &inlet->task);
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
-/* Begins to copy when both streams are open. */
+/* Starts copying if both streams are open. */
 static void join(struct jetstream_inlet *inlet)
 {
     const struct jetstream_origin *config = inlet->config;
@@ -324,18 +328,18 @@ static void join(struct jetstream_inlet *inlet)
     if (!origin || inlet->filter || origin->stage != JETSTREAM_STAGE_OPEN ||
         inlet->stream->stage != JETSTREAM_STAGE_OPEN)
         return;
-    struct slice *sources = filters;
+    struct slice *patterns = filters;
     if (config->mapping_count > 0) {
-        sources = arena_alloc_array(&inlet->arena, config->mapping_count, sizeof(*sources));
-        count = sources ? config->mapping_count : 0;
+        patterns = arena_alloc_array(&inlet->arena, config->mapping_count, sizeof(*patterns));
+        count = patterns ? config->mapping_count : 0;
     }
     for (size_t i = 0; i < config->mapping_count && i < count; i++)
-        sources[i] =
+        patterns[i] =
             config->mappings[i].source.size > 0 ? config->mappings[i].source : SLICE_LITERAL(">");
-    inlet->filter = sources ? jetstream_filter_new(origin->index, sources, count) : NULL;
+    inlet->filter = patterns ? jetstream_filter_new(origin->index, patterns, count) : NULL;
     if (!inlet->filter) {
         log_error(core_logger(origin->js->core), "jetstream",
-                  "no memory to copy a stream from=%.*s to=%.*s", (int)origin->name.size,
+                  "out of memory for copying a stream from=%.*s to=%.*s", (int)origin->name.size,
                   (const char *)origin->name.data, (int)inlet->stream->name.size,
                   (const char *)inlet->stream->name.data);
         return;
@@ -378,9 +382,9 @@ static bool make_transforms(struct jetstream_inlet *inlet)
         arena_alloc_array(&inlet->arena, config->mapping_count, sizeof(*inlet->transforms));
     for (size_t i = 0; inlet->transforms && i < config->mapping_count; i++) {
         const struct jetstream_mapping *mapping = &config->mappings[i];
-        struct slice source = mapping->source.size > 0 ? mapping->source : SLICE_LITERAL(">");
+        struct slice pattern = mapping->source.size > 0 ? mapping->source : SLICE_LITERAL(">");
         if (mapping->target.size > 0 &&
-            subject_transform_make(&inlet->arena, source, mapping->target, &inlet->transforms[i]))
+            subject_transform_make(&inlet->arena, pattern, mapping->target, &inlet->transforms[i]))
             return false;
     }
     return inlet->transforms != NULL;
@@ -417,8 +421,9 @@ static void inlet_new(struct jetstream_stream *stream, const struct jetstream_or
         }
         inlet_free(inlet);
     }
-    log_error(core_logger(stream->js->core), "jetstream", "no memory for an origin of stream=%.*s",
-              (int)stream->name.size, (const char *)stream->name.data);
+    log_error(core_logger(stream->js->core), "jetstream",
+              "out of memory for a mirror or source stream=%.*s", (int)stream->name.size,
+              (const char *)stream->name.data);
 }
 
 static struct jetstream_inlet *inlet_find(struct list *inlets,
@@ -444,7 +449,7 @@ static void make_inlets(struct jetstream_stream *stream)
         inlet_new(stream, &config->sources[i]);
 }
 
-/* The origin's messages that only this copy needed may go. */
+/* Frees the source, and lets the origin remove the messages that only this source needed. */
 static void inlet_delete(struct jetstream_inlet *inlet)
 {
     struct jetstream_stream *origin = inlet->origin;
@@ -465,7 +470,7 @@ void jetstream_inlet_start(struct jetstream_stream *stream)
     make_inlets(stream);
 }
 
-/* The inlet goes on with the new configuration. */
+/* Keeps an existing source running under the new configuration. */
 static void inlet_adopt(struct jetstream_inlet *inlet, const struct jetstream_origin *config)
 {
     inlet->config = config;
@@ -495,7 +500,7 @@ void jetstream_inlet_reconfigured(struct jetstream_stream *stream)
     }
     while ((node = list_first(&before)))
         inlet_delete(inlet_at(node));
-    jetstream_inlet_resume(stream); /* limits may be wider */
+    jetstream_inlet_resume(stream); /* the limits may have been raised */
 }
 
 void jetstream_inlet_stop(struct jetstream_stream *stream)

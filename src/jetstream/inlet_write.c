@@ -1,4 +1,4 @@
-// What STREAM.INFO says of a stream's mirror and sources, and mirrors that stand in for an origin.
+// Writes the mirror and source info of STREAM.INFO, and finds mirrors that serve DIRECT.GET.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
@@ -8,9 +8,10 @@
 #include "jetstream/stream.h"
 
 #define NS_PER_S  INT64_C(1000000000)
-#define LAG_SMALL 10 /* a mirror that is so far behind may answer for its origin */
+#define LAG_SMALL 10 /* a mirror with less lag may respond for its origin */
 
-/* How long ago the origin was heard; -1: never. An origin is heard every second at least. */
+/* Returns the time since the last contact with the origin, or -1 if there was none. A connected
+ * origin is reported as if it sent a heartbeat every second. */
 static int64_t silence_ns(const struct jetstream_inlet *inlet)
 {
     if (inlet->heard_ns == 0)
@@ -41,11 +42,12 @@ static void add_inlet(const struct jetstream_inlet *inlet, struct text *out)
     text_add_format(out, ",\"active\":%" PRId64, silence_ns(inlet));
     if (!inlet->origin)
         jetstream_fault_set(&fault, JETSTREAM_ERROR_STREAM_NOT_FOUND);
-    else if (inlet->err == ERR_INVALID) /* the stream counts, and the origin does not */
+    else if (inlet->err == ERR_INVALID) /* only the destination is a counter stream */
         jetstream_fault_set(&fault, JETSTREAM_ERROR_MESSAGE_INCR_MISSING);
     else if (inlet->err == ERR_ACCESS)
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_STORE_FAILED,
-                               "who made this stream may not read the other one");
+        jetstream_fault_format(
+            &fault, JETSTREAM_ERROR_STREAM_STORE_FAILED,
+            "the stream's creator may not read the origin stream or write to this stream");
     else if (inlet->err)
         jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
                                err_text(inlet->err));

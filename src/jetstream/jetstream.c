@@ -1,4 +1,4 @@
-// Opens JetStream on core 0, and follows the topics that are streams.
+// Starts and stops JetStream on core 0, and tracks which topics are streams.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/jetstream.h"
 
@@ -18,7 +18,7 @@
 
 #define LOAD_RETRY_NS UINT64_C(1000000000)
 
-/* The stream that the topic is. */
+/* Returns the stream that is stored in this topic, or NULL. */
 static struct jetstream_stream *stream_of(struct jetstream *js, const struct broker_topic *topic)
 {
     struct jetstream_stream *stream = NULL;
@@ -48,7 +48,7 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
     }
 }
 
-/* --- the beginning ---------------------------------------------------------------------------- */
+/* --- startup ---------------------------------------------------------------------------------- */
 
 static void begin_end(struct jetstream *js)
 {
@@ -88,18 +88,19 @@ static void unmarked(void *arg, enum err err)
 {
 }
 
-/* The record that ended the restore may be among the damaged ones. */
+/* Keeps a stream that is marked as being restored: the record that ended the restore may be
+ * damaged. */
 static void keep_restored(struct jetstream_stream *stream)
 {
     struct jetstream_memo_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
     log_warn(core_logger(stream->js->core), "jetstream",
-             "internal state is damaged and does not show that the stream's restore ended: the "
-             "stream is kept, and may be incomplete stream=%.*s",
+             "internal state is damaged and does not show that the stream's restore ended; the "
+             "stream is kept but may be incomplete stream=%.*s",
              (int)stream->name.size, (const char *)stream->name.data);
     jetstream_memo_put(stream, &mark, unmarked, NULL);
 }
 
-/* Streams in memory ended with the last run; restores that it did not end begin anew. */
+/* Deletes the previous run's memory streams and unfinished restores. */
 static void forget(struct jetstream *js)
 {
     struct jetstream_account *account = jetstream_account_after(js, NULL);
@@ -115,7 +116,7 @@ static void forget(struct jetstream *js)
     }
 }
 
-/* Earlier versions had a topic for what checkpoints are there for now. */
+/* Deletes the topic that earlier releases used instead of checkpoints. */
 static void forget_images(struct jetstream *js)
 {
     struct slice name = SLICE_LITERAL(JETSTREAM_CHECKPOINT_EARLIER);
@@ -148,9 +149,10 @@ void jetstream_memo_loaded(struct jetstream *js, enum err err)
         return;
     }
     js->load_err = ERR_OK;
-    if (err && err != ERR_NOT_FOUND) { /* there was none yet */
+    if (err && err != ERR_NOT_FOUND) { /* ERR_NOT_FOUND: the topic does not exist yet */
         log_error(core_logger(core), "jetstream",
-                  "the state of consumers cannot be read, they begin anew error=%s", err_text(err));
+                  "cannot read the stored state of consumers; starting without it error=%s",
+                  err_text(err));
         js->damage = core_random(core) | 1; /* its extent is unknown: no confirmation applies */
     }
     if (js->options.has_journal_loss)

@@ -1,4 +1,4 @@
-// JetStream: streams and consumers on the topics of the broker, for clients of NATS.
+// JetStream for NATS clients: streams and consumers on top of the broker's topics.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,26 +10,26 @@ struct jetstream;
 
 struct jetstream_options {
     struct reactor *reactor;
-    struct exchange *exchange;   /* outlives the room */
-    struct slice server_name;    /* leader in responses; outlives the room */
-    struct slice view_prefix;    /* of topics as subjects; null: none; outlives the room */
-    struct slice domain;         /* null: none; outlives the room */
-    struct slice system_account; /* its users may purge others; empty: none; outlives the room */
-    const char *data_dir;        /* for who asks; outlives the room; NULL: none is told */
-    uint64_t disk_size;          /* of its file system, for monitoring; 0: not known */
-    int64_t payload_size_max;    /* of a message */
-    int64_t storage_size_max;    /* of all streams on disk; -1: no limit */
-    int64_t memory_size_max;     /* of all memory streams; -1: no limit */
+    struct exchange *exchange;   /* must outlive JetStream, like the strings below */
+    struct slice server_name;    /* reported as the leader in responses */
+    struct slice view_prefix;    /* subject prefix of topic views; null if none */
+    struct slice domain;         /* null if none */
+    struct slice system_account; /* its users may purge other accounts; empty if none */
+    const char *data_dir;        /* for checkpoints and monitoring; may be NULL */
+    uint64_t disk_size;          /* size of its file system, for monitoring; 0 if unknown */
+    int64_t payload_size_max;    /* per message */
+    int64_t storage_size_max;    /* total of all file streams; -1 for no limit */
+    int64_t memory_size_max;     /* total of all memory streams; -1 for no limit */
     bool has_journal_loss;       /* the last records of any topic may be missing */
     struct jetstream_server_limits limits;
 };
 
-/* On core 0, after broker_open() and before the reactor runs. */
+/* Call on core 0, after broker_open() and before the reactor runs. */
 NODISCARD enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out);
 /* Reports the shutdown to waiting pull requests. Call on core 0 before connections are closed. */
 void jetstream_dismiss(struct jetstream *js);
-/* Core 0. Makes the state of consumers durable and refuses what comes later; then calls done.
- * Before broker_drain(). */
+/* Makes the state of consumers durable, rejects later work, and then calls done. Call on core 0,
+ * before broker_drain(). */
 void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg);
-/* After the reactor has stopped, before the exchange and the broker are closed. */
+/* Call after the reactor has stopped, and before the bus and the broker are closed. */
 void jetstream_close(struct jetstream *js);

@@ -1,18 +1,18 @@
-// Writes messages in a row straight into the output of the clients that get them.
+// Writes consecutive messages directly into the output buffers of the receiving clients.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "interest/exchange.h"
 #include "wire/nats_line.h"
 
-/* Sends what was written. No effect on a closed lane; a zeroed one is closed. */
+/* Sends the written messages. Does nothing if the writer is closed; a zeroed writer is closed. */
 static inline void jetstream_lane_close(struct exchange *exchange, struct exchange_lane *lane)
 {
     if (lane->at)
         exchange->ops->lane_close(exchange, lane);
 }
 
-/* Whether the lane that was found for the subject `before` serves this subject, too. */
+/* Whether the writer that was found for the subject `before` also serves this subject. */
 static inline bool jetstream_lane_serves(const struct exchange_lane *found, struct slice before,
                                          struct slice subject)
 {
@@ -25,9 +25,9 @@ static inline bool jetstream_lane_serves(const struct exchange_lane *found, stru
     return size == subject.size;
 }
 
-/* Makes *lane the open lane of the client that lane_find has found, with room for a message whose
- * subject, reply subject, headers and payload have size bytes. False: the lane is closed, and the
- * message needs publish. */
+/* Opens *writer for the client that lane_find returned, with room for a message whose subject,
+ * reply subject, headers and payload total size bytes. If this returns false, the writer is closed
+ * and the caller must use publish. */
 static inline bool jetstream_lane_reserve(struct exchange *exchange, struct exchange_lane *lane,
                                           const struct exchange_lane *found, size_t size)
 {
@@ -39,7 +39,7 @@ static inline bool jetstream_lane_reserve(struct exchange *exchange, struct exch
     return exchange->ops->lane_open(exchange, lane, size);
 }
 
-/* Ends the message whose line is written up to at. */
+/* Completes a message whose protocol line has been written up to at. */
 static inline void jetstream_lane_end(struct exchange_lane *lane, uint8_t *at, struct slice header,
                                       struct slice payload)
 {

@@ -1,4 +1,4 @@
-// Removes messages from streams, and tells the log of them.
+// Removes messages from a stream's index, and deletes them from its log.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/limits.h"
 
@@ -8,6 +8,7 @@
 #include "jetstream/asked.h"
 #include "jetstream/bookmark.h"
 #include "jetstream/checkpoint.h"
+#include "jetstream/drain.h"
 #include "jetstream/inlet.h"
 #include "jetstream/memo.h"
 #include "jetstream/memory.h"
@@ -21,11 +22,11 @@
 #define SWEEP_NS     UINT64_C(250000000)
 #define HOLES_MIN    256
 #define HOLES_KEPT   65536 /* the largest capacity that stays allocated after a flush */
-#define EXPIRE_ROUND 1024  /* messages that end before others get their turn */
+#define EXPIRE_ROUND 1024  /* messages expired before yielding to other tasks */
 #define WAIT_MS_MAX  INT64_C(86400000)
 #define NEVER_MS     INT64_MAX
 
-/* --- what goes -------------------------------------------------------------------------------- */
+/* --- removal ---------------------------------------------------------------------------------- */
 
 static void sweep_soon(struct jetstream_stream *stream)
 {
@@ -34,7 +35,8 @@ static void sweep_soon(struct jetstream_stream *stream)
         core_timer_set(core, &stream->sweep.timer, core_now_ns(core) + SWEEP_NS);
 }
 
-/* The budget cannot refuse a hole: its removal may be acknowledged, and frees memory itself. */
+/* A hole is allocated even over budget: the removal may be acknowledged, and frees memory
+ * itself. */
 static void add_hole(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_sweep *sweep = &stream->sweep;
@@ -57,7 +59,7 @@ void jetstream_limits_tell(struct jetstream_stream *stream, uint64_t seq)
     sweep_soon(stream);
 }
 
-/* The index has lost the message. */
+/* Cleans up after a message was removed from the index. */
 static void forget_one(struct jetstream_stream *stream, uint64_t seq)
 {
     if (stream->special.count > 0)
@@ -131,7 +133,7 @@ bool jetstream_limits_remove_first(struct jetstream_stream *stream)
 {
     const struct jetstream_stream_config *config = stream->config;
     struct jetstream_index_state state;
-    if (config->discard != JETSTREAM_DISCARD_OLD) /* what came before a lower limit stays */
+    if (config->discard != JETSTREAM_DISCARD_OLD) /* messages that predate a lower limit stay */
         return false;
     jetstream_index_state(stream->index, &state);
     bool is_over = (config->max_msgs > 0 && state.messages > (uint64_t)config->max_msgs) ||
@@ -143,7 +145,7 @@ void jetstream_limits_apply(struct jetstream_stream *stream, struct slice subjec
 {
     apply_to_subject(stream, subject);
     if ((stream->config->max_msgs <= 0 && stream->config->max_bytes <= 0) ||
-        jetstream_prune_is_busy(stream)) /* which makes room */
+        jetstream_prune_is_busy(stream)) /* the pruning will make room */
         return;
     while (jetstream_limits_remove_first(stream))
         continue;
@@ -183,7 +185,7 @@ const char *jetstream_limits_refuse(const struct jetstream_stream *stream, struc
     return NULL;
 }
 
-/* --- age -------------------------------------------------------------------------------------- */
+/* --- expiry ----------------------------------------------------------------------------------- */
 
 static int64_t max_age_ms(const struct jetstream_stream *stream)
 {
@@ -205,7 +207,8 @@ enum err jetstream_limits_set_special(struct jetstream_stream *stream, uint64_t 
     return map_put_u64(&stream->special, seq, value, NULL) ? ERR_OK : ERR_NO_MEMORY;
 }
 
-/* The last message of a subject went by age: a marker takes its place, if the stream wants that. */
+/* Expires a message. If it is its subject's last one, a delete marker replaces it if so
+ * configured. */
 static void expire_one(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_message message;
@@ -220,7 +223,7 @@ static void expire_one(struct jetstream_stream *stream, uint64_t seq)
     (void)jetstream_limits_remove(stream, seq);
 }
 
-/* The first message that does not stay for ever. False: none. */
+/* Finds the first message that is not exempt from max_age. Returns false if there is none. */
 static bool next_to_age(const struct jetstream_stream *stream, struct jetstream_message *out)
 {
     uint64_t seq = jetstream_index_next(stream->index, 1);
@@ -229,7 +232,7 @@ static bool next_to_age(const struct jetstream_stream *stream, struct jetstream_
     return seq > 0 && jetstream_index_get(stream->index, seq, out);
 }
 
-/* False: there is more to do. */
+/* Returns false if more messages remain to be expired. */
 static bool expire_all(struct jetstream_stream *stream, int64_t before_ms)
 {
     struct jetstream_index_state state;
@@ -240,7 +243,7 @@ static bool expire_all(struct jetstream_stream *stream, int64_t before_ms)
     return jetstream_prune_aged(stream, first > 0 ? first : state.last_seq + 1);
 }
 
-/* False: there is more to do. */
+/* Returns false if more messages remain to be expired. */
 static bool expire(struct jetstream_stream *stream, int64_t now_ms)
 {
     const struct jetstream_ttl_entry *entry;
@@ -269,7 +272,7 @@ static bool expire(struct jetstream_stream *stream, int64_t now_ms)
 static void set_expiry(struct jetstream_stream *stream, int64_t until_ms)
 {
     struct core *core = stream->js->core;
-    /* A distant deadline would overflow in nanoseconds; an early timer sets itself again. */
+    /* A distant deadline would overflow in nanoseconds. A timer that fires early is set again. */
     int64_t wait_ms = MIN(MAX(until_ms - core_wall_ms(core), INT64_C(0)), WAIT_MS_MAX);
     stream->expiry_ms = until_ms;
     core_timer_set(core, &stream->expiry,
@@ -321,7 +324,7 @@ enum err jetstream_limits_add_ttl(struct jetstream_stream *stream, uint64_t seq,
     return jetstream_ttl_add(&stream->ttl, stream->js->budget, seq, until_ms);
 }
 
-/* --- the log ---------------------------------------------------------------------------------- */
+/* --- flushing removals to the log ------------------------------------------------------------- */
 
 struct jetstream_flush {
     struct jetstream_stream *stream; /* a reference */
@@ -333,10 +336,11 @@ struct jetstream_flush {
     enum err err;
     jetstream_limits_done_fn done;
     void *arg;
-    struct jetstream_flush *behind; /* the next one, which waits for this one */
+    struct jetstream_flush *behind; /* the next flush, which waits for this one */
 };
 
-/* One part of the flush is over. An error also ends the flushes that wait by now, no later ones. */
+/* Completes one part of a flush. An error also fails the flushes already waiting, but no later
+ * ones. */
 static void flush_end(struct jetstream_flush *flush, enum err err)
 {
     while (flush) {
@@ -354,7 +358,7 @@ static void flush_end(struct jetstream_flush *flush, enum err err)
         stream->sweep.flushes--;
         struct jetstream *js = stream->js;
         jetstream_stream_unref(stream);
-        jetstream_memo_release(js);
+        jetstream_drain_release(js);
         flush = behind;
     }
 }
@@ -363,13 +367,13 @@ static void trim_done(struct broker_call *call)
 {
     struct jetstream_flush *flush = CONTAINER_OF(call, struct jetstream_flush, trim.call);
     if (call->err && flush->stream->stage == JETSTREAM_STAGE_OPEN) {
-        flush->stream->sweep.trimmed_seq = 0; /* the next flush asks again */
+        flush->stream->sweep.trimmed_seq = 0; /* the next flush retries */
         sweep_soon(flush->stream);
     }
     flush_end(flush, call->err);
 }
 
-/* Holes that the log has not taken go to the next flush. */
+/* After an error, the holes are queued for the next flush. */
 static void holes_end(struct jetstream_flush *flush, enum err err)
 {
     struct jetstream_stream *stream = flush->stream;
@@ -383,7 +387,7 @@ static void punch_done(struct broker_call *call)
     holes_end(CONTAINER_OF(call, struct jetstream_flush, punch.call), call->err);
 }
 
-/* The next start knows of the holes: the log may hear of them. */
+/* The holes are recorded for the next start, so they can now be applied to the log. */
 static void holes_are_told(void *arg, enum err err)
 {
     struct jetstream_flush *flush = arg;
@@ -394,17 +398,16 @@ static void holes_are_told(void *arg, enum err err)
         broker_punch(stream->js->core, broker_partition_at(stream->topic, 0), &flush->punch);
 }
 
-/* Bookmarks that only the messages had until now are durable: the messages may go. */
+/* The source positions are stored, so the messages that carried them can now be deleted. */
 static void bookmarks_are_kept(void *arg, enum err err)
 {
     struct jetstream_flush *flush = arg;
     struct core *core = flush->stream->js->core;
     struct broker_partition *partition = broker_partition_at(flush->stream->topic, 0);
     if (err)
-        log_error(core_logger(core), "jetstream",
-                  "positions in sources are not stored stream=%.*s error=%s",
-                  (int)flush->stream->name.size, (const char *)flush->stream->name.data,
-                  err_text(err));
+        log_error(
+            core_logger(core), "jetstream", "cannot store source positions stream=%.*s error=%s",
+            (int)flush->stream->name.size, (const char *)flush->stream->name.data, err_text(err));
     if (flush->trim.call.done)
         broker_trim(core, partition, &flush->trim);
     if (flush->punch.call.done)
@@ -412,7 +415,8 @@ static void bookmarks_are_kept(void *arg, enum err err)
     flush_end(flush, ERR_OK);
 }
 
-/* Takes the holes that are durable and not below first; the others stay, or need not be told. */
+/* Moves the holes of durable messages at or after first to out. Holes of messages that are not
+ * durable yet stay queued; those before first are dropped. */
 static size_t take_holes(struct jetstream_stream *stream, int64_t first, int64_t *out)
 {
     struct jetstream_sweep *sweep = &stream->sweep;
@@ -433,7 +437,7 @@ static size_t take_holes(struct jetstream_stream *stream, int64_t first, int64_t
     return taken;
 }
 
-/* Sends the removals of durable messages. */
+/* Sends the removals of durable messages to the log. */
 static void flush_start(struct jetstream_stream *stream, jetstream_limits_done_fn done, void *arg)
 {
     struct jetstream_sweep *sweep = &stream->sweep;
@@ -455,7 +459,7 @@ static void flush_start(struct jetstream_stream *stream, jetstream_limits_done_f
                                       .done = done,
                                       .arg = arg,
                                       .left = 1};
-    jetstream_memo_hold(stream->js);
+    jetstream_drain_hold(stream->js);
     sweep->flushes++;
     size_t count = take_holes(stream, (int64_t)first - 1, offsets);
     if (sweep->count > 0 || first < state.first_seq)
@@ -488,10 +492,10 @@ static bool is_offline(const struct jetstream_stream *stream)
     return broker_partition_is_offline(broker_partition_at(stream->topic, 0));
 }
 
-/* A flush that waits for messages to become durable: the log removes no others. */
+/* A flush that waits for messages to become durable, because the log cannot delete them earlier. */
 struct early_flush {
     struct jetstream_wait wait;
-    struct jetstream_stream *stream; /* ends the wait when it closes */
+    struct jetstream_stream *stream; /* closing the stream ends the wait */
     uint64_t seq;
     jetstream_limits_done_fn done;
     void *arg;
@@ -514,7 +518,7 @@ static void early_flush_ready(struct jetstream_wait *wait)
     free(early);
 }
 
-/* The newest removed message that is not durable yet; 0: none. */
+/* Returns the newest removed message that is not durable yet, or 0. */
 static uint64_t last_early_removal(const struct jetstream_stream *stream)
 {
     struct jetstream_index_state state;

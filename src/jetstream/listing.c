@@ -1,4 +1,4 @@
-// Lists subjects with the number of their messages, as far as a turn's time allows.
+// Lists subjects with their message counts until the turn's time is used up.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/listing.h"
 
@@ -7,7 +7,7 @@
 
 #include "jetstream/json.h"
 
-#define LOOK_EVERY 256 /* subjects between two looks at the clock */
+#define LOOK_EVERY 256 /* subjects between clock checks */
 
 void jetstream_listing_free(struct jetstream_listing *listing)
 {

@@ -1,25 +1,25 @@
-// The subjects of a stream that a STREAM.INFO asks for: some are looked at in each turn.
+// Lists a stream's subjects for STREAM.INFO, a few in each turn.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/request.h"
 #include "jetstream/state.h"
 
-#define JETSTREAM_LISTING_MAX 100000 /* subjects in an answer, as nats-server */
+#define JETSTREAM_LISTING_MAX 100000 /* subjects per response, as in nats-server */
 
-/* What was found until now; the request keeps it. */
+/* The result so far. The request owns it. */
 struct jetstream_listing {
-    int64_t created_ns; /* of the stream */
-    uint64_t total;     /* subjects that match */
-    uint64_t count;     /* of them, those that are in the text */
+    int64_t created_ns; /* detects a recreated stream */
+    uint64_t total;     /* matching subjects */
+    uint64_t count;     /* matching subjects that are in text */
     struct text text;   /* members of a JSON object */
-    struct text last;   /* the last subject */
+    struct text last;   /* the last subject visited */
 };
 
-/* Looks at more subjects. ERR_AGAIN: there are others, the request must be served again. ERR_OK:
- * request->listing is complete. ERR_NO_MEMORY. */
+/* Lists more subjects. Returns ERR_OK when request->listing is complete, ERR_AGAIN if the request
+ * must be requeued, or ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_listing_find(const struct jetstream_stream *stream,
                                           struct jetstream_request *request,
                                           const struct jetstream_request_info *asked);
-/* NULL is allowed. */
+/* Accepts NULL. */
 void jetstream_listing_free(struct jetstream_listing *listing);

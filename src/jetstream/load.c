@@ -1,4 +1,4 @@
-// Reads the log of a stream from its start, in pieces.
+// Reads a stream's log in chunks to build its index.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/load.h"
 
@@ -18,7 +18,7 @@ struct jetstream_load {
     struct jetstream_walk walk;
     struct core_task task;
     struct core_timer timer;
-    uint64_t first_seq; /* the index has those before */
+    uint64_t first_seq; /* the index already has the messages before this one */
     bool is_stopped;
 };
 
@@ -36,7 +36,7 @@ static void load_end(struct jetstream_load *load, enum err err)
     jetstream_stream_unref(stream);
 }
 
-/* Takes the records of a piece, as far as this turn's time allows. */
+/* Indexes the records of a chunk until the turn's time is used up. */
 static void load_take(struct core *core, struct core_task *task)
 {
     struct jetstream_load *load = CONTAINER_OF(task, struct jetstream_load, task);
@@ -48,14 +48,14 @@ static void load_take(struct core *core, struct core_task *task)
         err = jetstream_walk_next(walk, &record);
         if (err == ERR_CORRUPT) {
             log_error(core_logger(core), "jetstream",
-                      "messages cannot be read stream=%.*s from=%lld to=%lld",
+                      "cannot read damaged messages stream=%.*s from=%lld to=%lld",
                       (int)stream->config->name.size, (const char *)stream->config->name.data,
                       (long long)walk->header.base_offset + 1,
                       (long long)batch_last_offset(&walk->header) + 1);
             continue;
         }
         if (!err && jetstream_walk_offset(walk, &record) < load->read.offset)
-            continue; /* below the log's start, in the middle of a batch */
+            continue; /* the batch begins before the log's start */
         if (!err && (uint64_t)jetstream_walk_offset(walk, &record) + 1 < load->first_seq)
             err = jetstream_checkpoint_prove(stream, walk, &record);
         else if (!err)

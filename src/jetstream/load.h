@@ -1,10 +1,10 @@
-// Makes the index of a stream from its log.
+// Builds a stream's index from its log.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/state.h"
 
-/* Reads the log from this offset on; jetstream_stream_opened() follows. */
+/* Reads the log from the given offset, then calls jetstream_stream_opened(). */
 void jetstream_load_start(struct jetstream_stream *stream, int64_t from);
-/* Before the stream is freed: done() is called when no read is under way any more. */
+/* Cancels the loading when the stream closes. The load is freed once no read is in flight. */
 void jetstream_load_stop(struct jetstream_stream *stream);

@@ -1,4 +1,4 @@
-// Asks the guard and the exchange about makers of lasting work.
+// Authorizes the creators of background work through the authorizer and the bus.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/maker.h"
 
@@ -6,8 +6,8 @@
 #include "broker/mandate.h"
 #include "jetstream/account.h"
 
-/* Who does not count is asked about again so often: a token may be valid at some hours alone. All
- * else that changes is told. */
+/* Interval for rechecking a denied creator, because a token may be valid only at certain hours. All
+ * other changes are notified. */
 #define AGAIN_MS 5000
 
 #define ACK_PREFIX      "$JS.ACK."
@@ -18,7 +18,7 @@ bool jetstream_maker_is_old(const struct jetstream *js, const struct jetstream_m
     return known->generation != js->users_generation || known->until_ms <= core_wall_ms(js->core);
 }
 
-/* Whether the maker might ask for the same now. */
+/* Whether the creator would still be allowed to make the same request. */
 static bool counts(const struct jetstream_stream *stream, struct slice mandate,
                    struct jetstream_maker *known)
 {
@@ -53,7 +53,7 @@ bool jetstream_maker_writes(const struct jetstream_stream *stream, struct slice 
             counts(stream, mandate, NULL));
 }
 
-/* Asks the ACLs about a stream of the account by its name. The stream need not exist. */
+/* Checks the ACLs for a stream of the account, by name. The stream need not exist. */
 static bool allows(const struct jetstream_account *account, struct slice mandate,
                    enum security_acl_operation operation, struct slice name)
 {

@@ -1,19 +1,19 @@
-// Whether who asked for lasting work may still have it: by ACLs, and by permissions on subjects.
+// Checks that the creator of background work still has the ACLs and subject permissions for it.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/state.h"
 
-/* Whether the maker may read the topic of this stored name, which is the stream's or its origin's.
- * Remembers in known what holds until something changes; NULL: asks anew. */
+/* Whether the creator may read the topic with this stored name, which is the stream's or its
+ * origin's. cache keeps the result until users change; pass NULL to bypass the cache. */
 bool jetstream_maker_reads(const struct jetstream_stream *stream, struct slice mandate,
                            struct slice topic, struct jetstream_maker *known);
-/* The same of writing to the stream. */
+/* Whether the creator may write to the stream. */
 bool jetstream_maker_writes(const struct jetstream_stream *stream, struct slice mandate);
-/* Whether the ACLs let the maker of the stream store a message with this reply subject. A
- * consumer's delivery needs READ on the consumer's stream. */
+/* Whether the ACLs let the stream's creator store a message with this reply subject. Storing a
+ * consumer's delivery needs READ on that consumer's stream. */
 bool jetstream_maker_captures(const struct jetstream_stream *stream, struct slice reply);
-/* Whether the caller of a request may give a stream the mirror or the sources of config. */
+/* Whether the caller of a request may give a stream the mirror or sources in config. */
 bool jetstream_maker_copies(const struct jetstream_request *request,
                             const struct jetstream_stream_config *config);
 /* Whether the user who created or restored the stream may have its messages delivered to the
@@ -22,7 +22,7 @@ bool jetstream_maker_delivers(const struct jetstream_stream *stream, struct slic
 /* Whether the caller of a request that lists streams may see this one. */
 bool jetstream_maker_sees(const struct jetstream_request *request,
                           const struct jetstream_stream *stream);
-/* The user's name, for logs. */
+/* Returns the user's name, for log messages. */
 struct slice jetstream_maker_name(struct slice mandate);
-/* Whether what is known of the permissions may have changed. */
+/* Whether the cached permissions may be out of date. */
 bool jetstream_maker_is_old(const struct jetstream *js, const struct jetstream_maker *known);

@@ -1,4 +1,4 @@
-// Keeps the records of consumers in an internal topic.
+// Stores the records of consumers in an internal topic.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/memo.h"
 
@@ -7,6 +7,7 @@
 #include "base/endian.h"
 #include "jetstream/account.h"
 #include "jetstream/damage.h"
+#include "jetstream/drain.h"
 #include "jetstream/limits.h"
 #include "jetstream/release.h"
 #include "jetstream/removals.h"
@@ -18,12 +19,12 @@
 #define MEMO_SOON_NS   UINT64_C(100000000)
 #define SEGMENT_BYTES  "67108864"
 
-/* A record on its way to the topic. */
+/* A pending write of one record. */
 struct jetstream_memo {
     struct broker_call call;
     struct broker_append append;
     struct jetstream *js;
-    struct jetstream_outlet *outlet; /* NULL: gone, or a deletion */
+    struct jetstream_outlet *outlet; /* NULL if it was closed, or for a deletion */
     struct text key;
     struct text value;
     bool is_erased;
@@ -31,14 +32,14 @@ struct jetstream_memo {
     struct list waits; /* struct memo_wait */
 };
 
-/* Somebody who wants to hear that the state is durable. */
+/* A callback that waits for the state to be durable. */
 struct memo_wait {
     struct list node;
     jetstream_memo_done_fn done;
     void *arg;
 };
 
-/* A double acknowledgement that is answered when the state is durable. */
+/* A double acknowledgement whose reply waits for the state to be durable. */
 struct acked {
     struct jetstream *js;
     uint32_t account;
@@ -46,7 +47,7 @@ struct acked {
     uint8_t reply[];
 };
 
-/* A record of the topic, until its stream has opened. */
+/* A loaded record, kept until its stream opens. */
 struct kept {
     struct slice name;
     struct slice value;
@@ -106,8 +107,8 @@ static void memo_done(struct broker_call *call)
     struct jetstream *js = memo->js;
     enum err err = call->err;
     if (err)
-        log_warn(core_logger(js->core), "jetstream", "state of a consumer is not durable error=%s",
-                 err_name(err));
+        log_warn(core_logger(js->core), "jetstream",
+                 "cannot store the state of a consumer error=%s", err_name(err));
     if (outlet) {
         outlet->memo = NULL;
         if (!err)
@@ -121,7 +122,7 @@ static void memo_done(struct broker_call *call)
         memo_start(outlet);
     else if (outlet)
         jetstream_memo_soon(outlet);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
 static void memo_appended(struct broker_call *call)
@@ -176,7 +177,7 @@ static void add_value(const struct jetstream_outlet *outlet, struct text *out)
     jetstream_consumer_encode(outlet->consumer, out);
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct jetstream_memo *memo_for(const struct jetstream_stream *stream, struct slice name)
 {
     struct jetstream_memo *memo = calloc(1, sizeof(*memo));
@@ -197,7 +198,7 @@ static struct jetstream_memo *memo_new(const struct jetstream_outlet *outlet)
 
 static void memo_send(struct jetstream_memo *memo)
 {
-    jetstream_memo_hold(memo->js);
+    jetstream_drain_hold(memo->js);
     memo->call.done = memo_done;
     if (memo->key.failed || memo->value.failed)
         broker_call_fail(memo->js->core, &memo->call, ERR_NO_MEMORY);
@@ -205,7 +206,7 @@ static void memo_send(struct jetstream_memo *memo)
         broker_call_to_owner(memo->js->core, &memo->call, memo_serve);
 }
 
-/* All that happened until now, for all who wait. */
+/* Writes the current state, for all callbacks that are waiting. */
 static void memo_start(struct jetstream_outlet *outlet)
 {
     struct jetstream_memo *memo = memo_new(outlet);
@@ -243,7 +244,7 @@ void jetstream_memo_write(struct jetstream_outlet *outlet, jetstream_memo_done_f
     }
     *wait = (struct memo_wait){.done = done, .arg = arg};
     list_push_back(&outlet->acked, &wait->node);
-    core_task_post_end(core, &outlet->memo_task, 0); /* once for all of this turn */
+    core_task_post_end(core, &outlet->memo_task, 0); /* one write per turn */
 }
 
 static void memo_timer(struct core *core, struct core_timer *timer)
@@ -267,7 +268,7 @@ static void answer_acked(void *arg, enum err err)
     struct exchange_letter letter = {.account = acked->account,
                                      .to = slice_make(acked->reply, acked->size),
                                      .payload = SLICE_LITERAL("")};
-    if (!err) /* else the client asks again, or gets the message again */
+    if (!err) /* after an error, the client retries or the message is redelivered */
         (void)exchange->ops->publish(exchange, &letter);
     free(acked);
 }
@@ -295,7 +296,7 @@ void jetstream_memo_erase(struct jetstream_outlet *outlet)
         return;
     memo->is_erased = true;
     list_splice_back(&memo->waits, &outlet->acked);
-    if (jetstream_memo_has(outlet->stream, outlet->name)) /* an unrestored namesake */
+    if (jetstream_memo_has(outlet->stream, outlet->name)) /* an unrestored consumer of that name */
         (void)!keep(memo->js, text_slice(&memo->key), SLICE_NULL);
     memo_send(memo);
 }
@@ -377,7 +378,7 @@ static enum err load_record(struct statelog_partition *partition, const struct b
 {
     struct jetstream *js = js_of(partition->statelog);
     if (js->is_ready || header->attributes & BATCH_CONTROL)
-        return ERR_OK; /* what this run wrote itself */
+        return ERR_OK; /* written by this run */
     return keep(js, record->key, record->value);
 }
 
@@ -504,7 +505,7 @@ bool jetstream_memo_keep(const struct jetstream_outlet *outlet)
     return is_kept;
 }
 
-/* --- consumers from elsewhere ----------------------------------------------------------------- */
+/* --- records without a dispatcher ------------------------------------------------------------- */
 
 bool jetstream_memo_has(const struct jetstream_stream *stream, struct slice name)
 {
@@ -551,23 +552,9 @@ void jetstream_memo_put(struct jetstream_stream *stream, const struct jetstream_
     memo_send(memo);
 }
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- shutdown --------------------------------------------------------------------------------- */
 
-void jetstream_memo_hold(struct jetstream *js)
-{
-    js->holds++;
-}
-
-void jetstream_memo_release(struct jetstream *js)
-{
-    void (*done)(struct jetstream * js) = js->memos_drained;
-    if (--js->holds > 0 || !done)
-        return;
-    js->memos_drained = NULL;
-    done(js);
-}
-
-/* The next run may have wider limits: what was removed must not come back then. */
+/* Also flushes removals: if the next run has higher limits, removed messages must not reappear. */
 static void drain_stream(struct jetstream_stream *stream)
 {
     struct jetstream_outlet *outlet = jetstream_outlet_after(stream, SLICE_NULL);
@@ -581,14 +568,14 @@ static void drain_stream(struct jetstream_stream *stream)
 void jetstream_memo_drain(struct jetstream *js, void (*done)(struct jetstream *js))
 {
     js->memos_drained = done;
-    jetstream_memo_hold(js); /* done is not called before all are sent */
+    jetstream_drain_hold(js); /* delays done until all writes are started */
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
         for (; stream; stream = jetstream_stream_after(account, stream->name))
             drain_stream(stream);
     }
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
 void jetstream_memo_close(struct jetstream *js)

@@ -1,8 +1,8 @@
-// Durable records of consumers: configuration and state, the newest of each in an internal topic.
+// The durable state store: the latest configuration and state of each consumer, in a topic.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Key: version u8 (1), topic id of the stream (16), name of the consumer. Value (none: it was
-// deleted): version u8 (1), u32 (0), created i64 (ns), size u32 and JSON of the configuration,
+// Key: version u8 (1), topic id of the stream (16), name of the consumer. Value (null for a
+// deletion): version u8 (1), u32 (0), created i64 (ns), size u32 and JSON of the configuration,
 // state (consumer.h).
 #pragma once
 
@@ -19,41 +19,40 @@ bool jetstream_memo_stores(const struct jetstream_stream *stream,
  * consumer without a record, done is called inside the call. */
 typedef void (*jetstream_memo_done_fn)(void *arg, enum err err);
 void jetstream_memo_write(struct jetstream_outlet *outlet, jetstream_memo_done_fn done, void *arg);
-/* Writes the record in a moment if the state has changed. */
+/* Schedules a write of the record if the state has changed. */
 void jetstream_memo_soon(struct jetstream_outlet *outlet);
-/* Answers a double acknowledgement when the state is durable. */
+/* Replies to a double acknowledgement once the state is durable. */
 void jetstream_memo_acked(struct jetstream_outlet *outlet, struct slice reply);
-/* The consumer is deleted. */
+/* Erases the record of a deleted consumer. */
 void jetstream_memo_erase(struct jetstream_outlet *outlet);
 
 void jetstream_memo_open(struct jetstream *js);
-/* Reads all records; jetstream_memo_loaded() follows. */
+/* Reads all records, then calls jetstream_memo_loaded(). */
 void jetstream_memo_load(struct jetstream *js);
-/* In jetstream.c. */
+/* Implemented in jetstream.c. */
 void jetstream_memo_loaded(struct jetstream *js, enum err err);
-/* The consumer is made again when its stream opens next. False: out of memory. */
+/* Saves the consumer in memory, to be restored when its stream reopens. Returns false if out of
+ * memory. */
 NODISCARD bool jetstream_memo_keep(const struct jetstream_outlet *outlet);
-/* Makes the consumers of a stream that has opened. */
+/* Restores the consumers of a stream that has opened. */
 void jetstream_memo_restore(struct jetstream_stream *stream);
-/* A record that is not of an outlet: of a consumer that a stream shall have when it opens, or
- * another mark on the stream. */
+/* A record without a dispatcher: a consumer to restore when its stream opens, or other per-stream
+ * state. */
 struct jetstream_memo_record {
     struct slice name;
-    struct slice config; /* JSON; null: erases the record */
-    struct slice state;  /* as jetstream_consumer_encode() */
+    struct slice config; /* JSON; null erases the record */
+    struct slice state;  /* in the format of jetstream_consumer_encode() */
     bool is_for_opening;
-    bool is_transient; /* for the opening only: the next start does not find it */
+    bool is_transient; /* used when the stream opens, but not stored */
 };
 void jetstream_memo_put(struct jetstream_stream *stream, const struct jetstream_memo_record *record,
                         jetstream_memo_done_fn done, void *arg);
-/* Whether the last run has left such a record. */
+/* Whether a record with this name was loaded from the previous run. */
 bool jetstream_memo_has(const struct jetstream_stream *stream, struct slice name);
-/* Its state, until the stream is open (a confirmation: always); null: none. */
+/* Returns that record's state, or null. Records are kept until the stream opens; a damage
+ * confirmation is kept permanently. */
 struct slice jetstream_memo_state(const struct jetstream_stream *stream, struct slice name);
-/* Writes what has changed; then done. */
+/* Writes all changed state, then calls done. */
 void jetstream_memo_drain(struct jetstream *js, void (*done)(struct jetstream *js));
-/* A drain waits until every hold has its release: calls of the broker hold. */
-void jetstream_memo_hold(struct jetstream *js);
-void jetstream_memo_release(struct jetstream *js);
-/* After the reactor has stopped. */
+/* Call after the reactor has stopped. */
 void jetstream_memo_close(struct jetstream *js);

@@ -1,4 +1,4 @@
-// Carries out what consumers decide: sends messages and statuses, removes what is done with.
+// Executes the steps of consumers: sends messages and statuses, and removes finished messages.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/outlet.h"
 
@@ -16,11 +16,11 @@
 #include "jetstream/stream.h"
 #include "jetstream/stretch.h"
 
-/* Estimated bytes of a consumer's concerns, its lines in /metrics and the overhead of malloc. */
+/* Estimated bytes for a consumer's filter entries, its lines in /metrics and malloc overhead. */
 #define SMALL_PARTS_SIZE 1536
 
-#define LOOK_EVERY 32                  /* steps between two looks at the clock */
-#define RETRY_NS   INT64_C(1000000000) /* the right of who made a consumer may be back */
+#define LOOK_EVERY 32                  /* steps between clock checks */
+#define RETRY_NS   INT64_C(1000000000) /* interval for rechecking denied deliveries */
 
 static struct jetstream_outlet *outlet_at(struct tree_node *node)
 {
@@ -74,7 +74,7 @@ bool jetstream_outlet_is_needed(struct jetstream_stream *stream, uint64_t seq)
     struct jetstream_message message;
     const struct interest_match *match = NULL;
     if (stream->is_suspended)
-        return true; /* perhaps by a consumer that was lost */
+        return true; /* a lost consumer may need it */
     bool is_known = stream->concerns && jetstream_index_get(stream->index, seq, &message) &&
                     jetstream_concern_find(stream, message.subject, &match);
     for (uint32_t i = 0; is_known && i < match->plain_count; i++)
@@ -102,7 +102,7 @@ bool jetstream_outlet_is_wanted(const struct jetstream_stream *stream, struct sl
 
 /* --- steps ------------------------------------------------------------------------------------ */
 
-/* The header block with more lines before its end. */
+/* Returns the header block with lines appended. */
 static struct slice header_with(struct slice header, const struct text *lines, struct text *out)
 {
     if (header.size > 2)
@@ -114,7 +114,8 @@ static struct slice header_with(struct slice header, const struct text *lines, s
     return text_slice(out);
 }
 
-/* The message's header with what the consumer adds. *out keeps it; null: out of memory. */
+/* Returns the message's headers plus those added by the consumer, stored in *out. Null if out of
+ * memory. */
 static struct slice header_for(const struct jetstream_outlet *outlet,
                                const struct jetstream_parts *parts, struct text *out)
 {
@@ -206,7 +207,7 @@ static void do_status(struct jetstream_outlet *outlet)
     (void)exchange->ops->publish(exchange, &letter);
 }
 
-/* False: the outlet is gone. */
+/* Returns false if the dispatcher was deleted. */
 static bool do_step(struct jetstream_outlet *outlet)
 {
     const struct jetstream_step *step = &outlet->step;
@@ -248,7 +249,7 @@ static void set_timer(struct jetstream_outlet *outlet)
     core_timer_set(core, &outlet->timer, core_now_ns(core) + (uint64_t)wait_ns);
 }
 
-/* Tells a push consumer whether somebody listens who may. */
+/* Updates whether a push consumer has a subscriber that it may deliver to. */
 static void set_interest(struct jetstream_outlet *outlet)
 {
     struct jetstream *js = outlet->stream->js;
@@ -261,7 +262,7 @@ static void set_interest(struct jetstream_outlet *outlet)
     jetstream_consumer_interest(outlet->consumer, is_there, jetstream_state_now_ns(js));
 }
 
-/* Those who wait for messages hear of new ones. */
+/* Keeps the dispatcher in the stream's waiting list while its consumer waits for messages. */
 static void set_hungry(struct jetstream_outlet *outlet)
 {
     bool is_hungry = jetstream_consumer_is_hungry(outlet->consumer);
@@ -292,8 +293,8 @@ void jetstream_outlet_judge(struct jetstream_outlet *outlet)
     struct slice maker = jetstream_maker_name(config->mandate);
     if (outlet->is_denied && !was_denied)
         log_warn(core_logger(core), "jetstream",
-                 "push consumer delivers nothing: who made it may not read the stream "
-                 "stream=%.*s consumer=%.*s maker=%.*s",
+                 "push consumer delivers nothing: its creator may not read the stream stream=%.*s "
+                 "consumer=%.*s maker=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data, (int)outlet->name.size,
                  (const char *)outlet->name.data, (int)maker.size, (const char *)maker.data);
 }
@@ -312,12 +313,12 @@ static void outlet_run(struct core *core, struct core_task *task)
     struct jetstream_outlet *outlet = CONTAINER_OF(task, struct jetstream_outlet, task);
     struct jetstream *js = outlet->stream->js;
     struct exchange *exchange = js->exchange;
-    /* A request gets the message that was being read for it, even if it has expired meanwhile. */
+    /* A pull request gets the message that was being read for it, even if it has since expired. */
     bool has_read = outlet->read_ns > 0;
     int64_t now_ns = has_read ? outlet->read_ns : jetstream_state_now_ns(js);
     outlet->read_ns = 0;
     if (!jetstream_stream_is_free(outlet->stream))
-        return; /* it is woken then */
+        return; /* it is woken when the stream is available */
     if (!jetstream_outlet_is_counted(outlet)) {
         core_task_post_long(core, task);
         return;
@@ -326,13 +327,13 @@ static void outlet_run(struct core *core, struct core_task *task)
     jetstream_ack_text_reset(&js->ack_text);
     size_t left = JETSTREAM_STRETCH_ANY;
     for (unsigned i = 1;; i++) {
-        /* Only a single step deals with a read that is under way or has failed. */
+        /* A pending or failed read is handled by a single step, not by a delivery run. */
         bool is_single = (has_read && i == 1) || !list_empty(&outlet->wait.node);
         bool has_stretch = !is_single && jetstream_stretch_send(outlet, now_ns, &left) > 0;
         if (left == 0 || ((has_stretch || i % LOOK_EVERY == 0) && core_time_is_up(core))) {
             core_task_post(core, task);
             exchange->ops->flush(exchange);
-            jetstream_memo_soon(outlet); /* a client that always asks ahead leaves it no rest */
+            jetstream_memo_soon(outlet); /* a client that prefetches never lets it go idle */
             return;
         }
         if (!jetstream_consumer_next(outlet->consumer, outlet->stream->durable_seq, now_ns,
@@ -356,7 +357,7 @@ static void outlet_run(struct core *core, struct core_task *task)
 
 void jetstream_outlet_wake(struct jetstream_outlet *outlet)
 {
-    /* An outlet that waits for a message goes on when that is read. */
+    /* A dispatcher that waits for a read resumes when the read completes. */
     if (list_empty(&outlet->wait.node))
         core_task_post(outlet->stream->js->core, &outlet->task);
 }
@@ -370,8 +371,8 @@ void jetstream_outlet_wake_soon(struct jetstream_outlet *outlet)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct jetstream_outlet *outlet = CONTAINER_OF(timer, struct jetstream_outlet, timer);
-    /* The watch does not report a second subscriber, who may have the right that the first lacks.
-     */
+    /* The watch does not report a second subscriber, which may have a permission the first
+     * lacks. */
     if (outlet->is_refused)
         set_interest(outlet);
     jetstream_outlet_wake(outlet);
@@ -400,7 +401,7 @@ static void interest_run(struct core *core, struct core_task *task)
     look_at_interest(CONTAINER_OF(task, struct jetstream_outlet, interest_task));
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 static void watch_start(struct jetstream_outlet *outlet)
 {
@@ -505,7 +506,7 @@ void jetstream_outlet_delete(struct jetstream_outlet *outlet)
         jetstream_release_start(stream);
 }
 
-/* --- what the stream tells -------------------------------------------------------------------- */
+/* --- notifications from the stream ------------------------------------------------------------ */
 
 static void send_dismissal(void *arg, struct slice reply, struct slice header)
 {
@@ -550,7 +551,7 @@ void jetstream_outlet_purged(struct jetstream_stream *stream, uint64_t seq)
     }
 }
 
-/* Wakes those that the message concerns. False: that is not known. */
+/* Wakes the dispatchers whose filters match the message. Returns false if no lookup is possible. */
 static bool wake_concerned(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_message message;

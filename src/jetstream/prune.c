@@ -1,4 +1,4 @@
-// Removes messages by subject, by sequence and by limits, as far as a turn's time allows.
+// Removes messages by subject, by sequence and by limits until the turn's time is used up.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/prune.h"
 
@@ -10,7 +10,7 @@
 #include "jetstream/publish.h"
 #include "jetstream/stream.h"
 
-#define LOOK_EVERY     64 /* messages between two looks at the clock */
+#define LOOK_EVERY     64 /* messages between clock checks */
 #define BLOCKS_AT_ONCE 16
 
 enum what {
@@ -19,23 +19,23 @@ enum what {
     LIMITS,
 };
 
-/* What is left to do. */
+/* A pending removal. */
 struct job {
     struct list node;
     enum what what;
-    struct slice filter; /* text */
+    struct slice filter; /* points into text */
     struct jetstream_prune prune;
     uint8_t text[];
 };
 
-/* --- in parts --------------------------------------------------------------------------------- */
+/* --- incremental removal ---------------------------------------------------------------------- */
 
 static bool is_late(const struct jetstream_stream *stream, unsigned *looks)
 {
     return ++*looks % LOOK_EVERY == 0 && core_time_is_up(stream->js->core);
 }
 
-/* One subject. False: there are more messages that go. */
+/* Prunes one subject. Returns false if more messages remain to be removed. */
 static bool prune_subject(struct jetstream_stream *stream, struct slice name,
                           struct jetstream_prune *prune, unsigned *looks)
 {
@@ -67,10 +67,10 @@ bool jetstream_prune_some(struct jetstream_stream *stream, struct slice filter,
     return false;
 }
 
-/* Removes all but the last part of the messages below seq. False: there are more parts. */
+/* Removes all but the last part of the messages below seq. Returns false if more parts remain. */
 static bool trim_parts(struct jetstream_stream *stream, uint64_t seq, uint64_t *count)
 {
-    /* What is looked at for each part must not cost more than the part. */
+    /* Each part scans all special messages, so the part size grows with their number. */
     size_t blocks = BLOCKS_AT_ONCE + stream->special.count / 1024;
     uint64_t part = jetstream_index_part(stream->index, blocks);
     struct jetstream_index_state state;
@@ -101,9 +101,9 @@ bool jetstream_prune_aged(struct jetstream_stream *stream, uint64_t seq)
     return true;
 }
 
-/* --- for the stream itself -------------------------------------------------------------------- */
+/* --- rollups and limits ----------------------------------------------------------------------- */
 
-/* What max_msgs and max_bytes do not allow. False: there is more. */
+/* Enforces max_msgs and max_bytes. Returns false if more work remains. */
 static bool apply_limits(struct jetstream_stream *stream)
 {
     unsigned looks = 0;
@@ -127,7 +127,7 @@ static bool do_some(struct jetstream_stream *stream, struct job *job)
     if (!apply_limits(stream))
         return false;
     if (max > 0 && stream->applied != max) {
-        if (job->prune.keep != (uint64_t)max) /* another one than before, too */
+        if (job->prune.keep != (uint64_t)max) /* first run, or the limit has changed again */
             job->prune = (struct jetstream_prune){.before = UINT64_MAX, .keep = (uint64_t)max};
         if (!jetstream_prune_some(stream, SLICE_NULL, &job->prune))
             return false;
@@ -136,14 +136,14 @@ static bool do_some(struct jetstream_stream *stream, struct job *job)
     return true;
 }
 
-/* Does what is left. False: there is more. */
+/* Runs the pending jobs. Returns false if more work remains. */
 static bool work(struct jetstream_stream *stream)
 {
     struct list *node;
     while ((node = list_first(&stream->prunes))) {
         struct job *job = LIST_ENTRY(node, struct job, node);
         bool is_last = node->next == &stream->prunes;
-        /* Limits wait for the end: what goes for another reason makes room. */
+        /* Limits are applied last, because the other removals make room. */
         if (!do_some(stream, job) || (is_last && !apply_limits(stream)))
             return false;
         list_remove(node);
@@ -168,7 +168,7 @@ static void run(struct core *core, struct core_task *task)
         jetstream_stream_released(stream);
 }
 
-/* The job goes on in later turns; without memory for that it is done at once. */
+/* Queues a job for later turns. If out of memory, runs it synchronously. */
 static void add(struct jetstream_stream *stream, enum what what, struct slice filter, uint64_t seq)
 {
     struct job *job = malloc(sizeof(*job) + filter.size);
@@ -194,7 +194,7 @@ static void add(struct jetstream_stream *stream, enum what what, struct slice fi
 
 void jetstream_prune_roll_up(struct jetstream_stream *stream, struct slice filter, uint64_t seq)
 {
-    struct jetstream_prune prune; /* its name is not used */
+    struct jetstream_prune prune; /* name is unused, so it is left uninitialized */
     unsigned looks = 0;
     prune.before = seq;
     prune.keep = prune.count = 0;

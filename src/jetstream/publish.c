@@ -1,4 +1,4 @@
-// Takes published messages into a stream's log.
+// Queues published messages, checks them and appends them to the stream's log.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/publish.h"
 
@@ -25,7 +25,7 @@
 #define IDS_WAIT_NS_MIN UINT64_C(1000000000)
 #define INBOX_MIN       64
 
-/* --- all that waits --------------------------------------------------------------------------- */
+/* --- pending publishes ------------------------------------------------------------------------ */
 
 static bool is_ready(const struct jetstream_stream *stream)
 {
@@ -33,7 +33,8 @@ static bool is_ready(const struct jetstream_stream *stream)
            broker_keeper_is_ready(broker_partition_at(stream->topic, 0));
 }
 
-/* item: zeros, or the message before. To clear what it asks would cost more than all the rest. */
+/* item must be zeroed or hold the previous message. Clearing its parsed headers every time would
+ * cost more than everything else here. */
 static void item_set(struct jetstream_item *item, const struct jetstream_publish *publish)
 {
     struct slice payload = buf_range_slice(publish->payload);
@@ -58,13 +59,13 @@ static void release(struct jetstream_publish *publish)
     publish->has_ref = false;
 }
 
-/* Whether messages of the batch could change the answer. */
+/* Whether earlier messages of the batch could change the result of the checks. */
 static bool needs_order(const struct jetstream_stream *stream, const struct jetstream_item *item)
 {
     return jetstream_asked_needs_order(&item->asked) || jetstream_limits_may_refuse(stream->config);
 }
 
-/* Whether all is in memory that the message needs. */
+/* Whether the counter values that the message needs are in memory. */
 static bool is_known(struct jetstream_stream *stream, const struct jetstream_item *item)
 {
     if (!stream->config->allow_counter)
@@ -74,8 +75,8 @@ static bool is_known(struct jetstream_stream *stream, const struct jetstream_ite
                : jetstream_counters_fetch(stream, item->subject);
 }
 
-/* The answer to a repeat says that its original is durable. An original in the same batch will be
- * by then; for one on its way to the disk, the repeat waits. */
+/* The PubAck of a duplicate implies that its original is durable. An original in the same batch
+ * will be durable by then; if the original is in flight, the duplicate must wait. */
 static bool awaits_original(const struct jetstream_stream *stream,
                             const struct jetstream_item *item)
 {
@@ -85,7 +86,7 @@ static bool awaits_original(const struct jetstream_stream *stream,
     return seq > stream->durable_seq && seq < stream->next_seq;
 }
 
-/* Tells who traces the message what becomes of it. fault NULL: it is stored. */
+/* Reports the outcome to the message's trace, if any. A NULL api_error means that it was stored. */
 static inline void tell(const struct jetstream_stream *stream, struct jetstream_publish *publish,
                         const struct jetstream_fault *fault)
 {
@@ -144,8 +145,8 @@ static bool has_room(const struct jetstream_batch *batch, size_t size)
            batch->build.records.size + size <= JETSTREAM_PUBLISH_BATCH_SIZE;
 }
 
-/* Adds the message to *batch, which it may send first. False: the log takes nothing now.
- * The stream may capture its own answers and advisories, which moves the inbox in memory. */
+/* Adds the message to *batch, which it may send first. Returns false if the message has to wait.
+ * The stream may capture its own replies and advisories, which can reallocate the inbox. */
 static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_item *item,
                  struct jetstream_batch **batch)
 {
@@ -180,8 +181,8 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_it
     return true;
 }
 
-/* Behind a message without headers that has joined the batch, another one passes the same checks
- * unless it is larger. Takes such messages from at on; returns the place of the next one. */
+/* After a message without headers has joined the batch, another one passes the same checks unless
+ * it is larger. Adds such messages starting at index at, and returns the index of the next one. */
 static size_t take_plain(struct jetstream_stream *stream, struct jetstream_batch *batch, size_t at)
 {
     const struct jetstream_batched *last = &batch->items[batch->count - 1];
@@ -270,7 +271,7 @@ static bool inbox_reserve(struct jetstream_stream *stream)
     return true;
 }
 
-/* There is room for it. One reference serves all messages in a row that lie in one buffer. */
+/* The caller has reserved room. Consecutive messages in the same buffer share one reference. */
 static void inbox_add(struct jetstream_stream *stream, const struct jetstream_publish *publish)
 {
     struct jetstream_publish *at = &stream->inbox[stream->inbox_count++];
@@ -285,7 +286,7 @@ static void inbox_add(struct jetstream_stream *stream, const struct jetstream_pu
     jetstream_publish_resume(stream);
 }
 
-/* Moves the message to a buffer of its own, with another subject. False: out of memory. */
+/* Copies the message to its own buffer, with a new subject. Returns false if out of memory. */
 static bool detach(struct jetstream_publish *publish, struct slice subject)
 {
     struct slice payload = buf_range_slice(publish->payload);
@@ -308,7 +309,7 @@ static bool detach(struct jetstream_publish *publish, struct slice subject)
     return true;
 }
 
-/* Gives the message the subject under which the stream stores it. False: out of memory. */
+/* Applies the stream's subject transform. Returns false if out of memory. */
 static bool transform(struct jetstream_stream *stream, struct jetstream_publish *publish)
 {
     if (!stream->has_transform || !subject_matches(publish->subject, stream->transform.source))
@@ -322,8 +323,8 @@ static bool transform(struct jetstream_stream *stream, struct jetstream_publish 
     return is_done;
 }
 
-/* Removes a status, which clients would take for the server's, and the header that a service import
- * adds. False: out of memory. */
+/* Removes a status, which clients would mistake for one from the server, and the header that a
+ * service import adds. Returns false if out of memory. */
 static bool clean_headers(struct jetstream_publish *publish)
 {
     static const char version[] = "NATS/1.0";

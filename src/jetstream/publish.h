@@ -1,29 +1,29 @@
-// Publishes on the subjects of a stream: checked in order, acknowledged when durable.
+// Publishes to a stream, which are checked in order and acknowledged once durable.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/state.h"
 
 enum jetstream_publish_limit {
-    JETSTREAM_PUBLISH_BATCH_SIZE = 64 << 10, /* limit on gathering messages */
-    JETSTREAM_PUBLISH_BATCH_COUNT = 256,     /* the first get passes the messages before its own */
-    JETSTREAM_PUBLISH_FULL_SIZE = 8 << 20,   /* that are not durable: publishers wait */
-    JETSTREAM_PUBLISH_SIZE_MAX = 128 << 20,  /* likewise: messages are refused */
+    JETSTREAM_PUBLISH_BATCH_SIZE = 64 << 10, /* bytes collected into one batch */
+    JETSTREAM_PUBLISH_BATCH_COUNT = 256,     /* bounds the records that a get must skip */
+    JETSTREAM_PUBLISH_FULL_SIZE = 8 << 20,   /* bytes not yet durable: publishers wait */
+    JETSTREAM_PUBLISH_SIZE_MAX = 128 << 20,  /* bytes not yet durable: messages are rejected */
 };
 
-/* The exchange_service.receive of a stream's subjects. */
+/* The exchange_service.receive callback for a stream's subjects. */
 bool jetstream_publish_receive(struct exchange_service *service, struct exchange_message *message);
-/* Goes on with what waits: the stream has opened, or its log has room. */
+/* Resumes pending publishes after the stream has opened or its log has room again. */
 void jetstream_publish_resume(struct jetstream_stream *stream);
-/* Stores a message of the server's own: its subject, headers and payload follow each other in text.
- * False: no memory. */
+/* Stores a message from the server itself. text holds its subject, headers and payload, in that
+ * order. Returns false if out of memory. */
 NODISCARD bool jetstream_publish_own(struct jetstream_stream *stream, const struct text *text,
                                      size_t subject_size, size_t header_size);
-/* Stores a delete marker for the subject whose last message got too old. */
+/* Stores a delete marker for a subject whose last message expired. */
 void jetstream_publish_marker(struct jetstream_stream *stream, struct slice subject);
-/* Forgets ids of messages that are older than the stream's duplicate window. */
+/* Expires the message ids that are older than the stream's duplicate window. */
 void jetstream_publish_expire(struct jetstream_stream *stream);
-/* Refuses what waits: the stream is closed or cannot be read. */
+/* Rejects all pending publishes, because the stream is closed or cannot be read. */
 void jetstream_publish_refuse_all(struct jetstream_stream *stream,
                                   const struct jetstream_fault *fault);
 void jetstream_publish_init(struct jetstream_stream *stream);

@@ -1,4 +1,4 @@
-// Finds where a purge ends, then removes what lies before, as far as a turn's time allows.
+// Finds where a purge ends, then removes the earlier messages over several turns.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/purge.h"
 
@@ -6,18 +6,18 @@
 #include "jetstream/haul.h"
 #include "jetstream/prune.h"
 
-#define LOOK_EVERY 64 /* messages between two looks at the clock */
-/* Limit on the sequences that one purge skips: the log writes a batch for each 2^31 of them. */
+#define LOOK_EVERY 64 /* messages between clock checks */
+/* Limit on the sequences that one purge skips: the log writes one batch per 2^31 of them. */
 #define SKIP_MAX (UINT64_C(1) << 36)
 
 struct jetstream_purge {
-    int64_t created_ns; /* of the stream */
-    uint64_t keep;      /* messages that are still to be passed, from the end */
-    uint64_t seq;       /* all below it go */
+    int64_t created_ns; /* detects a recreated stream */
+    uint64_t keep;      /* messages to keep that remain to be counted, from the end */
+    uint64_t seq;       /* messages below this sequence are removed */
     struct jetstream_prune prune;
 };
 
-/* Passes the messages that stay. */
+/* Moves purge->seq backwards past the messages to keep. */
 static enum err find_end(struct jetstream_stream *stream, struct slice filter,
                          struct jetstream_purge *purge)
 {
@@ -55,7 +55,7 @@ static struct jetstream_purge *begin(const struct jetstream_stream *stream,
     return purge;
 }
 
-/* A mirror's sequences are those of its origin, and do not move. */
+/* A mirror never skips, because its sequences are those of its origin. */
 static enum err skip_to(struct jetstream_stream *stream, uint64_t seq)
 {
     if (seq <= stream->next_seq || stream->config->mirror_count > 0)

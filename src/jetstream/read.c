@@ -1,24 +1,24 @@
-// Keeps windows on the logs of streams, the one that was used last in front.
+// Caches windows of stream logs in least recently used order.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/read.h"
 
 #include <stdlib.h>
 
-#define NEAR 8 /* records that are passed one by one */
+#define NEAR 8 /* records to scan instead of seeking */
 
 struct jetstream_window {
-    struct list node; /* of windows; the one used last comes first */
+    struct list node; /* in js->windows, most recently used first */
     struct jetstream *js;
-    struct jetstream_stream *stream; /* NULL: it is closed, and the window ends with its read */
+    struct jetstream_stream *stream; /* NULL if closed; the window is freed after its read */
     struct broker_read read;
     struct jetstream_walk walk;
     struct list waits; /* struct jetstream_wait */
     struct core_task task;
     bool is_reading;
-    bool is_followed; /* the next window was opened, too */
-    int64_t first;    /* offsets of the window: first to next - 1 */
+    bool is_followed; /* the next window has been opened */
+    int64_t first;    /* the window covers offsets first to next - 1 */
     int64_t next;
-    int64_t at;   /* all records below this offset were passed in the walk */
+    int64_t at;   /* the iterator has passed all offsets below this one */
     enum err err; /* why the window has no records */
 };
 
@@ -127,7 +127,7 @@ static enum err window_get(struct jetstream_window *window, int64_t offset,
     struct record record;
     if (window->err == ERR_CORRUPT)
         return ERR_NOT_FOUND;
-    if (window->err) { /* the next one who asks reads again */
+    if (window->err) { /* the next request reads again */
         window->next = window->first;
         return window->err == ERR_OUT_OF_RANGE || window->err == ERR_NOT_FOUND ? ERR_NOT_FOUND
                                                                                : ERR_NO_MEMORY;
@@ -147,14 +147,14 @@ static enum err window_get(struct jetstream_window *window, int64_t offset,
     }
 }
 
-/* Who reads on finds the next window there. */
+/* Opens the next window ahead of a sequential reader. */
 static void window_follow(struct jetstream_window *window)
 {
     struct jetstream_stream *stream = window->stream;
     if (window->is_followed || window->err || window->next >= (int64_t)stream->durable_seq)
         return;
     window->is_followed = true;
-    list_remove(&window->node); /* so that it is not what makes room */
+    list_remove(&window->node); /* protects it from eviction */
     if (!window_find(stream->js, stream, window->next))
         (void)window_open(stream, window->next, true);
     list_push_front(&stream->js->windows, &window->node);

@@ -1,4 +1,4 @@
-// Turns messages into records and records into messages.
+// Converts messages to records and records to messages.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/record.h"
 
@@ -39,9 +39,9 @@ struct slice jetstream_record_prefix(struct slice stream, uint8_t *memory)
     return slice_make(memory, size + bucket.size + 1);
 }
 
-/* --- a message as a record -------------------------------------------------------------------- */
+/* --- message to record ------------------------------------------------------------------------ */
 
-/* "Name: value" and nothing else on the line. */
+/* Whether the line is exactly "Name: value". */
 static bool is_exact(const struct wire_nats_header *line)
 {
     const uint8_t *bytes = line->line.data;
@@ -50,7 +50,7 @@ static bool is_exact(const struct wire_nats_header *line)
            bytes[line->name.size + 1] == ' ' && bytes[size - 2] == '\r';
 }
 
-/* The number of lines; 0: the block cannot be taken apart. */
+/* Returns the number of lines, or 0 if the block cannot be split into record headers. */
 static size_t count_lines(struct slice block)
 {
     struct wire_nats_headers headers;
@@ -69,7 +69,7 @@ static size_t count_lines(struct slice block)
     return size == block.size ? count : 0;
 }
 
-/* Has room for one more; NULL: out of memory. */
+/* Returns the record headers, with room for one more, or NULL if out of memory. */
 static struct record_header *make_headers(const struct jetstream_parts *parts, struct arena *arena,
                                           struct build_record *out)
 {
@@ -117,9 +117,9 @@ enum err jetstream_record_make(const struct jetstream_parts *parts, struct slice
     return ERR_OK;
 }
 
-/* --- a record as a message -------------------------------------------------------------------- */
+/* --- record to message ------------------------------------------------------------------------ */
 
-/* The last header, if it names the subject. */
+/* Returns the value of the last header if that is the subject header, otherwise null. */
 static struct slice named_subject(const struct record *record)
 {
     struct record_header header = {SLICE_NULL, SLICE_NULL};
@@ -139,7 +139,8 @@ static struct slice prefixed(struct slice prefix, struct slice key, struct text 
     return scratch->failed ? SLICE_NULL : slice_make(scratch->data + start, scratch->size - start);
 }
 
-/* A Kafka producer's record: its key in the bucket, or what broker/subject.h says. */
+/* Returns the subject of a Kafka producer's record: its key in the bucket, or as in
+ * broker/subject.h. */
 static struct slice foreign_subject(const struct jetstream_place *place,
                                     const struct record *record, struct text *scratch)
 {
@@ -155,7 +156,7 @@ static struct slice foreign_subject(const struct jetstream_place *place,
         return bound;
     if (place->key_prefix.data && record->key.size > 0) {
         struct slice subject = prefixed(place->key_prefix, record->key, scratch);
-        /* topics of accounts are bound to nothing, though their streams have subjects */
+        /* Topics of accounts have no binding, although their streams have subjects. */
         if (!subject.data || broker_topic_name_is_hidden(spot.topic) ||
             broker_subject_is_bound(&spot, subject))
             return subject;
@@ -176,7 +177,7 @@ struct slice jetstream_record_subject(const struct jetstream_place *place, bool 
     return place->key_prefix.data ? prefixed(place->key_prefix, record->key, scratch) : record->key;
 }
 
-/* The lines as they were written; empty: there were none. */
+/* Rebuilds the original header block. Returns an empty slice if the message had none. */
 static struct slice own_block(const struct record *record, struct text *scratch)
 {
     struct record_header header;
@@ -199,7 +200,8 @@ static struct slice own_block(const struct record *record, struct text *scratch)
     return scratch->failed ? SLICE_NULL : slice_make(scratch->data + start, scratch->size - start);
 }
 
-/* A null value of a bucket deletes the key for its other readers, too. */
+/* Builds the headers of a Kafka producer's record. In a bucket, a null value becomes a key
+ * deletion. */
 static struct slice foreign_block(const struct jetstream_place *place, const struct record *record,
                                   struct slice subject, struct text *scratch)
 {
@@ -223,7 +225,8 @@ static struct slice foreign_block(const struct jetstream_place *place, const str
     return scratch->failed ? SLICE_NULL : slice_make(scratch->data + start, scratch->size - start);
 }
 
-/* Addresses in scratch change while it grows. */
+/* Returns the offset of part in scratch, or SIZE_MAX. Pointers become invalid when scratch
+ * grows. */
 static size_t place_in(const struct text *scratch, struct slice part)
 {
     const char *at = (const char *)part.data;

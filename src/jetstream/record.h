@@ -1,11 +1,11 @@
-// Messages of streams as records of their topic, and back.
+// Converts between stream messages and the records of their topic.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A message's payload is the record's value, its subject the key, each header line a header. The
-// key of a key-value bucket's record lacks the prefix "$KV.<bucket>.", and a deleted key has a null
-// value. Header lines that a record could not give back byte for byte lie together in one header
-// Leat-Block; where the message brings a key (Leat-Key), the last header, Leat-Subject, has the
-// subject. In a bucket, Leat-Key is an ordinary header.
+// A message's payload is the record's value, its subject is the key, and each header line is a
+// record header. In a key-value bucket, the key omits the prefix "$KV.<bucket>.", and a deleted key
+// has a null value. If the header lines would not survive the conversion byte for byte, the whole
+// block is stored in one header, Leat-Block. If the message supplies a key (Leat-Key), the subject
+// is stored in the last header, Leat-Subject. In a bucket, Leat-Key is an ordinary header.
 #pragma once
 
 #include "base/text.h"
@@ -14,18 +14,19 @@
 
 struct jetstream_parts {
     struct slice subject;
-    struct slice header; /* the whole block; empty: none */
+    struct slice header; /* the whole header block; empty if none */
     struct slice payload;
 };
 
-/* "$KV.<bucket>." for a stream KV_<bucket>; else null. memory: as long as the name, and 4 bytes
- * more. */
+/* Returns "$KV.<bucket>." for a stream named KV_<bucket>, otherwise null. memory must be 4 bytes
+ * larger than the name. */
 struct slice jetstream_record_prefix(struct slice stream, uint8_t *memory);
 
-/* *out points into the parts and the arena. ERR_NO_MEMORY. */
+/* Converts a message to a record. *out points into parts and the arena. May fail with
+ * ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_record_make(const struct jetstream_parts *parts, struct slice prefix,
                                          struct arena *arena, struct build_record *out);
-/* The same for a message without headers. False: the record needs a header for its subject. */
+/* Fast path for a message without headers. Returns false if the record needs a subject header. */
 static inline bool jetstream_record_make_plain(struct slice subject, struct slice payload,
                                                struct slice prefix, struct build_record *out)
 {
@@ -37,17 +38,18 @@ static inline bool jetstream_record_make_plain(struct slice subject, struct slic
     return is_plain;
 }
 
-/* Where a record lies. */
+/* The topic and prefixes that determine the subject of a record. */
 struct jetstream_place {
     const struct broker_topic *topic;
     struct slice view_prefix;
     struct slice key_prefix;
 };
-/* The subject of a record, in the record or in scratch. */
+/* Returns the subject of a record. It points into the record or into scratch. */
 struct slice jetstream_record_subject(const struct jetstream_place *place, bool is_ours,
                                       const struct record *record, struct text *scratch);
-/* is_ours: the record is of a stream's own batch (BATCH_DELIVERED), not of a Kafka producer. *out
- * points into the record and scratch, which is cleared first. ERR_NO_MEMORY. */
+/* Converts a record to a message. is_ours means that the stream wrote the batch (BATCH_DELIVERED),
+ * not a Kafka producer. *out points into the record and into scratch, which is cleared first. May
+ * fail with ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_record_read(const struct jetstream_place *place, bool is_ours,
                                          const struct record *record, struct text *scratch,
                                          struct jetstream_parts *out);

@@ -1,4 +1,4 @@
-// Tests of messages as records: what a client wrote comes back byte for byte.
+// Tests that messages survive the conversion to records byte for byte.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/record.h"
 
@@ -10,7 +10,7 @@
 
 #define T(text) SLICE_LITERAL(text)
 
-/* A message, stored and read again. */
+/* A message that is stored and read back. */
 struct round {
     struct arena arena;
     struct build_record made;
@@ -69,7 +69,7 @@ static void headers_come_back_as_they_were(void **state)
         struct jetstream_parts parts = {T("a.b"), blocks[i], T("hello")};
         round_go(&round, &parts, SLICE_NULL);
         round_end(&round);
-        round_go(&round, &parts, T("$KV.b.")); /* a subject that is no key of the bucket */
+        round_go(&round, &parts, T("$KV.b.")); /* a subject outside the bucket */
         round_end(&round);
     }
 }

@@ -1,4 +1,4 @@
-// Looks for messages that nobody needs any more, some of them in each turn.
+// Scans for messages that are no longer needed, a few in each turn.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/release.h"
 
@@ -7,10 +7,10 @@
 #include "jetstream/outlet.h"
 #include "jetstream/stream.h"
 
-#define LOOK_EVERY   64                /* messages between two looks at the clock */
-#define ALL_AT_FIRST UINT64_C(1000000) /* so many take a moment */
+#define LOOK_EVERY   64                /* messages between clock checks */
+#define ALL_AT_FIRST UINT64_C(1000000) /* streams up to this size open after a full scan */
 
-/* A message of a work queue, or of a backup without consumers, waits for its first consumer. */
+/* A message of a work queue, or of a backup without consumers, is kept until its first consumer. */
 bool jetstream_release_is_due(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_message message;
@@ -56,7 +56,7 @@ void jetstream_release_start(struct jetstream_stream *stream)
     run(stream->js->core, &stream->release.task);
 }
 
-/* No message from here on was delivered to all who shall have it. */
+/* Returns a sequence from which no message has yet been delivered to all of its consumers. */
 static uint64_t first_needed(const struct jetstream_stream *stream)
 {
     uint64_t last = 1;

@@ -1,8 +1,8 @@
-// Keeps removals in records of __jetstream, beside those of the stream's consumers.
+// Stores removals as records in __jetstream, next to the records of the stream's consumers.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Record n of a stream is called "*removed n". Its state has the offsets, each as the difference to
-// the one before, a zigzag varint.
+// Record n of a stream is named "*removed n". Its state lists the offsets, each as a zigzag varint
+// of the difference from the previous one.
 #include "jetstream/removals.h"
 
 #include <stdio.h>
@@ -13,7 +13,7 @@
 #include "jetstream/memo.h"
 
 #define NAME    "*removed "
-#define AT_ONCE ((size_t)500000) /* offsets in a record */
+#define AT_ONCE ((size_t)500000) /* offsets per record */
 
 struct telling {
     size_t left;
@@ -43,7 +43,7 @@ static void told(void *arg, enum err err)
     free(telling);
 }
 
-/* The next record; the offsets that the checkpoint does not have are left out. */
+/* Writes the next record. Offsets that the checkpoint does not cover are omitted. */
 static void tell_some(struct jetstream_stream *stream, const int64_t *offsets, size_t count,
                       struct telling *telling)
 {

@@ -1,4 +1,4 @@
-// Closes a stream and makes it again from its topic.
+// Closes a stream and recreates it from its topic.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/reopen.h"
 
@@ -7,15 +7,15 @@
 #include "jetstream/outlet.h"
 #include "jetstream/stream.h"
 
-/* What clients of nats-server take as a reason to ask for messages again. */
+/* The status that makes NATS clients resend their pull requests. */
 #define STATUS "409 Leadership Change"
 
-/* Between two checks whether the writes of a stream have ended. */
+/* Interval for checking whether a stream's writes have completed. */
 #define LOOK_NS UINT64_C(10000000)
 
 #define RETRY_NS            UINT64_C(100000000)   /* after the first failure to read the log */
 #define STALE_NS            UINT64_C(4000000)     /* after the first failed write */
-#define CALM_NS             UINT64_C(10000000000) /* a later failure is a first one again */
+#define CALM_NS             UINT64_C(10000000000) /* the backoff resets after this long */
 #define RETRY_DOUBLINGS_MAX 6U
 
 static void close_outlets(struct jetstream_stream *stream)
@@ -24,14 +24,15 @@ static void close_outlets(struct jetstream_stream *stream)
     while ((outlet = jetstream_outlet_after(stream, SLICE_NULL))) {
         if (!jetstream_memo_keep(outlet))
             log_error(core_logger(stream->js->core), "jetstream",
-                      "no memory for a consumer until a restart stream=%.*s consumer=%.*s",
+                      "out of memory; the consumer is unavailable until a restart stream=%.*s "
+                      "consumer=%.*s",
                       (int)stream->name.size, (const char *)stream->name.data,
                       (int)outlet->name.size, (const char *)outlet->name.data);
         jetstream_outlet_close(outlet, STATUS);
     }
 }
 
-/* What was published and is not on its way to the log yet. */
+/* Moves the publishes that have not been appended yet. */
 static void move_inbox(struct jetstream_stream *from, struct jetstream_stream *to)
 {
     to->inbox = from->inbox;
@@ -81,10 +82,9 @@ void jetstream_reopen_soon(struct jetstream_stream *stream)
     if (now_ns - stream->stale_ns > CALM_NS)
         stream->stale_count = 0;
     if (stream->stale_count == 0)
-        log_warn(
-            core_logger(core), "jetstream",
-            "a write has failed: the stream is read from its log again, requests wait stream=%.*s",
-            (int)stream->name.size, (const char *)stream->name.data);
+        log_warn(core_logger(core), "jetstream",
+                 "a write failed; requests wait while the stream's log is read again stream=%.*s",
+                 (int)stream->name.size, (const char *)stream->name.data);
     stream->stage = JETSTREAM_STAGE_STALE;
     stream->stale_ns = now_ns;
     core_timer_set(core, &stream->reopen_timer,

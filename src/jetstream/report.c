@@ -1,4 +1,4 @@
-// Sums up streams and consumers for pages and metrics.
+// Summarizes streams and consumers for the monitoring pages and metrics.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/report.h"
 
@@ -18,7 +18,7 @@ struct sums {
     uint64_t consumers;
     uint64_t messages;
     uint64_t sizes[2];    /* by enum jetstream_storage */
-    uint64_t reserved[2]; /* max_bytes of streams, likewise */
+    uint64_t reserved[2]; /* sum of max_bytes, by enum jetstream_storage */
     uint64_t requests;
     uint64_t errors;
 };
@@ -130,7 +130,7 @@ static void add_details(const struct jetstream_account *account,
     text_add_text(out, "}");
 }
 
-/* Returns how many accounts have JetStream. */
+/* Returns the number of accounts that have JetStream enabled. */
 static uint64_t add_accounts(const struct jetstream *js, struct sums *sums)
 {
     const struct jetstream_account *account = jetstream_account_after(js, NULL);
@@ -155,7 +155,7 @@ static uint64_t storage_max(const struct jetstream *js)
     return limit >= 0 ? (uint64_t)limit : js->options.disk_size;
 }
 
-/* The interval is the one that a nats-server names which syncs always. */
+/* sync_interval is the value that nats-server reports when it is set to sync always. */
 static void add_config(const struct jetstream *js, struct text *out)
 {
     text_add_format(
@@ -242,7 +242,7 @@ void jetstream_report(const struct jetstream *js, const struct jetstream_report_
 
 /* --- /healthz --------------------------------------------------------------------------------- */
 
-/* Adds the name as nats-server quotes it. */
+/* Appends a prefix, then the name quoted as nats-server does. */
 static void add_quoted(struct text *out, const char *words, struct slice name)
 {
     text_add_text(out, words);
@@ -333,7 +333,7 @@ int jetstream_report_fault(const struct jetstream *js, struct slice name, struct
 
 /* --- /metrics --------------------------------------------------------------------------------- */
 
-/* A family with one line for each stream, or for each consumer. */
+/* A metric family with one line per stream or per consumer. */
 struct family {
     const char *name;
     const char *help;
@@ -377,11 +377,11 @@ static const struct family stream_families[] = {
     {"nats_stream_last_seq", "Sequence of the last message."},
     {"nats_stream_subject_count", "Subjects with messages."},
     {"nats_stream_consumer_count", "Consumers of the stream."},
-    {"nats_stream_limit_bytes", "max_bytes; 0: no limit."},
-    {"nats_stream_limit_messages", "max_msgs; 0: no limit."},
+    {"nats_stream_limit_bytes", "The stream's max_bytes, or 0 if unlimited."},
+    {"nats_stream_limit_messages", "The stream's max_msgs, or 0 if unlimited."},
 };
 
-#define NEVER UINT64_MAX /* there is no line */
+#define NEVER UINT64_MAX /* omits the line */
 
 static uint64_t seconds_since(int64_t then_ns, int64_t now_ns)
 {
@@ -411,12 +411,12 @@ static uint64_t consumer_value(struct jetstream_outlet *outlet, size_t which)
 static const struct family consumer_families[] = {
     {"nats_consumer_delivered_consumer_seq", "Consumer sequence of the last delivery."},
     {"nats_consumer_delivered_stream_seq", "Stream sequence of the last delivery."},
-    {"nats_consumer_ack_floor_consumer_seq", "Consumer sequence up to which all is acknowledged."},
-    {"nats_consumer_ack_floor_stream_seq", "Stream sequence up to which all is acknowledged."},
+    {"nats_consumer_ack_floor_consumer_seq", "Consumer sequence of the acknowledgement floor."},
+    {"nats_consumer_ack_floor_stream_seq", "Stream sequence of the acknowledgement floor."},
     {"nats_consumer_num_ack_pending", "Messages that were delivered and not acknowledged."},
-    {"nats_consumer_num_pending", "Messages that were not delivered yet."},
-    {"nats_consumer_num_redelivered", "Unacknowledged messages that were delivered again."},
-    {"nats_consumer_num_waiting", "Pull requests that wait for messages."},
+    {"nats_consumer_num_pending", "Messages that have not been delivered yet."},
+    {"nats_consumer_num_redelivered", "Unacknowledged messages that were redelivered."},
+    {"nats_consumer_num_waiting", "Pull requests that are waiting for messages."},
     {"nats_consumer_last_delivery_seconds", "Time since the last delivery, in seconds."},
     {"nats_consumer_last_ack_seconds", "Time since the last acknowledgement, in seconds."},
 };

@@ -1,4 +1,4 @@
-// What monitoring pages say of JetStream.
+// JetStream's part of the monitoring pages.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -7,23 +7,24 @@
 struct jetstream;
 
 struct jetstream_report_options {
-    struct slice account; /* only this one, with its details; null: all */
-    bool accounts;        /* details of accounts */
-    bool streams;         /* and of their streams */
-    bool consumers;       /* and of these */
-    bool config;          /* with their configurations */
-    uint64_t offset;      /* of the first account */
-    uint64_t limit;       /* on accounts */
+    struct slice account; /* only this account, with details; null for all */
+    bool accounts;        /* include account details */
+    bool streams;         /* include their streams */
+    bool consumers;       /* include the streams' consumers */
+    bool config;          /* include configurations */
+    uint64_t offset;      /* accounts to skip */
+    uint64_t limit;       /* maximum number of accounts */
 };
 
-/* Core 0. Adds the fields of nats-server's page /jsz behind "now", with the closing brace. */
+/* Appends the fields of nats-server's /jsz page after "now", and the closing brace. Core 0 only. */
 void jetstream_report(const struct jetstream *js, const struct jetstream_report_options *options,
                       struct text *out);
-/* Core 0. Adds the value of "jetstream" in nats-server's page /varz. */
+/* Appends the value of "jetstream" in nats-server's /varz page. Core 0 only. */
 void jetstream_report_summary(const struct jetstream *js, struct text *out);
-/* Core 0. Why a stream or a consumer (null: none is asked about) is not well, with the status of
-   nats-server's page /healthz; 0: it is well. */
+/* Checks the health of an account, stream or consumer; null names are not checked. Returns 0 if
+ * healthy. Otherwise appends the reason and returns the status of nats-server's /healthz page. Core
+ * 0 only. */
 int jetstream_report_fault(const struct jetstream *js, struct slice account, struct slice stream,
                            struct slice consumer, struct text *out);
-/* Core 0. Adds metrics for Prometheus, under the names of nats-server's exporter. */
+/* Appends Prometheus metrics, named as in nats-server's exporter. Core 0 only. */
 void jetstream_report_metrics(const struct jetstream *js, struct text *out);

@@ -101,7 +101,7 @@ void jetstream_republish_add(struct jetstream_stream *stream, const struct jetst
     text_deinit(&text);
 }
 
-/* Whether who made the stream may still show its messages there. */
+/* Whether the stream's creator may still read the stream and publish to this subject. */
 static bool is_admitted(struct jetstream_stream *stream, struct slice to)
 {
     struct jetstream *js = stream->js;
@@ -112,8 +112,8 @@ static bool is_admitted(struct jetstream_stream *stream, struct slice to)
     struct slice maker = jetstream_maker_name(mandate);
     if (!is_fine && !stream->republishes_nothing)
         log_warn(core_logger(js->core), "jetstream",
-                 "messages are not republished: who made the stream may not read it or write "
-                 "there stream=%.*s subject=%.*s maker=%.*s",
+                 "messages are not republished: the stream's creator may not read the stream or "
+                 "publish to the subject stream=%.*s subject=%.*s maker=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data, (int)to.size,
                  (const char *)to.data, (int)maker.size, (const char *)maker.data);
     stream->republishes_nothing = !is_fine;

@@ -1,4 +1,4 @@
-// Keeps reserved subjects out of a topic's binding, and checks who may capture them.
+// Keeps reserved subjects out of a topic's binding, and authorizes capturing them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/reserved.h"
 

@@ -1,4 +1,4 @@
-// Takes a backup that a client sends in pieces, and makes a stream of it.
+// Receives a backup from a client in chunks, and restores a stream from it.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/restore.h"
 
@@ -8,80 +8,29 @@
 #include "jetstream/account.h"
 #include "jetstream/advisory.h"
 #include "jetstream/api.h"
-#include "jetstream/backup.h"
-#include "jetstream/consumer_foreign.h"
-#include "jetstream/filling.h"
+#include "jetstream/drain.h"
 #include "jetstream/json.h"
 #include "jetstream/json_read.h"
-#include "jetstream/maker.h"
 #include "jetstream/memo.h"
 #include "jetstream/release.h"
-#include "jetstream/s2.h"
+#include "jetstream/restore_state.h"
 #include "jetstream/stream.h"
-#include "jetstream/transfer.h"
 
-#define BATCH_SIZE  ((size_t)1 << 20)
 #define BATCH_MAX   ((size_t)80 << 20)
-#define FILL_MAX    64 /* missing sequences within a record batch */
 #define SILENCE_NS  UINT64_C(30000000000)
-#define WAITING_MAX ((size_t)256 << 20) /* bytes of pieces */
-#define NS_PER_MS   1000000
+#define WAITING_MAX ((size_t)256 << 20) /* bytes of queued chunks */
 
 struct piece {
     struct list node;
     struct buf *buf; /* a reference */
     struct slice bytes;
     struct slice reply;
-    bool is_added; /* to what is unpacked */
-};
-
-struct consumer {
-    struct list node;
-    struct text name;
-    struct text config;
-    struct text state; /* encoded */
-    bool is_transient;
-};
-
-struct jetstream_restore {
-    struct list node; /* in js->restores */
-    struct jetstream *js;
-    struct jetstream_account *account;
-    struct jetstream_request *request; /* until the client knows where to send the backup */
-    bool is_marked;                    /* as a stream that is being restored, or mark_err says */
-    enum err mark_err;
-    struct jetstream_stream *stream; /* a reference, once it is there */
-    struct exchange_service service;
-    struct jetstream_transfer transfer; /* from the client */
-    struct text subject;
-    struct slice name; /* in subject */
-    uint64_t first_seq;
-    uint64_t last_seq;
-    struct core_task task;
-    struct core_timer timer;
-    struct list pieces;
-    size_t waiting; /* bytes of the pieces */
-    struct jetstream_s2 s2;
-    struct jetstream_backup backup;
-    struct jetstream_filling filling;
-    uint64_t build_seq; /* of the first record in filling */
-    uint64_t next_seq;  /* of the next record */
-    struct broker_append append;
-    struct broker_punch punch;
-    int64_t *deleted; /* offsets */
-    size_t deleted_count;
-    size_t deleted_capacity;
-    struct list consumers;
-    unsigned calls_out;
-    bool is_held;    /* a record that keeps the messages was written: a consumer, or a hold */
-    bool has_end;    /* of the backup */
-    bool is_over;    /* failed, or done */
-    char words[128]; /* why it failed */
+    bool is_added; /* passed to the decompressor */
 };
 
 static void step(struct jetstream_restore *restore);
 
-/* --- the end ---------------------------------------------------------------------------------- */
+/* --- cleanup and failure ---------------------------------------------------------------------- */
 
 static void piece_free(struct jetstream_restore *restore, struct piece *piece)
 {
@@ -91,7 +40,7 @@ static void piece_free(struct jetstream_restore *restore, struct piece *piece)
     free(piece);
 }
 
-static void consumer_free(struct consumer *consumer)
+static void consumer_free(struct restore_consumer *consumer)
 {
     list_remove(&consumer->node);
     text_deinit(&consumer->name);
@@ -135,7 +84,7 @@ static void restore_free(struct jetstream_restore *restore)
         piece_free(restore, piece);
     }
     while ((node = list_first(&restore->consumers)))
-        consumer_free(LIST_ENTRY(node, struct consumer, node));
+        consumer_free(LIST_ENTRY(node, struct restore_consumer, node));
     jetstream_transfer_end(&restore->transfer, NULL);
     js->exchange->ops->unsubscribe(js->exchange, &restore->service);
     core_task_cancel(&restore->task);
@@ -161,23 +110,23 @@ static void deleted(struct broker_call *call)
     struct deletion *deletion = CONTAINER_OF(call, struct deletion, delete.call);
     struct jetstream *js = deletion->js;
     free(deletion);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
-/* Deletes what there is of the stream; jetstream_restore_forget() follows. */
+/* Deletes the partly restored stream; jetstream_restore_forget() follows. */
 static void delete_stream(struct jetstream_restore *restore)
 {
     struct deletion *deletion = calloc(1, sizeof(*deletion));
     if (!deletion)
-        return; /* the next start does it */
+        return; /* the next start deletes it */
     deletion->js = restore->js;
     deletion->delete =
         (struct broker_topic_delete){.call.done = deleted, .id = restore->stream->topic->id};
-    jetstream_memo_hold(restore->js);
+    jetstream_drain_hold(restore->js);
     broker_topic_delete(restore->js->core, &deletion->delete);
 }
 
-/* The client hears of it when the stream is gone. */
+/* Fails the restore. The client is notified once the stream is deleted. */
 static void fail(struct jetstream_restore *restore, const char *words)
 {
     if (restore->is_over)
@@ -191,7 +140,8 @@ static void fail(struct jetstream_restore *restore, const char *words)
 
 static void silence(struct core *core, struct core_timer *timer)
 {
-    fail(CONTAINER_OF(timer, struct jetstream_restore, timer), "the client sends no more");
+    fail(CONTAINER_OF(timer, struct jetstream_restore, timer),
+         "timed out waiting for data from the client");
 }
 
 void jetstream_restore_forget(struct jetstream_stream *stream)
@@ -207,7 +157,8 @@ void jetstream_restore_forget(struct jetstream_stream *stream)
     }
 }
 
-/* A call has come back. False: the restore is over, and perhaps freed. */
+/* Called when a broker call completes. Returns false if the restore is over; it may have been
+ * freed. */
 static bool call_is_back(struct jetstream_restore *restore, enum err err, const char *what)
 {
     struct jetstream *js = restore->js;
@@ -218,17 +169,17 @@ static bool call_is_back(struct jetstream_restore *restore, enum err err, const 
     if (!goes_on && restore->calls_out == 0 &&
         (!restore->stream || restore->stream->stage == JETSTREAM_STAGE_CLOSED))
         restore_free(restore);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
     return goes_on;
 }
 
 static void call_goes_out(struct jetstream_restore *restore)
 {
     restore->calls_out++;
-    jetstream_memo_hold(restore->js);
+    jetstream_drain_hold(restore->js);
 }
 
-/* --- the log ---------------------------------------------------------------------------------- */
+/* --- appending -------------------------------------------------------------------------------- */
 
 static void appended(struct broker_call *call)
 {
@@ -239,7 +190,7 @@ static void appended(struct broker_call *call)
         step(restore);
 }
 
-/* bytes: a batch whose offsets begin with that of seq. */
+/* Appends one record batch whose first offset corresponds to seq. */
 static enum err append(struct jetstream_restore *restore, struct slice bytes, uint64_t seq)
 {
     struct core *core = restore->js->core;
@@ -260,7 +211,7 @@ static enum err append(struct jetstream_restore *restore, struct slice bytes, ui
     return ERR_OK;
 }
 
-/* Sends what is gathered. ERR_NOT_FOUND: nothing is. */
+/* Appends the collected records. Returns ERR_NOT_FOUND if there are none. */
 static enum err flush(struct jetstream_restore *restore)
 {
     struct codec_output batch;
@@ -274,89 +225,9 @@ static enum err flush(struct jetstream_restore *restore)
     return err;
 }
 
-/* A record for the next sequence; NULL: there is no message of it. */
-static enum err add_record(struct jetstream_restore *restore, const struct build_record *record,
-                           int64_t time_ms)
-{
-    enum err err = jetstream_filling_add(&restore->filling, record, time_ms);
-    restore->next_seq += !err;
-    return err;
-}
+/* --- completion ------------------------------------------------------------------------------- */
 
-/* ERR_BUSY: what is gathered must go first. */
-static enum err add_message(struct jetstream_restore *restore,
-                            const struct jetstream_backup_item *item)
-{
-    struct jetstream_parts parts = {
-        .subject = item->name, .header = item->header, .payload = item->payload};
-    int64_t time_ms = item->time_ns / NS_PER_MS;
-    struct build_record record;
-    struct arena arena;
-    bool is_empty = restore->filling.build.header.record_count == 0;
-    if (item->seq < restore->next_seq)
-        return ERR_OK; /* it was stored twice */
-    if (!is_empty && (item->seq - restore->next_seq > FILL_MAX ||
-                      restore->filling.build.records.size + item->payload.size > BATCH_SIZE))
-        return ERR_BUSY;
-    if (is_empty)
-        restore->build_seq = restore->next_seq = item->seq;
-    arena_init(&arena, 0);
-    enum err err =
-        jetstream_record_make(&parts, restore->stream->place.key_prefix, &arena, &record);
-    while (!err && restore->next_seq < item->seq)
-        err = add_record(restore, NULL, time_ms);
-    record.timestamp_ms = time_ms;
-    if (!err)
-        err = add_record(restore, &record, time_ms);
-    arena_deinit(&arena);
-    return err;
-}
-
-/* --- what else is in a backup ----------------------------------------------------------------- */
-
-static enum err add_deleted(struct jetstream_restore *restore, uint64_t seq)
-{
-    if (restore->deleted_count == restore->deleted_capacity) {
-        size_t capacity = MAX(restore->deleted_capacity * 2, (size_t)1024);
-        int64_t *list = reallocarray(restore->deleted, capacity, sizeof(*list));
-        if (!list)
-            return ERR_NO_MEMORY;
-        restore->deleted = list;
-        restore->deleted_capacity = capacity;
-    }
-    restore->deleted[restore->deleted_count++] = (int64_t)seq - 1;
-    return ERR_OK;
-}
-
-static enum err add_consumer(struct jetstream_restore *restore,
-                             const struct jetstream_backup_item *item)
-{
-    struct slice config =
-        item->is_json ? jetstream_json_member(item->header, "config") : item->header;
-    struct slice state =
-        item->is_json ? jetstream_json_member(item->payload, "state") : item->payload;
-    struct jetstream_consumer_config *known =
-        config.data ? jetstream_consumer_config_import(config, item->name) : NULL;
-    if (!known)
-        return ERR_CORRUPT;
-    bool is_allowed = jetstream_maker_delivers(restore->stream, known->deliver_subject);
-    struct consumer *consumer = is_allowed ? calloc(1, sizeof(*consumer)) : NULL;
-    if (consumer) {
-        consumer->is_transient = !jetstream_memo_stores(restore->stream, known);
-        text_add(&consumer->name, item->name);
-        jetstream_consumer_config_write(known, JETSTREAM_METADATA_OWN, &consumer->config);
-        list_push_back(&restore->consumers, &consumer->node);
-    }
-    jetstream_consumer_config_free(known);
-    if (!consumer)
-        return is_allowed ? ERR_NO_MEMORY : ERR_ACCESS;
-    return jetstream_consumer_foreign_read(state, item->is_json, &consumer->state) ? ERR_OK
-                                                                                   : ERR_CORRUPT;
-}
-
-/* --- the last steps --------------------------------------------------------------------------- */
-
-/* All is there: the stream opens, and the client hears of it as if it had just made it. */
+/* Opens the restored stream, and sends the client the response of a STREAM.CREATE. */
 static void complete(struct jetstream_restore *restore)
 {
     struct jetstream_stream *stream = restore->stream;
@@ -405,7 +276,7 @@ static void consumer_is_kept(void *arg, enum err err)
         step(restore);
 }
 
-static void keep_consumer(struct jetstream_restore *restore, struct consumer *consumer)
+static void keep_consumer(struct jetstream_restore *restore, struct restore_consumer *consumer)
 {
     struct jetstream_memo_record record = {.name = text_slice(&consumer->name),
                                            .config = text_slice(&consumer->config),
@@ -424,7 +295,7 @@ static void punched(struct broker_call *call)
         step(restore);
 }
 
-/* Empty offsets up to the last sequence that the stream had. */
+/* Appends empty offsets up to the stream's original last sequence. */
 static enum err pad(struct jetstream_restore *restore)
 {
     struct codec_output empty;
@@ -439,7 +310,7 @@ static enum err pad(struct jetstream_restore *restore)
     return err;
 }
 
-/* The client has sent all of it. */
+/* Runs the next completion step after the client has sent the whole backup. */
 static void finish(struct jetstream_restore *restore)
 {
     struct core *core = restore->js->core;
@@ -457,7 +328,7 @@ static void finish(struct jetstream_restore *restore)
         call_goes_out(restore);
         broker_punch(core, broker_partition_at(restore->stream->topic, 0), &restore->punch);
     } else if (!list_empty(&restore->consumers)) {
-        keep_consumer(restore, LIST_ENTRY(restore->consumers.next, struct consumer, node));
+        keep_consumer(restore, LIST_ENTRY(restore->consumers.next, struct restore_consumer, node));
     } else if (!restore->is_held &&
                restore->stream->config->retention == JETSTREAM_RETENTION_INTEREST) {
         call_goes_out(restore);
@@ -469,27 +340,10 @@ static void finish(struct jetstream_restore *restore)
     }
 }
 
-/* --- pieces ----------------------------------------------------------------------------------- */
+/* --- chunks ----------------------------------------------------------------------------------- */
 
-/* ERR_BUSY: the same item again, when what is gathered is in the log. */
-static enum err take_item(struct jetstream_restore *restore,
-                          const struct jetstream_backup_item *item)
-{
-    switch (item->kind) {
-    case JETSTREAM_BACKUP_MESSAGE:
-        return item->seq < restore->first_seq ? ERR_OK : add_message(restore, item);
-    case JETSTREAM_BACKUP_DELETED:
-        return item->seq < restore->first_seq ? ERR_OK : add_deleted(restore, item->seq);
-    case JETSTREAM_BACKUP_CONSUMER:
-        return add_consumer(restore, item);
-    case JETSTREAM_BACKUP_END:
-        restore->has_end = true;
-        break;
-    }
-    return ERR_OK;
-}
-
-/* Takes what the backup has by now. ERR_AGAIN: that was all. ERR_BUSY: a batch is on its way. */
+/* Processes the items received so far. Returns ERR_AGAIN when none is left, or ERR_BUSY if a batch
+ * is in flight. */
 static enum err take_items(struct jetstream_restore *restore)
 {
     struct jetstream_backup_item item;
@@ -503,7 +357,7 @@ static enum err take_items(struct jetstream_restore *restore)
             continue;
         }
         if (!err)
-            err = take_item(restore, &item);
+            err = jetstream_restore_item_add(restore, &item);
         if (err == ERR_BUSY) {
             restore->backup.at = before.at;
             restore->backup.block_left = before.block_left;
@@ -517,7 +371,8 @@ static enum err take_items(struct jetstream_restore *restore)
     return ERR_AGAIN;
 }
 
-/* One piece after the other; the client hears of each when all that it completes is taken. */
+/* Processes the chunks in order, and acknowledges each once the items it completes are
+ * processed. */
 static void step(struct jetstream_restore *restore)
 {
     enum err err = ERR_OK;
@@ -568,7 +423,7 @@ static bool receive(struct exchange_service *service, struct exchange_message *m
     restore->waiting += piece->bytes.size;
     restore->transfer.size_bytes += piece->bytes.size;
     if (restore->waiting > WAITING_MAX) {
-        fail(restore, "the client does not wait for answers");
+        fail(restore, "the client does not wait for acknowledgements");
         return true;
     }
     core_timer_set(core, &restore->timer, core_now_ns(core) + SILENCE_NS);
@@ -576,7 +431,7 @@ static bool receive(struct exchange_service *service, struct exchange_message *m
     return true;
 }
 
-/* --- the beginning ---------------------------------------------------------------------------- */
+/* --- starting a restore ----------------------------------------------------------------------- */
 
 static struct jetstream_restore *restore_of(const struct jetstream_stream *stream)
 {
@@ -600,7 +455,7 @@ bool jetstream_restore_is_cut_off(const struct jetstream_stream *stream)
     return jetstream_memo_has(stream, SLICE_LITERAL(JETSTREAM_RESTORE_MARK));
 }
 
-/* The client may begin. */
+/* Sends the client the subject to upload to. */
 static void begin(struct jetstream_restore *restore)
 {
     enum err err = restore->mark_err;
@@ -625,7 +480,8 @@ static void begin(struct jetstream_restore *restore)
     jetstream_api_send(request);
 }
 
-/* The stream may be there before the call that makes its topic is back: that needs the request. */
+/* The stream may exist before the call that creates its topic returns; that call needs the
+ * request. */
 static void mark_is_there(void *arg, enum err err)
 {
     struct jetstream_restore *restore = arg;
@@ -698,7 +554,7 @@ void jetstream_restore_answer(struct jetstream_request *request, struct slice re
         if (request->restore && request->restore->is_marked)
             begin(request->restore);
         else
-            jetstream_stream_want(stream); /* jetstream_restore_take() answers */
+            jetstream_stream_want(stream); /* jetstream_restore_take() leads to the response */
         return;
     }
     struct slice config = jetstream_json_member(request->body, "config");

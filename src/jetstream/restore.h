@@ -1,25 +1,26 @@
-// Streams that are made from a backup.
+// Restores streams from backups.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The stream's topic is made at once. It does not open before its messages are in the log, so that
-// publishes wait. A record in __jetstream marks it meanwhile: the next start deletes a stream whose
-// restore was cut off.
+// The stream's topic is created first. The stream does not open until its messages are in the log,
+// so publishes wait. Meanwhile a record in __jetstream marks the stream, so that the next start
+// deletes it if the restore was interrupted.
 #pragma once
 
 #include "jetstream/state.h"
 
-/* Name of the record that a stream has during its restore; no consumer has such a name. */
+/* Name of the record that marks a stream during its restore. It is not a valid consumer name. */
 #define JETSTREAM_RESTORE_MARK ".restoring"
 
 struct jetstream_restore;
 
-/* A stream has its partition. True: a restore goes on with it; else the stream is opened. */
+/* Called when a stream has its partition. Returns true if a restore takes over; otherwise the
+ * caller opens the stream. */
 bool jetstream_restore_take(struct jetstream_stream *stream);
-/* Where the log of a stream begins that is restored; 0: it is not. */
+/* Returns the first log offset of a stream that is being restored, or 0 for any other stream. */
 int64_t jetstream_restore_start(const struct jetstream_stream *stream);
-/* Whether the last run has not ended the restore. */
+/* Whether the previous run left the stream's restore unfinished. */
 bool jetstream_restore_is_cut_off(const struct jetstream_stream *stream);
-/* The request that began it was refused. */
+/* Called when the request that started the restore was rejected. */
 void jetstream_restore_refused(struct jetstream_restore *restore);
-/* The stream is being closed. */
+/* Called when the stream is being closed. */
 void jetstream_restore_forget(struct jetstream_stream *stream);

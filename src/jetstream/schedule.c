@@ -80,7 +80,7 @@ static enum jetstream_error refuse_schedule(const struct jetstream_stream_config
                : JETSTREAM_ERROR_MESSAGE_SCHEDULES_ROLLUP_INVALID;
 }
 
-/* Clients may end a schedule, and say so in a message that is stored instead. */
+/* A client may cancel a schedule with a message that is stored in its place. */
 static enum jetstream_error refuse_purge(const struct jetstream_stream *stream,
                                          const struct jetstream_item *item,
                                          const struct jetstream_schedule *schedule)
@@ -137,7 +137,7 @@ bool jetstream_schedule_complete(struct jetstream_item *item)
     return is_good;
 }
 
-/* --- messages of schedules -------------------------------------------------------------------- */
+/* --- generated messages ----------------------------------------------------------------------- */
 
 static void add_field(struct text *out, const char *name, struct slice value)
 {
@@ -168,7 +168,7 @@ void jetstream_schedule_write(const struct jetstream_schedule *schedule, struct 
                                             slice_text(dropped[i].name), dropped[i].is_prefix, at);
     }
     if (out->size > start + 2)
-        out->size -= 2; /* the empty line */
+        out->size -= 2; /* the final blank line */
     else
         text_add_text(out, "NATS/1.0\r\n");
     add_field(out, "Nats-Scheduler", subject);

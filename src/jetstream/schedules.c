@@ -1,4 +1,4 @@
-// Keeps schedules in the order in which they are due, and publishes their messages.
+// Keeps schedules ordered by due time, and publishes their messages.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/schedules.h"
 
@@ -12,17 +12,17 @@
 #include "jetstream/time.h"
 
 #define NS_PER_S INT64_C(1000000000)
-#define SOON_NS  (10 * JETSTREAM_NS_PER_MS) /* what a schedule needs is not on disk yet */
-#define AGAIN_NS (30 * NS_PER_S)            /* its message was not stored */
-#define LOOK_NS  (600 * NS_PER_S)           /* the wall clock may have been set */
-#define RETRY_NS NS_PER_S                   /* the right of who made it may be back */
+#define SOON_NS  (10 * JETSTREAM_NS_PER_MS) /* retry if a needed message is not durable */
+#define AGAIN_NS (30 * NS_PER_S)            /* retry if the message was not stored */
+#define LOOK_NS  (600 * NS_PER_S)           /* longest timer: the wall clock may change */
+#define RETRY_NS NS_PER_S                   /* recheck of a denied creator */
 
 struct schedule {
     struct tree_node node; /* by due_ns and seq */
     int64_t due_ns;
     uint64_t seq;
-    int64_t sent_ns; /* due_ns when its message was published; 0: it was not, or was stored */
-    bool is_denied;  /* who made it may not write to the stream */
+    int64_t sent_ns; /* due_ns of a published message that is not stored yet; else 0 */
+    bool is_denied;  /* its creator may not write to the stream */
     size_t subject_size;
     uint8_t subject[];
 };
@@ -96,9 +96,9 @@ enum err jetstream_schedules_add(struct jetstream_stream *stream,
     return ERR_NO_MEMORY;
 }
 
-/* --- what messages say ------------------------------------------------------------------------ */
+/* --- updates from stored messages ------------------------------------------------------------- */
 
-/* The schedule has done its work: it goes with all that came before on its subject. */
+/* Removes a finished schedule and all earlier messages on its subject. */
 static void purge(struct jetstream_stream *stream, struct slice scheduler, uint64_t before)
 {
     struct jetstream_subject subject;
@@ -195,7 +195,7 @@ bool jetstream_schedules_next(const struct jetstream_stream *stream, size_t *pos
     return true;
 }
 
-/* --- what is due ------------------------------------------------------------------------------ */
+/* --- running due schedules -------------------------------------------------------------------- */
 
 static void set_timer(struct jetstream_stream *stream, int64_t ns)
 {
@@ -213,7 +213,7 @@ void jetstream_schedules_watch(struct jetstream_stream *stream)
         core_timer_cancel(stream->js->core, &stream->schedules.timer);
 }
 
-/* A message that is stored. ERR_AGAIN: it is being read, or is not on disk yet. */
+/* Reads a stored message. Returns ERR_AGAIN if it is being read or is not durable yet. */
 static enum err get(struct jetstream_stream *stream, uint64_t seq, struct jetstream_found *out)
 {
     if (seq > stream->durable_seq) {
@@ -223,7 +223,8 @@ static enum err get(struct jetstream_stream *stream, uint64_t seq, struct jetstr
     return jetstream_read_get(stream, seq, false, &stream->schedules.wait, out);
 }
 
-/* What the schedule's message is made of: its own content, or the last message of its source. */
+/* Selects the content to publish: the last message of the source subject if there is one, otherwise
+ * the schedule's own. */
 static enum err get_content(struct jetstream_stream *stream, struct slice source,
                             struct jetstream_found *found)
 {
@@ -237,7 +238,7 @@ static enum err get_content(struct jetstream_stream *stream, struct slice source
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
-/* Whether who made the schedule may still publish. */
+/* Whether the schedule's creator may still publish. */
 static bool is_admitted(const struct jetstream_stream *stream, struct schedule *schedule,
                         struct slice mandate)
 {
@@ -247,16 +248,17 @@ static bool is_admitted(const struct jetstream_stream *stream, struct schedule *
     schedule->is_denied = !jetstream_maker_writes(stream, mandate);
     if (schedule->is_denied && !was_denied)
         log_warn(core_logger(core), "jetstream",
-                 "schedule publishes nothing: who made it may not write to the stream "
-                 "stream=%.*s schedule=%.*s maker=%.*s",
+                 "schedule publishes nothing: its creator may not write to the stream stream=%.*s "
+                 "schedule=%.*s maker=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data,
                  (int)schedule->subject_size, (const char *)schedule->subject, (int)maker.size,
                  (const char *)maker.data);
     return !schedule->is_denied;
 }
 
-/* Publishes the schedule's message. own: the schedule's headers and payload, header_size: of the
- * headers. ERR_INVALID: it is no schedule. ERR_ACCESS. */
+/* Publishes the schedule's message. own holds the schedule's headers (header_size bytes) and
+ * payload. Returns ERR_INVALID if that is not a valid schedule, or ERR_ACCESS if its creator is
+ * denied. */
 static enum err publish(struct jetstream_stream *stream, struct schedule *schedule,
                         struct slice own, size_t header_size)
 {
@@ -297,7 +299,7 @@ static enum err publish(struct jetstream_stream *stream, struct schedule *schedu
     return err;
 }
 
-/* False: what it needs is being read. */
+/* Returns false while a needed message is being read. */
 static bool run_one(struct jetstream_stream *stream, struct schedule *schedule)
 {
     struct jetstream_found found;
@@ -305,7 +307,7 @@ static bool run_one(struct jetstream_stream *stream, struct schedule *schedule)
     int64_t due_ns = schedule->sent_ns ? schedule->sent_ns : schedule->due_ns;
     enum err err = get(stream, schedule->seq, &found);
     if (!err) {
-        text_init(&own); /* another read ends what was found */
+        text_init(&own); /* the next read invalidates found */
         text_add(&own, found.parts.header);
         text_add(&own, found.parts.payload);
         err = own.failed ? ERR_NO_MEMORY
@@ -332,7 +334,7 @@ static void run(struct jetstream_stream *stream)
     int64_t now_ns = jetstream_state_now_ns(stream->js);
     while ((first = schedule_at(tree_first(&stream->schedules.due))) && first->due_ns <= now_ns) {
         if (first->sent_ns && stream->inbox_count > 0) {
-            set_timer(stream, SOON_NS); /* perhaps its message is there */
+            set_timer(stream, SOON_NS); /* its message may still be in the inbox */
             return;
         }
         if (!run_one(stream, first))

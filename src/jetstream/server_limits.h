@@ -1,4 +1,4 @@
-// The limits that the block jetstream.limits sets for all streams and consumers.
+// The limits that the jetstream.limits block sets for all streams and consumers.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,14 +6,14 @@
 
 /* 0 means that a limit is not set. */
 struct jetstream_server_limits {
-    int64_t ack_pending_max;   /* unacknowledged messages of a consumer */
-    int64_t request_batch_max; /* messages of a pull request */
-    int64_t consumers_max;     /* of a stream, unless the stream or its account has a limit */
+    int64_t ack_pending_max;   /* unacknowledged messages per consumer */
+    int64_t request_batch_max; /* messages per pull request */
+    int64_t consumers_max;     /* per stream, unless the stream or its account has a limit */
     int64_t duplicate_window_ms_max;
-    /* Of atomic and fast batches, which have defaults of their own. */
-    int64_t stream_batches_max; /* open batches of a stream */
-    int64_t batches_max;        /* open batches of the server */
-    int64_t batch_messages_max; /* of an atomic batch */
+    /* For atomic and fast batches, which have their own defaults. */
+    int64_t stream_batches_max; /* open batches per stream */
+    int64_t batches_max;        /* open batches in the server */
+    int64_t batch_messages_max; /* messages per atomic batch */
     int64_t batch_timeout_ms;
 };
 

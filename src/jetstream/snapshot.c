@@ -1,4 +1,4 @@
-// Sends a stream as a backup that nats-server 2.15 takes as well.
+// Sends a stream as a backup in a format that nats-server 2.15 can also restore.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/snapshot.h"
 
@@ -24,7 +24,7 @@
 #define WINDOW_MAX     ((int64_t)32 << 20)
 #define SIZE_MIN       INT64_C(1024)
 #define SILENCE_NS     UINT64_C(5000000000)
-#define LISTENING_NS   UINT64_C(2000000000) /* until somebody must listen */
+#define LISTENING_NS   UINT64_C(2000000000) /* time allowed for the client to subscribe */
 #define NS_PER_MS      1000000
 #define NO_INTEREST    "no interest"
 
@@ -32,26 +32,26 @@ struct snapshot {
     struct list node; /* in js->snapshots */
     struct jetstream *js;
     struct jetstream_stream *stream; /* a reference */
-    struct exchange_watch watch;     /* clients listen after they have read the response */
+    struct exchange_watch watch;     /* clients subscribe after reading the response */
     struct exchange_service acks;
     struct core_task task;
     struct core_timer timer;
     struct jetstream_wait wait;
     struct jetstream_transfer transfer; /* to the client */
-    const char *reason;                 /* why it has failed; NULL: it has not */
+    const char *reason;                 /* reason for the failure, or NULL */
     struct text deliver;
-    struct text ack; /* the subject of acks without their numbers */
+    struct text ack; /* prefix of the ack subjects */
     struct codec_output plain;
     struct codec_output packed;
     size_t packed_sent;
     size_t chunk_size;
-    uint64_t chunks_max; /* without an ack */
+    uint64_t chunks_max; /* unacknowledged chunks allowed */
     uint64_t chunks;
     uint64_t acked;
     uint64_t next_seq;
     uint64_t last_seq;
     bool no_consumers;
-    bool has_begun; /* the archive and its packing */
+    bool has_begun; /* the archive header is written */
     bool has_head;
     bool has_end;
 };
@@ -81,7 +81,7 @@ void jetstream_snapshot_close(struct jetstream *js)
         snapshot_free(LIST_ENTRY(node, struct snapshot, node));
 }
 
-/* --- the content ------------------------------------------------------------------------------ */
+/* --- backup content --------------------------------------------------------------------------- */
 
 static enum err add(struct snapshot *snapshot, const struct jetstream_backup_item *item)
 {
@@ -120,7 +120,7 @@ static enum err add_head(struct snapshot *snapshot)
     text_init(&state);
     jetstream_info_state(snapshot->stream, NULL, &state);
     char *end = snapshot->no_consumers && !state.failed ? strstr(state.data, count) : NULL;
-    if (end) { /* the count is of those that follow */
+    if (end) { /* the count must match the consumer entries that follow */
         state.size = (size_t)(end - state.data);
         text_add_format(&state, "%s0}", count);
     }
@@ -142,7 +142,7 @@ static enum err add_head(struct snapshot *snapshot)
     return err;
 }
 
-/* The next message, or the end. ERR_AGAIN: it is being read. */
+/* Adds the next message or the end entry. Returns ERR_AGAIN while the message is being read. */
 static enum err add_next(struct snapshot *snapshot)
 {
     struct jetstream_stream *stream = snapshot->stream;
@@ -167,7 +167,7 @@ static enum err add_next(struct snapshot *snapshot)
                          });
 }
 
-/* Until there is a whole chunk, or the end. */
+/* Produces output until a whole chunk is available or the backup ends. */
 static enum err fill(struct snapshot *snapshot)
 {
     struct codec_output *plain = &snapshot->plain;
@@ -224,7 +224,7 @@ static void step(struct snapshot *snapshot)
     struct codec_output *packed = &snapshot->packed;
     if (snapshot->chunks == 0 && !exchange->ops->wants_it_alone(exchange, snapshot->acks.account,
                                                                 text_slice(&snapshot->deliver)))
-        return; /* the watch or the timer goes on */
+        return; /* resumed by the watch or the timer */
     if (snapshot->stream->stage != JETSTREAM_STAGE_OPEN) {
         finish(snapshot, "NATS/1.0 500 stream closed\r\n\r\n");
         return;
@@ -232,7 +232,7 @@ static void step(struct snapshot *snapshot)
     while (snapshot->chunks - snapshot->acked < snapshot->chunks_max) {
         enum err err = fill(snapshot);
         if (err == ERR_AGAIN)
-            return; /* the wait goes on */
+            return; /* resumed when the read completes */
         if (err) {
             finish(snapshot, "NATS/1.0 500 out of memory\r\n\r\n");
             return;

@@ -1,8 +1,8 @@
-// Backups that clients ask for.
+// Stream snapshots, the backups that clients request.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/state.h"
 
-/* Ends those that are under way. */
+/* Cancels all snapshots in progress. */
 void jetstream_snapshot_close(struct jetstream *js);

@@ -1,4 +1,4 @@
-// Makes streams from topics, follows their logs, and closes them.
+// Creates streams from topics, keeps them in step with their logs, and closes them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stream.h"
 
@@ -17,6 +17,7 @@
 #include "jetstream/bookmark.h"
 #include "jetstream/checkpoint.h"
 #include "jetstream/damage.h"
+#include "jetstream/drain.h"
 #include "jetstream/fast.h"
 #include "jetstream/inlet.h"
 #include "jetstream/limits.h"
@@ -79,10 +80,10 @@ void jetstream_stream_unref(struct jetstream_stream *stream)
     free(stream);
 }
 
-/* --- what the log has ------------------------------------------------------------------------- */
+/* --- indexing messages ------------------------------------------------------------------------ */
 
-/* What the message itself asks to be removed. Its subject may have wildcards: clients clear several
- * keys of a bucket at once that way. */
+/* Performs the rollup that the message requests. Its subject may contain wildcards, which clients
+ * use to clear several keys of a bucket at once. */
 static void roll_up(struct jetstream_stream *stream, const struct jetstream_news *news)
 {
     bool is_all = slice_equal_text(news->asked->rollup, "all");
@@ -126,8 +127,9 @@ bool jetstream_stream_only_counts(const struct jetstream_stream *stream)
            config->retention != JETSTREAM_RETENTION_INTEREST && config->max_msgs_per_subject <= 0;
 }
 
-/* A message in the log is stored, and the index must have it. An open stream admits none while the
- * budget is full; a loading one may use half of the spare memory, for what it had admitted last. */
+/* A message in the log must be indexed, even over budget. An open stream admits no new messages
+ * while the budget is full; a loading one may use half of the spare memory for the messages that it
+ * admitted last. */
 static bool may_overdraw(const struct jetstream_stream *stream)
 {
     const struct budget *budget = stream->js->budget;
@@ -156,10 +158,10 @@ enum err jetstream_stream_add(struct jetstream_stream *stream, const struct jets
         err = jetstream_index_add_always(stream->index, &message);
     if (err) {
         jetstream_schedules_forget(stream, news->seq);
-        if (stream->stage == JETSTREAM_STAGE_OPEN) /* a failed load reports itself */
+        if (stream->stage == JETSTREAM_STAGE_OPEN) /* a failed load logs its own error */
             log_error(core_logger(stream->js->core), "jetstream",
-                      "no memory for a message stream=%.*s seq=%llu: it is not delivered until a "
-                      "restart",
+                      "out of memory for a message; it is not delivered until a restart "
+                      "stream=%.*s seq=%llu",
                       (int)stream->name.size, (const char *)stream->name.data,
                       (unsigned long long)news->seq);
         jetstream_index_skip_to(stream->index, news->seq + 1);
@@ -203,11 +205,12 @@ enum err jetstream_stream_take(struct jetstream_stream *stream, const struct jet
     stream->next_seq = news.seq + 1;
     if (asked.has_source && is_ours)
         jetstream_bookmark_seen(stream, news.seq, parts.header);
-    /* Without memory for its id, the message is still stored; only a duplicate is not detected. */
+    /* If there is no memory for its id, the message is still indexed, but a duplicate goes
+     * undetected. */
     return err && !may_overdraw(stream) ? err : jetstream_stream_add(stream, &news);
 }
 
-/* --- the keeper ------------------------------------------------------------------------------- */
+/* --- the partition hook ----------------------------------------------------------------------- */
 
 static struct jetstream_stream *stream_of(struct broker_keeper *keeper)
 {
@@ -219,7 +222,8 @@ static enum err admit(struct broker_keeper *keeper, struct broker_append *append
     return jetstream_admit(stream_of(keeper), append);
 }
 
-/* Of a Kafka producer, or of an origin: its records are read like those of a log that is loaded. */
+/* Indexes a batch from a Kafka producer or a mirror by parsing its records, as when loading the
+ * log. */
 static void take_batch(struct jetstream_stream *stream, const struct broker_append *append)
 {
     struct store_chunk chunk = {.bytes = append->store.batch, .size = append->store.batch.size};
@@ -268,7 +272,7 @@ static void visible(struct broker_keeper *keeper, int64_t next)
     jetstream_checkpoint_news(stream);
 }
 
-/* Kafka's DeleteRecords, or what this room asked for itself. */
+/* The log start advanced, through Kafka's DeleteRecords or JetStream's own trim. */
 static void trimmed(struct broker_keeper *keeper, int64_t start)
 {
     struct jetstream_stream *stream = stream_of(keeper);
@@ -383,13 +387,13 @@ static void kept(struct broker_call *call)
         broker_keeper_unset(core, broker_partition_at(stream->topic, 0));
     struct jetstream *js = stream->js;
     jetstream_stream_unref(stream);
-    jetstream_memo_release(js);
+    jetstream_drain_release(js);
 }
 
 static void keep(struct jetstream_stream *stream)
 {
     jetstream_stream_ref(stream);
-    jetstream_memo_hold(stream->js);
+    jetstream_drain_hold(stream->js);
     int64_t begin = MAX((int64_t)stream->config->first_seq, INT64_C(1)) - 1;
     begin = MAX(begin, jetstream_restore_start(stream));
     stream->keeping =
@@ -448,7 +452,7 @@ bool jetstream_stream_enter(struct jetstream_stream *stream, struct jetstream_re
     return false;
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 static void unsubscribe(struct jetstream_stream *stream)
 {
@@ -466,7 +470,7 @@ enum err jetstream_stream_subscribe(struct jetstream_stream *stream)
     const struct jetstream_stream_config *config = stream->config;
     enum err err = ERR_OK;
     if (stream->account->number == UINT32_MAX)
-        return ERR_OK; /* once the configuration has the account */
+        return ERR_OK; /* subscribed later, when the account is configured */
     stream->subjects = calloc(MAX(config->subject_count, (size_t)1), sizeof(*stream->subjects));
     if (!stream->subjects)
         return ERR_NO_MEMORY;
@@ -482,7 +486,8 @@ enum err jetstream_stream_subscribe(struct jetstream_stream *stream)
     return err;
 }
 
-/* The configuration that the topic has now; what Kafka has a name for is the topic's. */
+/* Returns the topic's current stream configuration. Options with a Kafka equivalent come from the
+ * topic settings. */
 static struct jetstream_stream_config *config_of(const struct broker_topic *topic)
 {
     const struct broker_note *note = topic->note;
@@ -532,7 +537,7 @@ static struct jetstream_account *account_of(struct jetstream *js, const struct b
 
 static void count_overhead(struct jetstream_stream *stream)
 {
-    /* The topic has the configuration a second time, as text. */
+    /* The topic holds a second copy of the configuration, as JSON. */
     budget_overhead_set(&stream->overhead, sizeof(*stream) + 2 * stream->config->arena.size_total);
 }
 
@@ -543,8 +548,8 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     struct jetstream_account *account = config ? account_of(js, topic) : NULL;
     if (!account) {
         log_error(core_logger(js->core), "jetstream",
-                  "the topic's configuration as a stream cannot be read topic=%.*s",
-                  (int)topic->name.size, (const char *)topic->name.data);
+                  "cannot read the topic's stream configuration topic=%.*s", (int)topic->name.size,
+                  (const char *)topic->name.data);
         jetstream_stream_config_free(config);
         free(stream);
         return;
@@ -582,8 +587,8 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     enum err err = jetstream_stream_subscribe(stream);
     if (err)
         log_error(core_logger(js->core), "jetstream",
-                  "stream does not get its messages stream=%.*s error=%s", (int)stream->name.size,
-                  (const char *)stream->name.data, err_text(err));
+                  "cannot subscribe to the stream's subjects stream=%.*s error=%s",
+                  (int)stream->name.size, (const char *)stream->name.data, err_text(err));
     jetstream_inlet_start(stream);
     jetstream_stream_want(stream);
 }
@@ -605,7 +610,7 @@ void jetstream_stream_changed(struct jetstream_stream *stream, const struct brok
     place_set(stream);
     if (jetstream_stream_subscribe(stream) != ERR_OK)
         log_error(core_logger(js->core), "jetstream",
-                  "stream does not get its messages stream=%.*s", (int)stream->name.size,
+                  "cannot subscribe to the stream's subjects stream=%.*s", (int)stream->name.size,
                   (const char *)stream->name.data);
     if (!config->allow_atomic)
         jetstream_atomic_close(stream);
@@ -613,7 +618,7 @@ void jetstream_stream_changed(struct jetstream_stream *stream, const struct brok
         jetstream_fast_close(stream);
     jetstream_outlet_reconfigured(stream);
     if (stream->stage == JETSTREAM_STAGE_OPEN && before->retention != config->retention)
-        jetstream_release_start(stream); /* what the consumers have done with */
+        jetstream_release_start(stream); /* removes messages that consumers have finished */
     jetstream_inlet_reconfigured(stream);
     jetstream_stream_config_free(before);
     broker_topic_unref(old);

@@ -1,23 +1,23 @@
-// Sends the messages of a stretch: writes each as its client receives it.
+// Sends a delivery run by writing each message in its wire format.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stretch.h"
 
 #include "jetstream/lane.h"
 #include "record/plain.h"
 
-/* Messages that are worth a write of their own to a client. */
+/* Fewest messages that justify a separate write to a client. */
 #define SHARE_MIN 64
 
 struct sender {
     struct jetstream_outlet *outlet;
     struct exchange *exchange;
-    struct exchange_lane found[JETSTREAM_STRETCH_REQUESTS_MAX]; /* of each request */
-    struct exchange_lane lane;                                  /* that is open */
-    struct slice middle; /* in the lane: the last line from its subject's end to its sizes */
-    bool has_one_taker;  /* all requests are of one subscription */
+    struct exchange_lane found[JETSTREAM_STRETCH_REQUESTS_MAX]; /* one per pull request */
+    struct exchange_lane lane;                                  /* the open writer */
+    struct slice middle; /* in the output: the last line between its subject and sizes */
+    bool has_one_taker;  /* all requests belong to one subscription */
 };
 
-/* Returns the number of messages before the first one whose subject needs the exchange's look. */
+/* Returns the number of messages before the first one that must be routed through the bus. */
 static size_t find_lanes(struct sender *sender, const struct jetstream_stretch *stretch)
 {
     uint32_t account = sender->outlet->stream->account->number;
@@ -33,15 +33,15 @@ static size_t find_lanes(struct sender *sender, const struct jetstream_stretch *
     return stretch->count;
 }
 
-/* A client with two requests gets the messages of one in a turn: it works on them and asks again
- * while the next ones are written. Larger requests overlap anyway, as turns end. */
+/* A client with two pull requests gets the messages of one per turn, so that it processes them and
+ * pulls again while the next ones are written. Larger requests span several turns anyway. */
 static bool asks_ahead(const struct sender *sender, const struct jetstream_stretch *stretch)
 {
     return stretch->to_count > 1 && sender->found[0].sub == sender->found[1].sub &&
            stretch->batch >= SHARE_MIN && stretch->batch <= JETSTREAM_STRETCH_MESSAGES_MAX;
 }
 
-/* False: the message needs publish. */
+/* Returns false if the message must be sent with publish instead. */
 static bool write_message(struct sender *sender, const struct exchange_lane *to,
                           const struct jetstream_found *found,
                           const struct jetstream_delivery *delivery)
@@ -65,15 +65,15 @@ static bool write_message(struct sender *sender, const struct exchange_lane *to,
     return true;
 }
 
-/* Writes the plain messages that follow the one just written, from their records and its line: in
- * fewer steps than write_message() takes. Returns their number, count at most. */
+/* Fast path for the plain messages that follow the one just written: builds them from their records
+ * and its protocol line. Returns their number, at most count. */
 static NOINLINE size_t write_row(struct sender *sender, int64_t time_ms, size_t count)
 {
     struct jetstream *js = sender->outlet->stream->js;
     struct jetstream_row row;
     if (!jetstream_read_row(js, time_ms, &row))
         return 0;
-    /* Copies, of which the compiler knows that no byte written changes them. */
+    /* Local copies, so that the compiler knows that the output does not alias them. */
     const struct jetstream_ack_series acks = jetstream_ack_text_series(&js->ack_text);
     const struct slice middle = sender->middle;
     struct slice records = row.records;
@@ -100,7 +100,7 @@ static NOINLINE size_t write_row(struct sender *sender, int64_t time_ms, size_t 
     return sent;
 }
 
-/* Returns the number of messages that were written, count at most. */
+/* Returns the number of messages written, at most count. */
 static size_t write_all(struct sender *sender, const struct jetstream_stretch *stretch,
                         size_t count)
 {
@@ -124,7 +124,7 @@ static size_t write_all(struct sender *sender, const struct jetstream_stretch *s
         delivery.consumer_seq += written;
         delivery.pending -= written;
     }
-    list_remove(&outlet->wait.node); /* the step that comes now waits for itself */
+    list_remove(&outlet->wait.node); /* the following single step registers its own wait */
     jetstream_lane_close(sender->exchange, &sender->lane);
     return sent;
 }

@@ -1,4 +1,4 @@
-// Messages that follow each other go straight into the connections that asked for them.
+// Delivery runs: consecutive messages written directly to the connections that requested them.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,7 +6,6 @@
 
 #define JETSTREAM_STRETCH_ANY SIZE_MAX
 
-/* Sends messages of which none needs a step of its own, up to some number; returns how many.
- * *left: limit on the messages of this turn, which it counts down; JETSTREAM_STRETCH_ANY at first.
- */
+/* Sends a bounded run of messages that need no individual step, and returns their number. *left
+ * limits the messages of this turn and is decremented; initialize it to JETSTREAM_STRETCH_ANY. */
 size_t jetstream_stretch_send(struct jetstream_outlet *outlet, int64_t now_ns, size_t *left);

@@ -1,4 +1,4 @@
-// Tells who backs up and restores streams, and what clients ask of the API.
+// Publishes advisories about stream backups, restores and API requests.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/transfer.h"
 
@@ -10,7 +10,8 @@
 
 #define TYPES "io.nats.jetstream.advisory.v1."
 
-/* ADVISORY.STREAM.SNAPSHOT_CREATE.<stream> with the type snapshot_create. */
+/* Publishes, for example, ADVISORY.STREAM.SNAPSHOT_CREATE.<stream> with the type
+ * snapshot_create. */
 static void tell(const struct jetstream_transfer *transfer, const char *step,
                  const struct text *text)
 {
@@ -90,7 +91,7 @@ void jetstream_transfer_end(struct jetstream_transfer *transfer, const char *rea
 void jetstream_transfer_audit(const struct jetstream_request *request)
 {
     struct text text;
-    if (request->client.size == 0) /* nobody listened when it came */
+    if (request->client.size == 0) /* the audit had no subscriber when it arrived */
         return;
     text_init(&text);
     text_add_text(&text, "\"server\":");

@@ -1,26 +1,27 @@
-// Events about streams that go to a backup or come from one.
+// Advisories for stream backups and restores, and for the API audit.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/state.h"
 
-/* A backup or a restore, from its request to its end. */
+/* A backup or restore in progress. */
 struct jetstream_transfer {
-    const char *kind; /* "snapshot" or "restore"; NULL: it has not begun */
+    const char *kind; /* "snapshot" or "restore"; NULL before the start */
     struct jetstream *js;
     uint32_t account;
-    struct text stream; /* its name */
-    struct text client; /* JSON; empty: not known */
+    struct text stream; /* stream name */
+    struct text client; /* client info as JSON; empty if unknown */
     int64_t start_ns;
-    uint64_t size_bytes; /* that came from the client */
+    uint64_t size_bytes; /* received from the client */
 };
 
-/* Notes who asks for it. */
+/* Records the start time and the requesting client. */
 void jetstream_transfer_begin(struct jetstream_transfer *transfer, const char *kind,
                               const struct jetstream_request *request, struct slice stream);
-/* Tells of the beginning. state: JSON with its key; empty for a restore. */
+/* Publishes the start advisory. state is the JSON member "state", or empty for a restore. */
 void jetstream_transfer_tell(const struct jetstream_transfer *transfer, struct slice state);
-/* Once; no effect on one that has not begun. reason NULL: it went well. */
+/* Publishes the completion advisory; reason is NULL on success. Does nothing if the transfer has
+ * not started or has already ended. */
 void jetstream_transfer_end(struct jetstream_transfer *transfer, const char *reason);
-/* After a response was sent. */
+/* Publishes the API audit advisory after a response was sent. */
 void jetstream_transfer_audit(const struct jetstream_request *request);

@@ -1,4 +1,4 @@
-// Takes the batches of a read apart.
+// Splits the result of a log read into batches and records.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/walk.h"
 
@@ -8,7 +8,7 @@
 
 #define UNPACKED_SIZE_MAX ((size_t)64 << 20)
 
-/* Whether every piece ends with a whole batch. */
+/* Whether every chunk ends at a batch boundary. */
 static bool is_even(const struct store_read *read)
 {
     for (unsigned i = 0; i < read->chunk_count; i++) {
@@ -67,7 +67,7 @@ static bool next_batch(struct jetstream_walk *walk)
         if (!next_piece(walk))
             return false;
     if (batch_header_read(walk->rest, &walk->header) || walk->header.size > walk->rest.size) {
-        walk->rest = SLICE_NULL; /* the store has checked it */
+        walk->rest = SLICE_NULL; /* not expected: the store has validated it */
         return next_batch(walk);
     }
     walk->batch = slice_make(walk->rest.data, walk->header.size);
@@ -89,7 +89,7 @@ static enum err open_batch(struct jetstream_walk *walk)
         return ERR_OK;
     walk->unpacked.size = 0;
     enum err err = codec_batch_records(walk->batch, &walk->unpacked, &walk->records);
-    /* What this room wrote is right if its checksum is, and that was looked at. */
+    /* Batches written by JetStream need no validation beyond their checksum, which was verified. */
     bool is_ours =
         walk->header.attributes & BATCH_DELIVERED && batch_codec(&walk->header) == BATCH_CODEC_NONE;
     if (!err && !is_ours)
@@ -113,7 +113,7 @@ enum err jetstream_walk_next(struct jetstream_walk *walk, struct record *out)
     return record_next(&walk->records, out);
 }
 
-/* Passes records by their lengths alone, from the last mark on, if the batch has one for each
+/* Skips records by their lengths, starting at the nearest mark, if the batch has a record for every
  * offset. */
 static void pass(struct jetstream_walk *walk, int64_t offset)
 {

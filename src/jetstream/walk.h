@@ -1,4 +1,4 @@
-// Walks over the records that a read of the log has brought.
+// Iterates over the records returned by a read of the log.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,33 +10,34 @@
 struct jetstream_walk {
     const struct broker_read *read;
     uint8_t
-        *row; /* the pieces of the read behind each other, if a batch lies across two; else NULL */
-    unsigned next;     /* piece */
-    struct slice rest; /* batches of the present piece behind the present one */
+        /* A contiguous copy of the read's chunks if a batch spans two of them, otherwise NULL. */
+        *row;
+    unsigned next;     /* index of the next chunk */
+    struct slice rest; /* remaining batches of the current chunk */
     struct slice batch;
-    struct batch_header header; /* of the present batch */
-    struct slice whole;         /* its records, checked; null: it is not open */
-    struct slice records;       /* behind the present one */
+    struct batch_header header; /* of the current batch */
+    struct slice whole;         /* its validated records; null until it is opened */
+    struct slice records;       /* the records after the current one */
     struct codec_output unpacked;
-    /* Places in whole of records at even distances, as far as a seek has passed them. */
+    /* Positions in whole of evenly spaced records, filled in as seeks pass them. */
     uint32_t marks[JETSTREAM_WALK_MARKS];
     unsigned mark_count;
 };
 
-/* read must last as long as the walk. ERR_NO_MEMORY. */
+/* read must outlive the iterator. May fail with ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_walk_start(struct jetstream_walk *walk,
                                         const struct broker_read *read);
-/* Frees memory, also of a zeroed walk, which it becomes. */
+/* Frees the iterator's memory and zeroes it. Accepts a zeroed iterator. */
 void jetstream_walk_end(struct jetstream_walk *walk);
-/* The next record; markers and aborted transactions are left out. ERR_NOT_FOUND: end. ERR_CORRUPT:
- * records of one batch cannot be read; the next call goes on behind it. */
+/* Returns the next record, skipping markers and aborted transactions, or ERR_NOT_FOUND at the end.
+ * After ERR_CORRUPT, the next call continues with the batch after the unreadable one. */
 NODISCARD enum err jetstream_walk_next(struct jetstream_walk *walk, struct record *out);
-/* Goes to the batch that holds the offset, so that _next returns the record with the offset, or one
- * before it. ERR_NOT_FOUND: the read has no such batch. ERR_CORRUPT, ERR_NO_MEMORY. */
+/* Seeks to the batch that holds the offset, so that _next returns that record or an earlier one.
+ * Returns ERR_NOT_FOUND if the read has no such batch. Other errors: ERR_CORRUPT, ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_walk_seek(struct jetstream_walk *walk, int64_t offset);
 
-/* Asks the processor for records some way ahead: each length is known only from the one before.
- * gcc drops calls of a function that only prefetches, unless it is inlined first. */
+/* Prefetches records some way ahead, because each record's position depends on the previous length.
+ * gcc drops calls to a function that only prefetches, unless it is inlined first. */
 static INLINE void jetstream_walk_prefetch(struct slice records)
 {
     const size_t ahead = 1024, line = 64; /* bytes */

@@ -15,7 +15,7 @@ struct entry {
     uint8_t name[NAME_SIZE_MAX];
 };
 
-/* One spelling for each file: letters, digits, "_", "+", "-", and single slashes between them. */
+/* Allows one spelling per file: letters, digits, "_", "+", "-", and single slashes between them. */
 static bool is_name(struct slice name)
 {
     for (size_t i = 0; i < name.size; i++) {
@@ -29,8 +29,8 @@ static bool is_name(struct slice name)
     return name.size > 0 && name.size <= NAME_SIZE_MAX;
 }
 
-/* Not on a helper thread: a publish cannot be checked without its zone, and the file is read once
- * in the life of the server. */
+/* Blocks instead of using a worker thread: a publish cannot be checked without its zone, and each
+ * file is read only once. */
 static struct jetstream_zone *read_file(struct os *os, const char *path)
 {
     struct jetstream_zone *zone = NULL;

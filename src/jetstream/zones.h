@@ -1,10 +1,10 @@
-// The time zones that schedules name.
+// The cache of time zones used by schedules.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "jetstream/state.h"
 #include "jetstream/zone.h"
 
-/* NULL: there is none of that name. */
+/* Returns NULL if no zone has that name. */
 const struct jetstream_zone *jetstream_zones_get(struct jetstream *js, struct slice name);
 void jetstream_zones_close(struct jetstream *js);
