@@ -1,24 +1,25 @@
-// A backup: one moment of the whole store, held while somebody makes links to its files.
+// Backups: holds a point-in-time cut of the whole store while the caller links its files.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A crash leaves a folder from which the store recovers. A backup is the folder that a crash at one
-// moment would leave, the same moment for all cores: else a committed offset could speak of records
-// that the copy lacks. No journal, nor the catalogue, begins a group until none is in flight
-// anywhere. What is durable then is the cut: journal pieces and files of the catalogue, each with
-// its size, and the folders of logs. After that, groups go on; those of the catalogue when the
-// folders are listed, so that none is in the copy whose topic is not.
+// The store can recover from the directory that a crash leaves. A backup is the directory that a
+// crash would leave at one moment, the same moment for all cores; otherwise a committed offset
+// could refer to records that the copy lacks. The journals and the catalogue start no new group
+// until no group is in flight anywhere. The state that is durable then is the cut: the journal
+// files and catalogue files, each with its size, and the log directories. The journals then resume.
+// The catalogue resumes once the directories are listed, so that the copy has no directory without
+// its topic.
 //
-// Until the caller has a link to every file (store_backup_release) the files that the cut speaks of
-// stay: segments and logs are not removed, the catalogue keeps its old files, journal pieces are
-// neither deleted nor, from then on, written over (a link is the same file); no compaction is
-// planned, since it would count on checkpoints that the cut does not have. One that was planned
-// before may swap files meanwhile, so a folder in which a name has got another file while it was
-// linked is to be linked again.
+// The files of the cut are kept until the caller has linked all of them (store_backup_release).
+// Segments and logs are not removed, and the catalogue keeps its old files. Journal files are not
+// deleted, and are not recycled afterwards either, because a link is the same file. No compaction
+// is planned, since it would rely on checkpoints that the cut lacks. A compaction planned earlier
+// may still swap files, so a directory must be linked again if one of its names changed files while
+// it was being linked.
 //
-// Segments grow after the cut. Recovery cuts them where the journal says that they end, as it does
-// with what a crash leaves.
+// Segments grow after the cut. Recovery truncates them where the journal says they end, as it does
+// after a crash.
 //
-// Links lie in <data>/backup.links. The folder goes when the backup ends, or with the next start.
+// The links are in <data>/backup.links, which is removed when the backup ends or at the next start.
 #include "store/backup.h"
 
 #include <errno.h>
@@ -30,18 +31,18 @@
 #include "base/text.h"
 #include "store/log.h"
 
-#define CLEAR_COUNT_MAX 256 /* links that one piece of work removes */
+#define CLEAR_COUNT_MAX 256 /* links removed per job */
 #define WHOLE           UINT64_MAX
 
 enum backup_step {
     BACKUP_IDLE,
-    BACKUP_CLEAR,  /* links of before are being removed */
-    BACKUP_READY,  /* the folder for links is there, and empty */
-    BACKUP_HELD,   /* the cut's files stay */
-    BACKUP_LINKED, /* they have links */
+    BACKUP_CLEAR,  /* old links are being removed */
+    BACKUP_READY,  /* the link directory exists and is empty */
+    BACKUP_HELD,   /* the files of the cut are being kept */
+    BACKUP_LINKED, /* the caller has linked them */
 };
 
-/* A piece of the run before; memory of it, not the file, is held on to. */
+/* A journal file of the previous run. The reference keeps the struct alive, not the file. */
 struct old_piece {
     struct journal_piece *piece;
     bool is_held;
@@ -50,15 +51,15 @@ struct old_piece {
 struct backup {
     struct store *store;
     enum backup_step step;
-    bool is_busy;   /* a step is under way */
-    bool is_active; /* somebody wants the backup that this step is part of */
+    bool is_busy;   /* a step is in progress */
+    bool is_active; /* the current step belongs to a requested backup */
     bool is_released;
-    bool is_folder_wanted; /* once it is clear */
-    bool is_listed;        /* names has what the folder holds */
-    store_backup_fn done;  /* NULL: nobody wants one */
+    bool is_folder_wanted; /* create the link directory after clearing it */
+    bool is_listed;        /* names holds the directory's contents */
+    store_backup_fn done;  /* NULL if no backup is requested */
     void *arg;
     struct core_work work;
-    unsigned pending; /* cores, and the catalogue, that have not answered */
+    unsigned pending; /* replies outstanding from the cores and the catalogue */
     void (*answered)(struct backup *backup);
     struct backup_files files;
     struct catalogue_cut catalogue;
@@ -66,7 +67,7 @@ struct backup {
     size_t old_count;
     size_t old_capacity;
     char *folder;
-    struct text names; /* of links to be removed, or of folders of logs; a NUL behind each */
+    struct text names; /* links to remove, or log directories; each NUL-terminated */
     size_t names_at;
     enum err err;
 };
@@ -107,7 +108,7 @@ static void piece_add(void *arg, uint64_t number, uint64_t size)
     file_add(arg, size, "journal/%016llx.jnl", (unsigned long long)number);
 }
 
-/* --- pieces of the run before --- */
+/* --- journal files of the previous run -------------------------------------------------------- */
 
 enum err backup_piece_found(struct backup *backup, struct journal_piece *piece)
 {
@@ -179,10 +180,10 @@ static void step_end(struct backup *backup)
     home->job_count--;
     if (!backup->store->is_closing)
         proceed(backup);
-    store_rest_check(home); /* may free all */
+    store_rest_check(home); /* may free everything */
 }
 
-/* Within a step. */
+/* Call only within a step. */
 static void submit(struct backup *backup, void (*run)(struct core_work *work),
                    void (*done)(struct core *core, struct core_work *work))
 {
@@ -208,7 +209,7 @@ static void core_answer(struct log_core *home)
     core_send(home->core, 0, &home->backup_message);
 }
 
-/* Every core does it, and answers. */
+/* Runs a function on every core, and calls answered when all have replied. */
 static void ask_cores(struct backup *backup, void (*run)(struct core *, struct core_message *),
                       void (*answered)(struct backup *backup))
 {
@@ -221,7 +222,7 @@ static void ask_cores(struct backup *backup, void (*run)(struct core *, struct c
     }
 }
 
-/* --- the folder for links --- */
+/* --- the link directory ----------------------------------------------------------------------- */
 
 static void link_found(void *arg, const char *name, bool is_directory)
 {
@@ -316,7 +317,7 @@ static void log_found(void *arg, const char *name, bool is_directory)
         text_add(arg, slice_make(name, strlen(name) + 1));
 }
 
-/* Names and sizes of what is not written any more, and folders. */
+/* Lists the log directories, and the names and sizes of the files that are no longer written. */
 static void list_run(struct core_work *work)
 {
     struct backup *backup = CONTAINER_OF(work, struct backup, work);
@@ -390,7 +391,7 @@ static void resumed(struct backup *backup)
     submit(backup, list_run, list_done);
 }
 
-/* Nothing is in flight anywhere: this is the moment. */
+/* Takes the cut, now that nothing is in flight on any core. */
 static void rested(struct backup *backup)
 {
     old_hold(backup);
@@ -429,7 +430,7 @@ static void cut_start(struct backup *backup)
     catalogue_pause(backup->store->catalogue, catalogue_rested, backup);
 }
 
-/* --- files may go again --- */
+/* --- releasing the files ---------------------------------------------------------------------- */
 
 void backup_submit_removal(struct log_core *home, struct core_work *work)
 {
@@ -473,7 +474,7 @@ static void release_start(struct backup *backup)
     ask_cores(backup, core_release, released);
 }
 
-/* --- what comes next --- */
+/* --- the state machine ------------------------------------------------------------------------ */
 
 static void proceed(struct backup *backup)
 {
@@ -487,7 +488,7 @@ static void proceed(struct backup *backup)
             clear_start(backup);
         break;
     case BACKUP_CLEAR:
-        if (!is_draining) /* else the next start goes on */
+        if (!is_draining) /* otherwise the next start finishes it */
             clear_more(backup);
         break;
     case BACKUP_READY:
@@ -539,7 +540,7 @@ void backup_cancel(struct backup *backup)
     proceed(backup);
 }
 
-/* --- life --- */
+/* --- lifecycle -------------------------------------------------------------------------------- */
 
 struct backup *backup_new(struct store *store)
 {

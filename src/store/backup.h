@@ -1,4 +1,4 @@
-// A cut through all journals and the catalogue, for a copy of the data folder that is in use.
+// A consistent cut through all journals and the catalogue, for copying a live data directory.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,7 +8,7 @@
 struct backup;
 struct log_core;
 
-/* A growing list of files; after a failure it lacks some. */
+/* A growing list of files, which is incomplete if failed is set. */
 struct backup_files {
     struct store_backup_file *items;
     size_t count;
@@ -16,19 +16,20 @@ struct backup_files {
     bool failed;
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct backup *backup_new(struct store *store);
-/* Nothing of it is on its way. NULL is allowed. */
+/* No backup work may be in flight. Accepts NULL. */
 void backup_free(struct backup *backup);
-/* Replay found an entry in this piece: a cut may need the piece until checkpoints cover it. */
+/* Called when replay finds an entry in this journal file. A cut may need the file until checkpoints
+ * cover it. */
 NODISCARD enum err backup_piece_found(struct backup *backup, struct journal_piece *piece);
-/* Lets go of the memory of pieces that were deleted. On core 0, now and then. */
+/* Frees the descriptors of journal files that were deleted. Called periodically on core 0. */
 void backup_pieces_forget(struct backup *backup);
-/* Removes links that a backup of a run before has left, in the background. On core 0. */
+/* Removes, in the background, the links that a backup of an earlier run left. Core 0 only. */
 void backup_clear_remnants(struct backup *backup);
-/* Work that removes files of a log: runs at once, or when a backup has linked what it needs. */
+/* Submits work that removes files of a log. It is deferred while a backup is linking files. */
 void backup_submit_removal(struct log_core *home, struct core_work *work);
-/* The store drains: nothing waits for a backup any more. On core 0. */
+/* Cancels the backup when the store drains, so that nothing waits for it. Core 0 only. */
 void backup_cancel(struct backup *backup);
-/* The same when no core runs any more. */
+/* Like backup_cancel(), after all cores have stopped. */
 void backup_close(struct store *store);

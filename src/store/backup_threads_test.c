@@ -1,4 +1,4 @@
-// Backups while cores answer each other: the cut never has an answer without its question.
+// Tests that a backup preserves the causal order of appends across cores.
 // SPDX-License-Identifier: Apache-2.0
 // clang-format off
 #include <setjmp.h>
@@ -18,9 +18,9 @@
 #define CORE_COUNT   8
 #define TOKEN_COUNT  16
 
-/* Tokens go round: each is a record on one core, and when that is durable one on the next. So no
- * log has more records than the one before it, and the first is ahead of the last by no more than
- * there are tokens. */
+/* Tokens circulate: each is appended on one core and, once durable, on the next. No log therefore
+ * has more records than the previous one, and the first leads the last by at most the number of
+ * tokens. */
 struct token {
     struct core_message message;
     struct store_append append;
@@ -39,9 +39,9 @@ struct world {
     unsigned retired_count;
     char dir[64];
     unsigned backup_count;
-    bool is_backed_up;           /* one is being made */
-    int64_t done;                /* acknowledged in the first log */
-    int64_t asked[BACKUP_COUNT]; /* the same when a backup was asked for */
+    bool is_backed_up;           /* a backup is in progress */
+    int64_t done;                /* records acknowledged in the first log */
+    int64_t asked[BACKUP_COUNT]; /* value of done when each backup was requested */
 };
 
 static const struct store_log_config config = {

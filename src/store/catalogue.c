@@ -196,7 +196,7 @@ enum err catalogue_open(struct core *core, const char *dir, struct catalogue **o
         diag_set(
             diag,
             "the server has lost its catalogue or a part of it, in %s: %s. Nothing was changed. "
-            "Restore catalogue/ if a current copy exists, or else the whole data folder from a "
+            "Restore catalogue/ if a current copy exists, or else the whole data directory from a "
             "backup. Otherwise start once with --recover catalogue: the records stay, in topics "
             "named recovered-ID, and settings, users and ACLs are lost",
             dir, why.text);
@@ -256,7 +256,7 @@ void catalogue_copy_failed(struct catalogue *catalogue, enum err err)
 {
     if (!catalogue->is_copy_incomplete)
         log_warn(core_logger(catalogue->core), "store",
-                 "cannot write the catalogue's second copy, will be tried again error=%s dir=%s",
+                 "cannot write the catalogue's second copy, will retry error=%s dir=%s",
                  err_name(err), catalogue->dir);
     catalogue->is_copy_incomplete = true;
 }

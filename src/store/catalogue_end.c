@@ -1,9 +1,9 @@
-// Records the catalogue's last change outside its folder, so that a start detects a lost tail.
+// Records the catalogue's last change outside its directory, so that startup detects a lost tail.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Format. <dir>.end has 64 bytes: a head as in journal_group.h with the magic "LCE1" and the
-// number, run and sequence of the last durable group of changes. It is not synced: a kill keeps it,
-// and a power cut leaves an older one or none, which only detects less.
+// Format. <dir>.end has 64 bytes: a header as in journal_group.h with the magic "LCE1" and the
+// number, run and sequence of the last durable group of changes. The file is not synced. It
+// survives a kill; a power cut may leave an older one or none, which only detects fewer losses.
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

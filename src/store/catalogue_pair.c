@@ -158,7 +158,7 @@ struct repair {
 
 static enum err target_open(struct repair *repair, enum catalogue_role role)
 {
-    /* the side that is not being read is missing or superseded as a whole */
+    /* A file that is not open for reading is missing or entirely superseded. */
     unsigned flags = repair->pair.sides[role].fd < 0 ? OS_OPEN_CREATE | OS_OPEN_TRUNCATE : 0;
     if (repair->fds[role] < 0)
         repair->fds[role] = file_open(&repair->pair, role, OS_OPEN_WRITE | flags);

@@ -184,7 +184,7 @@ static void snap_end(struct catalogue *catalogue, enum err err)
     if (err != ERR_OK) {
         catalogue->is_copy_incomplete |= snap->is_for_copy;
         log_warn(core_logger(catalogue->core), "store",
-                 "catalogue snapshot failed, will be tried again error=%s", err_name(err));
+                 "catalogue snapshot failed, will retry error=%s", err_name(err));
         retry_later(catalogue);
         return;
     }

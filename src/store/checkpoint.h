@@ -1,18 +1,18 @@
-// Checkpoints of a log: what the catalogue knows of it, so that the journal before may go.
+// Log checkpoints: a log's state in the catalogue, which makes older journal entries obsolete.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "store/store.h"
 
 #define CHECKPOINT_KEY_SIZE 21
-#define CHECKPOINT_GONE     "gone" /* instead of a checkpoint: the log is being deleted */
+#define CHECKPOINT_GONE     "gone" /* replaces the checkpoint of a log being deleted */
 
 struct log_core;
 struct log_publish;
 struct tail_write;
 
-/* QUEUED: waits for its turn. CUT: the next flush with nothing in flight makes the cut. One byte: a
- * server may have 100,000 logs. */
+/* QUEUED: waiting to start. CUT: the next flush with nothing in flight takes the cut. The enum is
+ * one byte, because a server may have 100,000 logs. */
 enum log_checkpoint_state {
     LOG_CP_NONE,
     LOG_CP_QUEUED,
@@ -23,46 +23,46 @@ enum log_checkpoint_state {
 
 struct log_checkpoint {
     enum log_checkpoint_state state;
-    bool is_wanted_again;        /* asked for while one was under way */
-    bool is_forced;              /* although nothing came through the journal */
-    uint32_t pause_until_s;      /* the last one failed; 0: it did not */
+    bool is_wanted_again;        /* requested while one was in progress */
+    bool is_forced;              /* taken even without new journal entries */
+    uint32_t pause_until_s;      /* backoff after a failure; 0 if none */
     uint64_t lsn;                /* the published checkpoint covers the journal up to here */
-    int64_t segment_base;        /* and all segments below */
-    struct log_publish *publish; /* what is being made */
+    int64_t segment_base;        /* and all segments below this one */
+    struct log_publish *publish; /* the checkpoint in progress */
     struct list node;            /* in the core's queue */
-    struct slice encoded; /* epochs, producers ... of the catalogue's value, until log_decode() */
+    struct slice encoded;        /* epochs, producers etc. from the catalogue, until log_decode() */
 };
 
-/* Checkpoints that wait for one sync of the whole file system. */
+/* Checkpoints that share one sync of the whole file system. */
 struct checkpoint_group {
     struct core_work work;
-    struct list waiting; /* tail_write: all bytes are written */
+    struct list waiting; /* tail_write whose bytes are all written */
     struct list syncing;
     unsigned waiting_count;
-    unsigned writing_count; /* on their way to waiting */
+    unsigned writing_count; /* writes that will join waiting */
     bool in_flight;
-    int dir_fd; /* opened before any write: the sync reports errors since then */
+    int dir_fd; /* opened before any write, so that the sync reports all errors */
     enum err err;
 };
 
 struct slice checkpoint_key(const struct store_log_key *key, uint8_t out[CHECKPOINT_KEY_SIZE]);
-/* False: it is another key. */
+/* Returns false if bytes is not a checkpoint key. */
 bool checkpoint_key_read(struct slice bytes, struct store_log_key *out);
-/* Asks for a checkpoint. After a failure the log pauses before the next one. */
+/* Requests a checkpoint. After a failure, the log pauses before the next one. */
 void checkpoint_queue(struct store_log *log);
-/* The state of an idle log becomes its checkpoint, although its files may hold more. */
+/* Stores the state of an idle log as its checkpoint, even if its files hold more. */
 void checkpoint_replace(struct store_log *log);
-/* A checkpoint that has not been cut yet is not made. */
+/* Cancels a checkpoint that has not been cut yet. */
 void checkpoint_call_off(struct store_log *log);
-/* From the flush, with nothing of the log in flight. */
+/* Takes the cut. Called by the flush when the log has nothing in flight. */
 void checkpoint_cut(struct store_log *log);
-/* The segments have been written for the checkpoint, or that failed. */
+/* Called when writing the segments for the checkpoint has completed or failed. */
 void checkpoint_written(struct store_log *log, enum err err);
-/* Begins as many queued checkpoints as may run at a time. */
+/* Starts queued checkpoints, up to the concurrency limit. */
 void checkpoint_pump(struct log_core *home);
-/* Has the drain used up its time for checkpoints? */
+/* Whether the drain has used up its time for checkpoints. */
 bool checkpoint_is_late(const struct log_core *home);
-/* Shall the checkpoint share a sync? Then its write begins now. */
+/* Whether the checkpoint will share a sync. If so, its write must start now. */
 bool checkpoint_group_join(struct log_core *home);
-/* The write is done: it waits for the shared sync, or ends at once when it failed. */
+/* Queues a completed write for the shared sync. A failed write ends at once. */
 void checkpoint_group_add(struct tail_write *write);

@@ -377,7 +377,7 @@ static void swap_done(struct core *core, struct core_work *work)
     } else if (run->is_swap_begun) { /* the next start ends it */
         segment_file_unref(run->output.file);
         run->output.file = NULL;
-        log_offline(log, "a rewritten segment could not take its place");
+        log_offline(log, "a compacted segment could not be swapped in");
     }
     segment_job_free(job);
     log_mark_dirty(log);

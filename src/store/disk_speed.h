@@ -1,4 +1,4 @@
-// How quickly the disk takes large writes, from the ones of the last moments.
+// Estimates the disk's throughput for large writes from the most recent ones.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,17 +6,15 @@
 
 #include <stdint.h>
 
-#define DISK_SPEED_WINDOW_NS                                                                       \
-    500000000ull /* time spent writing after which old writes count half                           \
-                  */
+#define DISK_SPEED_WINDOW_NS 500000000ull /* write time after which older samples count half */
 
-/* Zeros: no write so far. */
+/* All zeros before the first write. */
 struct disk_speed {
     uint64_t bytes;
     uint64_t ns;
 };
 
-/* Another write, or the sum of several. */
+/* Adds a sample: one write, or the sum of several. */
 static inline void disk_speed_add(struct disk_speed *self, const struct disk_speed *more)
 {
     self->bytes += more->bytes;
@@ -27,7 +25,7 @@ static inline void disk_speed_add(struct disk_speed *self, const struct disk_spe
     }
 }
 
-/* Time that a write of so many bytes takes; 0: not known. */
+/* Returns the estimated duration of a write of this size, or 0 if unknown. */
 static inline uint64_t disk_speed_time_ns(const struct disk_speed *self, uint64_t bytes)
 {
     return self->bytes > 0 ? (uint64_t)((double)self->ns / (double)self->bytes * (double)bytes) : 0;

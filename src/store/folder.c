@@ -1,14 +1,14 @@
-// What a data folder holds at a start: absence is never taken for "empty".
+// Validates the data directory at startup; missing data is never treated as empty.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A folder without catalogue, journal and logs is new; a start that was killed may have left empty
-// folders. Every other mix that does not fit is a restore that went wrong, or a volume that is not
-// mounted: the start is refused before anything is made or removed, with what is missing and what
-// would bring it back.
+// A directory without a catalogue, journal and logs is new; a start that was killed may have left
+// empty subdirectories. Any other inconsistent combination means a failed restore or a volume that
+// is not mounted. The start is then refused before anything is created or removed, with a message
+// that names the missing part and the remedy.
 //
-// The catalogue always has a fact before the first log has a folder, and a log has a checkpoint
-// with bytes only when its folder is durable. So an empty catalogue beside logs has been lost, and
-// so has a folder that a checkpoint speaks of.
+// The catalogue always has a record before the first log has a directory, and a log has a
+// checkpoint with data only once its directory is durable. So an empty catalogue next to logs has
+// been lost, and so has a missing directory that a checkpoint refers to.
 #include "store/folder.h"
 
 #include <errno.h>
@@ -21,15 +21,15 @@
 #include "store/log.h"
 #include "store/rebuild.h"
 
-#define NAMED_MAX 3 /* in one warning */
+#define NAMED_MAX 3 /* directories named in one warning */
 
-/* --- what belongs to others --- */
+/* --- directories of other servers ------------------------------------------------------------- */
 
 struct foreign {
     struct store *store;
     bool is_ours;
     bool is_kafka;
-    char sign[260]; /* what tells whose it is */
+    char sign[260]; /* the entry that identifies a Kafka directory */
     char candidate[256];
 };
 
@@ -81,7 +81,7 @@ static enum err foreign_refuse(struct store *store, struct diag *diag)
     struct foreign foreign = {.store = store};
     struct os *os = store->os;
     if (os->ops->list(os, store->dir, foreign_found, &foreign) < 0 || foreign.is_ours)
-        return ERR_OK; /* what cannot be listed is told by who makes it */
+        return ERR_OK; /* a listing error is reported when the directory is created */
     if (!foreign.is_kafka && foreign.candidate[0]) {
         char path[LOG_PATH_SIZE];
         (void)snprintf(path, sizeof(path), "%s/%s", store->dir, foreign.candidate);
@@ -92,14 +92,13 @@ static enum err foreign_refuse(struct store *store, struct diag *diag)
         return ERR_OK;
     diag_set(
         diag,
-        "%s is the data folder of an Apache Kafka broker (it has %s). Nothing was "
-        "changed. Take it over with leatd import %s --data NEWDIR once the broker has stopped, "
-        "or name another folder",
+        "%s is the data directory of an Apache Kafka broker (it has %s). Nothing was changed. Stop "
+        "the broker and import it with leatd import %s --data NEWDIR, or choose another directory",
         store->dir, foreign.sign, store->dir);
     return ERR_UNSUPPORTED;
 }
 
-/* --- what there is --- */
+/* --- inspecting the directory ----------------------------------------------------------------- */
 
 static enum err lock_take(struct store *store, struct diag *diag)
 {
@@ -109,16 +108,16 @@ static enum err lock_take(struct store *store, struct diag *diag)
     (void)snprintf(path, sizeof(path), "%s/lock", store->dir);
     store->lock_fd = error < 0 ? error : os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE);
     if (store->lock_fd < 0) {
-        diag_set(diag, "cannot use the data folder %s: %s", store->dir,
-                 store->lock_fd == -ENOTDIR ? "a folder is expected, and there is a file"
+        diag_set(diag, "cannot use the data directory %s: %s", store->dir,
+                 store->lock_fd == -ENOTDIR ? "it is a file, not a directory"
                                             : err_text(err_from_errno(-store->lock_fd)));
         return err_from_errno(-store->lock_fd);
     }
     if (os->ops->lock(os, store->lock_fd) == 0)
         return ERR_OK;
     diag_set(diag,
-             "another process uses the data folder %s: stop it, or name another folder with "
-             "--data DIR (as nats-server: -sd DIR)",
+             "another process uses the data directory %s: stop it, or choose another directory "
+             "with --data DIR (as nats-server: -sd DIR)",
              store->dir);
     return ERR_BUSY;
 }
@@ -193,10 +192,10 @@ static enum err catalogue_refuse(const struct store *store, struct diag *diag)
 {
     const struct folder_found *folder = &store->folder;
     diag_set(diag,
-             "%s has lost its catalogue, which knows the topics: catalogue/ is %s, beside %zu logs "
-             "and %zu files of the journal. Nothing was changed. Restore catalogue/ from the same "
-             "backup as logs/ and journal/, then start again. If it is lost for good, start once "
-             "with --recover catalogue: the records stay, in topics named recovered-ID",
+             "%s has lost its catalogue, which lists the topics: catalogue/ is %s, but there are "
+             "%zu logs and %zu journal files. Nothing was changed. Restore catalogue/ from the "
+             "same backup as logs/ and journal/, then start again. If it is lost for good, start "
+             "once with --recover catalogue: the records stay, in topics named recovered-ID",
              store->dir, folder->catalogue_count > 0 ? "empty" : "missing or has no files",
              folder->log_count, folder->piece_count);
     return ERR_CORRUPT;
@@ -210,27 +209,27 @@ static bool has_entry(struct store *store, const char *name)
     return store->os->ops->stat(store->os, path, &stat) == 0;
 }
 
-/* What leat backup and leatd import leave when they are broken off. */
+/* Refuses the remains of an interrupted leat backup or leatd import. */
 static enum err incomplete_refuse(struct store *store, struct diag *diag)
 {
     if (has_entry(store, "incomplete-backup")) {
         diag_set(diag,
-                 "%s is a backup that was broken off (it has incomplete-backup): parts are "
-                 "missing. Use another backup, or remove the folder and make this one again",
+                 "%s is an interrupted backup (it has incomplete-backup), so parts are missing. "
+                 "Use another backup, or remove the directory and repeat the backup",
                  store->dir);
         return ERR_TRUNCATED;
     }
     if (has_entry(store, "incomplete-import") && !(store->options.recover & STORE_RECOVER_IMPORT)) {
         diag_set(diag,
-                 "%s has an import that is not complete: run the same leatd import again, which "
-                 "resumes, or remove the folder",
+                 "%s has an import that is not complete: run the same leatd import again to resume "
+                 "it, or remove the directory",
                  store->dir);
         return ERR_TRUNCATED;
     }
     return ERR_OK;
 }
 
-/* The record of the end goes last: until then a start without the option is still refused. */
+/* catalogue.end is removed last, so that until then a start without --recover is still refused. */
 static enum err catalogue_set_aside(struct store *store, const char *path, struct diag *diag)
 {
     struct os *os = store->os;
@@ -250,13 +249,13 @@ static enum err catalogue_set_aside(struct store *store, const char *path, struc
     if (error >= 0)
         return ERR_OK;
     diag_set(diag,
-             "cannot move the damaged catalogue %s aside: %s. Move its files to another folder, "
+             "cannot move the damaged catalogue %s aside: %s. Move its files to another directory, "
              "then start with --recover catalogue again",
              path, err_text(err_from_errno(-error)));
     return err_from_errno(-error);
 }
 
-/* A catalogue that its copies can repair is not given up. */
+/* Sets the catalogue aside, unless its copies can repair it. */
 static enum err catalogue_give_up(struct store *store, struct diag *diag)
 {
     struct catalogue *catalogue;
@@ -283,7 +282,7 @@ enum err folder_open(struct store *store, struct diag *diag)
         err = incomplete_refuse(store, diag);
     if (err == ERR_OK)
         err = lock_take(store, diag);
-    if (err == ERR_OK) /* a newer server may have come and gone before the lock was taken */
+    if (err == ERR_OK) /* a newer server may have run before the lock was taken */
         err = store_format_read(store->os, store->dir, &folder->format, diag);
     if (err == ERR_OK)
         err = look(store, diag);
@@ -296,15 +295,15 @@ enum err folder_open(struct store *store, struct diag *diag)
     return err;
 }
 
-/* --- against the catalogue --- */
+/* --- comparison with the catalogue ------------------------------------------------------------ */
 
 struct comparison {
     struct store *store;
     size_t item_count;
     size_t known_count; /* logs with records in segments */
     size_t missing_count;
-    bool is_told; /* each that is missing becomes damage */
-    int error;    /* the first, of folders that are made */
+    bool is_told; /* report each missing log as damage */
+    int error;    /* first error in creating directories */
 };
 
 static void item_compare(void *arg, struct slice key, struct slice value)
@@ -341,22 +340,21 @@ static void item_make(void *arg, struct slice key, struct slice value)
 static enum err logs_refuse(const struct store *store, size_t count, struct diag *diag)
 {
     diag_set(diag,
-             "%s/logs has none of the %zu logs with records: is a volume not mounted? "
-             "Nothing was changed. Mount it, or restore logs/, then start again. If they are lost "
-             "for good, start once with --recover logs: the topics stay, without those records",
+             "%s/logs has none of the %zu logs with records: is a volume not mounted? Nothing was "
+             "changed. Mount it, or restore logs/, then start again. If they are lost for good, "
+             "start once with --recover logs: the topics stay, without those records",
              store->dir, count);
     return ERR_CORRUPT;
 }
 
 static enum err journal_refuse(const struct store *store, struct diag *diag)
 {
-    diag_set(
-        diag,
-        "%s/journal is missing. Unless the last stop was clean, the newest acknowledged records "
-        "exist only there; this folder of an older version does not record its last stop. "
-        "Nothing was changed. Restore journal/, then start again. If it is lost for good, or "
-        "the stop was clean, start once with --recover journal",
-        store->dir);
+    diag_set(diag,
+             "%s/journal is missing. Unless the last stop was clean, the newest acknowledged "
+             "records exist only there; this directory of an older version does not record its "
+             "last stop. Nothing was changed. Restore journal/, then start again. If it is lost "
+             "for good, or the stop was clean, start once with --recover journal",
+             store->dir);
     return ERR_CORRUPT;
 }
 
@@ -369,7 +367,7 @@ int folder_sync(struct os *os, const char *path)
     return error;
 }
 
-/* Logs that were given up have empty folders: the next start need not be told again. */
+/* Creates empty directories for the lost logs, so that the next start does not need --recover. */
 static enum err lost_make(struct comparison *comparison, struct diag *diag)
 {
     struct store *store = comparison->store;
@@ -379,11 +377,12 @@ static enum err lost_make(struct comparison *comparison, struct diag *diag)
     int error = comparison->error < 0 ? comparison->error : folder_sync(store->os, path);
     if (error >= 0)
         return ERR_OK;
-    diag_set(diag, "cannot make folders in %s: %s", path, err_text(err_from_errno(-error)));
+    diag_set(diag, "cannot create directories in %s: %s", path, err_text(err_from_errno(-error)));
     return err_from_errno(-error);
 }
 
-/* The name of the data folder itself; a parent that may not be opened has been there before. */
+/* Makes the data directory's own entry durable. If the parent may not be opened, the entry existed
+ * before. */
 static int parent_sync(struct store *store)
 {
     char path[LOG_PATH_SIZE];
@@ -416,7 +415,7 @@ static enum err parts_make(struct store *store, struct diag *diag)
     if (err == ERR_OK && error >= 0)
         return ERR_OK;
     err = err == ERR_OK ? err_from_errno(-error) : err;
-    diag_set(diag, "cannot make folders in %s: %s", store->dir, err_text(err));
+    diag_set(diag, "cannot create directories in %s: %s", store->dir, err_text(err));
     return err;
 }
 
@@ -448,8 +447,8 @@ enum err folder_check(struct store *store, struct diag *diag)
         err = lost_make(&comparison, diag);
     if (err == ERR_OK && !folder->has_journal && store->tallies.stop == TALLY_CLEAN)
         log_warn(store->logger, "store",
-                 "the journal's folder was missing; no record is lost: the last stop was clean "
-                 "dir=%s/journal",
+                 "the journal directory was missing; no record is lost, because the last stop was "
+                 "clean dir=%s/journal",
                  store->dir);
     return err;
 }
@@ -479,7 +478,7 @@ void folder_claimed(struct store *store)
     }
     if (count > 0)
         log_warn(store->logger, "store",
-                 "folders of logs without an entry in the catalogue are kept: %s%s count=%zu "
+                 "log directories without an entry in the catalogue are kept: %s%s count=%zu "
                  "dir=%s/logs",
                  names.size > 0 ? names.data : "", count > NAMED_MAX ? ", ..." : "", count,
                  store->dir);

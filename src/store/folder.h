@@ -1,39 +1,39 @@
-// What a data folder holds at a start, held against what the catalogue knows.
+// Inspects the data directory at startup and compares it with the catalogue.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "base/map.h"
 #include "store/store.h"
 
-/* Names alone: no file under logs/ is looked at. */
+/* Collected from names alone: no file under logs/ is examined. */
 struct folder_found {
-    struct store_log_key *logs; /* that have a folder */
+    struct store_log_key *logs; /* logs that have a directory */
     size_t log_count;
     size_t log_capacity;
-    struct map by_key; /* of logs */
+    struct map by_key; /* index of logs */
     size_t piece_count;
-    size_t catalogue_count; /* its files */
-    uint64_t format;        /* the version that the folder states; 0: none */
+    size_t catalogue_count; /* catalogue files */
+    uint64_t format;        /* format version of the directory; 0 if not stated */
     bool has_journal;
-    bool has_tallies; /* it can be known whether the last stop was clean */
-    bool is_rebuilt;  /* the catalogue was lost: no coordinator knows of transactions */
-    /* An earlier release has run on format 3 and was killed. Its changes of the catalogue have no
-     * copy, so the loss of the last ones cannot be detected. */
+    bool has_tallies; /* a journal manifest shows whether the last stop was clean */
+    bool is_rebuilt;  /* the catalogue was lost, so no coordinator knows the transactions */
+    /* An earlier release ran on format 3 and was killed. Its catalogue changes have no copy, so the
+     * loss of the last ones cannot be detected. */
     bool is_catalogue_unsure;
     enum err err;
 };
 
-/* Refuses what belongs to another server, locks the folder, looks what is there, and refuses data
- * without a catalogue. Makes nothing but the folder itself and its lock. With
- * STORE_RECOVER_CATALOGUE it renames a catalogue that is damaged beyond repair. */
+/* Locks and inspects the data directory. Refuses a directory of another kind of server, and data
+ * without a catalogue. Creates only the directory and its lock file. With STORE_RECOVER_CATALOGUE,
+ * renames a catalogue that is damaged beyond repair. */
 NODISCARD enum err folder_open(struct store *store, struct diag *diag);
-/* The catalogue is open: does the rest belong to it? Makes the folders that are missing. Logs that
- * lack theirs are damage then. */
+/* Checks that the directory's contents match the open catalogue, and creates missing
+ * subdirectories. A log without its directory is reported as damaged. */
 NODISCARD enum err folder_check(struct store *store, struct diag *diag);
 bool folder_has(const struct folder_found *folder, const struct store_log_key *key);
-/* All logs are claimed: ends the deletion of those that have an entry in the catalogue and no topic
- * any more, names those that the catalogue does not know, and forgets what was found. */
+/* Called once all logs are claimed. Finishes deleting the logs that have a catalogue entry but no
+ * topic, warns about logs that the catalogue does not know, and frees the listing. */
 void folder_claimed(struct store *store);
 void folder_deinit(struct folder_found *folder);
-/* The names in any folder become durable. Negative errno. */
+/* Makes the entries of any directory durable. Returns a negative errno on failure. */
 NODISCARD int folder_sync(struct os *os, const char *path);

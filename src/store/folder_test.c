@@ -1,4 +1,4 @@
-// Tests of starts from data folders that lack something, and of deletions that lost their power.
+// Tests of starts from incomplete data directories, and of power cuts during deletions.
 // SPDX-License-Identifier: Apache-2.0
 #include "base/data_format.h"
 #include "store/catalogue.h"
@@ -24,7 +24,7 @@ static void name_found(void *arg, const char *name, bool is_directory)
                    name);
 }
 
-/* Names in a folder; is_removed: they go. */
+/* Counts the entries of a directory, and removes them if is_removed is set. */
 static unsigned names_in(struct log_fixture *f, const char *dir, bool is_removed)
 {
     struct names names = {.f = f, .dir = dir};
@@ -51,7 +51,7 @@ static struct log_fixture *filled(uint64_t seed)
     return f;
 }
 
-/* Nothing is removed, also when the same start is tried again. */
+/* Nothing is removed, even when the start is tried again. */
 static void lost_catalogue(void **state)
 {
     for (unsigned way = 0; way < 2; way++) {
@@ -73,7 +73,8 @@ static void lost_catalogue(void **state)
         uint64_t operations = os_fake_operation_count(f->fake);
         assert_int_equal(log_fixture_open(f), ERR_CORRUPT);
         assert_int_equal(log_fixture_open(f), ERR_CORRUPT);
-        assert_true(os_fake_operation_count(f->fake) <= operations + 12); /* folders, syncs */
+        /* directories and syncs */
+        assert_true(os_fake_operation_count(f->fake) <= operations + 12);
         assert_int_equal(names_in(f, "/data/logs", false), FIXTURE_LOG_COUNT);
         assert_int_equal(names_in(f, "/data/journal", false), pieces);
         log_fixture_free(f);
@@ -109,7 +110,7 @@ static void lost_logs(void **state)
     log_fixture_free(f);
 }
 
-/* A folder that the catalogue does not know stays, whatever is in it. */
+/* A directory that the catalogue does not know is kept, whatever it contains. */
 static void unknown_log(void **state)
 {
     struct log_fixture *f = filled(7);
@@ -130,7 +131,8 @@ static void deleted(void *arg, enum err err)
     *(bool *)arg = true;
 }
 
-/* The power goes at every step of a deletion: the next start ends it, and the others are whole. */
+/* Cuts the power at every step of a deletion. The next start completes it; other logs are
+ * intact. */
 static void interrupted_deletion(void **state)
 {
     bool is_done = false;
@@ -144,7 +146,7 @@ static void interrupted_deletion(void **state)
         is_done = !os_fake_power_is_off(f->fake);
         log_fixture_close(f);
         os_fake_crash(f->fake, cut, OS_FAKE_CRASH_RANDOM);
-        f->log_count = 1; /* the topic of the third was deleted, too */
+        f->log_count = 1; /* the third log's topic was deleted too */
         for (unsigned life = 0; life < 2; life++) {
             assert_int_equal(log_fixture_open(f), ERR_OK);
             log_fixture_turns(f, 50);
@@ -162,8 +164,8 @@ static void sentinel_deleted(struct catalogue_change *change, enum err err)
     assert_int_equal(err, ERR_OK);
 }
 
-/* The release of format 1 replays the journal, deletes its pieces and the sentinel, and leaves the
- * file `running` as it was. Without that release a missing piece is a loss. */
+/* The format 1 release replays the journal, deletes its files and the sentinel, and leaves the file
+ * `running` unchanged. If that release has not run, a missing journal file is a loss. */
 static void earlier_release_after_a_kill(void **state)
 {
     for (unsigned has_run = 0; has_run < 2; has_run++) {
@@ -199,7 +201,7 @@ static void first_format_restore(struct log_fixture *f)
     }
 }
 
-/* The power goes at every step of the first start on a folder of an earlier format. */
+/* Cuts the power at every step of the first start on a directory with an earlier format. */
 static void interrupted_upgrade(void **state)
 {
     bool is_done = false;

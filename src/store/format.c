@@ -1,11 +1,11 @@
-// Reads and writes the format version of a data folder.
+// Reads and writes the format version of a data directory.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Format 3 only adds to format 2, so each step of the upgrade is valid without the others, and the
-// releases that wrote formats 1 and 2 can still use the folder. They do not read the file `format`
-// (base/data_format.h). Their traces are recognised by the sentinel: a catalogue entry with an
-// empty value and the checkpoint key of a log that cannot exist. An earlier release takes it for
-// the remnant of a deleted log and deletes it when it starts.
+// releases that wrote formats 1 and 2 can still use the directory. They do not read the file
+// `format` (base/data_format.h). The sentinel shows that one of them has run: it is a catalogue
+// entry with an empty value and the checkpoint key of a log that cannot exist. An earlier release
+// treats it as the remnant of a deleted log and deletes it when it starts.
 #include "store/format.h"
 
 #include <errno.h>
@@ -50,13 +50,13 @@ enum err store_format_read(struct os *os, const char *dir, uint64_t *out_version
     if (size >= 0)
         return data_format_check(slice_make(bytes, (size_t)size), dir, out_version, diag);
     enum err err = err_from_errno((int)-size);
-    diag_set(diag, "cannot use the data folder %s: %s (reading its file " DATA_FORMAT_FILE ")", dir,
-             err_text(err));
+    diag_set(diag, "cannot use the data directory %s: %s (reading its file " DATA_FORMAT_FILE ")",
+             dir, err_text(err));
     return err;
 }
 
 /* A crash leaves the previous file or the new one. The rename is not synced, because nothing in
- * format 3 depends on it; a format that earlier releases cannot read must sync the folder. */
+ * format 3 depends on it; a format that earlier releases cannot read must sync the directory. */
 static enum err version_write(struct os *os, const char *dir)
 {
     char path[LOG_PATH_SIZE], temporary[LOG_PATH_SIZE], line[16];
@@ -95,7 +95,7 @@ void store_format_upgrade(struct store *store)
     enum err err = ERR_OK;
     if (store->folder.format < DATA_FORMAT_VERSION)
         err = version_write(store->os, store->dir);
-    /* Earlier formats and backups do not have the file, and a backup has no tallies. */
+    /* Earlier formats and backups do not have the file, and a backup has no journal manifest. */
     if (store->folder.format > 0 && store->folder.has_tallies && !store->folder.is_rebuilt &&
         catalogue_end_is_lost(store->catalogue))
         log_warn(store->logger, "store",

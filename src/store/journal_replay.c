@@ -89,8 +89,7 @@ static void list_found(void *arg, const char *name, bool is_directory)
     struct replay *replay = arg;
     uint64_t number;
     if (is_directory || !number_parse(name, &number)) {
-        log_warn(replay->logger, "store", "unknown file in the folder of the journal name=%s",
-                 name);
+        log_warn(replay->logger, "store", "unknown file in the journal directory name=%s", name);
         return;
     }
     if (!grow((void **)&replay->numbers, replay->number_count, &replay->number_capacity,
@@ -392,7 +391,7 @@ static void missing_find(struct replay *replay)
         const struct tally *tally = &replay->tallies->items[i];
         const struct replay_piece *found = newest_of(replay, tally->run);
         uint64_t number = found ? found->piece->number : 0;
-        /* a power cut may bring back an older one of the run's tallies */
+        /* a power cut may bring back an older manifest entry of the run */
         if (number < tally->piece || (number == tally->piece && found->file_size < tally->used))
             missing(replay, tally->piece);
     }
@@ -405,7 +404,7 @@ static void missing_find(struct replay *replay)
     }
 }
 
-/* What the tallies name is there at the next start, too. */
+/* Keeps the journal files that the manifest names for the next start. */
 static void newest_keep(struct replay *replay)
 {
     for (size_t i = 0; replay->tallies && i < replay->tallies->count; i++) {

@@ -1,8 +1,9 @@
-// Logs whose key another log had before: nothing that journals still have of that one counts.
+// Starts a log that reuses the key of a deleted one, whose journal entries must be ignored.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The numbers of such a log's journal entries begin where no number of an earlier one can be, and a
-// checkpoint says so before the first entry: a replay skips what has lower numbers.
+// The log's journal entries are numbered from a base above any number that an earlier log can have
+// used. A checkpoint records that base before the first entry, and replay skips entries with lower
+// numbers.
 #include <stdlib.h>
 
 #include "base/text.h"

@@ -1,4 +1,4 @@
-// What must hold for every log between two tasks of its core.
+// The invariants that hold for every log between two tasks of its core.
 // SPDX-License-Identifier: Apache-2.0
 #include "store/log.h"
 
@@ -11,7 +11,8 @@ static void check_tail(const struct store_log *log)
     CHECK(log_is_offline(log) || (tail->unwritten_bytes > 0) == (tail->written < tail->committed));
 }
 
-/* Offsets, and places in the segments: [start, committed) is durable, [committed, end) follows. */
+/* Checks offsets and segment positions: [start, committed) is durable, [committed, end) is
+ * pending. */
 static void check_offsets(const struct store_log *log)
 {
     const struct log_place *place = &log->place, *next = &log->next;

@@ -1,4 +1,4 @@
-// What a log must be after any crash: the batches that tests appended, and what follows from them.
+// A model of the state that a log must have after any crash, built from the appended batches.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -18,8 +18,8 @@ struct model_batch {
     struct log_fixture_batch made;
     int64_t base;
     bool is_acked;
-    bool is_gap;      /* an empty batch in front of one that came with its offset */
-    uint8_t holes[8]; /* by record */
+    bool is_gap;      /* an empty batch before one that was appended with an offset */
+    uint8_t holes[8]; /* per record */
 };
 
 struct model_log {
@@ -29,9 +29,10 @@ struct model_log {
     int64_t start_wanted;
     bool start_pending;
     bool cut_pending;
-    unsigned cut_count; /* batches that a truncation leaves */
+    unsigned cut_count; /* batches that remain after the truncation */
     bool was_cut;
-    int16_t marked_epoch[TRANSACTION_PRODUCERS + 1]; /* the newest of any marker, durable or not */
+    /* newest epoch of any marker, durable or not */
+    int16_t marked_epoch[TRANSACTION_PRODUCERS + 1];
 };
 
 struct crash {
@@ -42,11 +43,11 @@ struct crash {
     unsigned round;
     unsigned rest_count;
     unsigned backup_count;
-    bool is_tight; /* the disk gets full now and then */
-    uint64_t cut;  /* operation at which the power goes */
+    bool is_tight; /* the disk fills up occasionally */
+    uint64_t cut;  /* operation at which the power is cut */
     bool is_cut_after;
-    struct crash *backup;    /* what one that is being made must hold */
-    struct text backup_logs; /* names of folders that it still lacks */
+    struct crash *backup;    /* expected contents of the backup in progress */
+    struct text backup_logs; /* directories that it has not copied yet */
     bool is_backup_cut;
 };
 
@@ -62,10 +63,10 @@ static inline uint64_t dice(struct crash *c, uint64_t below)
                      (c)->round, #x, __LINE__);                                                    \
     } while (0)
 
-/* A transaction as the batches tell it. */
+/* A transaction, as derived from the batches. */
 struct model_transaction {
-    int64_t first;       /* offset of its first batch; -1: none is open */
-    int64_t first_there; /* of the first one that the log still has for certain */
+    int64_t first;       /* offset of its first batch; -1 if none is open */
+    int64_t first_there; /* first batch that the log certainly still has */
 };
 
 static inline void transaction_add(struct model_transaction *open, int64_t base, int64_t start)
@@ -85,8 +86,8 @@ static inline const struct store_aborted *aborted_of(const struct store_aborted 
     return NULL;
 }
 
-/* What readers of committed records must see follows from the batches that are durable. A truncated
- * log knows of a transaction that is open again only what its files still have. */
+/* Checks the view of read_committed readers against the durable batches. After a truncation, a log
+ * knows a reopened transaction only from the batches that its files still have. */
 static inline void check_transactions(struct crash *c, unsigned log)
 {
     const struct model_log *model = &c->logs[log];
@@ -133,9 +134,9 @@ static inline void check_transactions(struct crash *c, unsigned log)
     free(list);
 }
 
-/* --- a copy of the data folder --- */
+/* --- copying the data directory --------------------------------------------------------------- */
 
-/* Nothing that the work does meanwhile may take a file away. */
+/* Concurrent work must not remove the file. */
 static inline void copy_file(struct crash *c, const char *path, uint64_t size)
 {
     struct os *os = c->f->os;

@@ -1,4 +1,4 @@
-// A deleted log does nothing by itself any more, however long the disk takes to forget it.
+// Tests that a deleted log starts no more work, however long its removal from disk takes.
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 
@@ -34,7 +34,7 @@ static void put_all(struct log_fixture *f)
     }
 }
 
-/* All that time brings is due at every turn: turns of logs, retention, checkpoints, compaction and
+/* Makes all timed work due in every turn: log maintenance, retention, checkpoints, compaction and
  * the scrub. */
 static void hours_pass(struct log_fixture *f, unsigned count)
 {
@@ -56,9 +56,9 @@ static struct log_fixture *all_walks_new(uint64_t seed)
     return f;
 }
 
-/* clean: the checkpoints have all; else the journal does. Time stands still for so many turns after
- * the deletion, and passes for as many before it: then it meets every kind of work that is under
- * way, and timers meet every step of it. */
+/* With is_clean, the data is in checkpoints; otherwise it is in the journal. Time passes for
+ * `early` turns before the deletion and is frozen for `still` turns after it, so that the deletion
+ * meets every kind of work in flight, and timers fire at every step of it. */
 static void delete_after_a_start(uint64_t seed, bool is_clean, unsigned early, unsigned still)
 {
     struct log_fixture *f = all_walks_new(seed);
@@ -80,7 +80,7 @@ static void delete_after_a_start(uint64_t seed, bool is_clean, unsigned early, u
         assert_false(has_folder(f, i));
     log_fixture_close(f);
     os_fake_kill(f->fake);
-    f->log_count = 0; /* their topics are gone; the journal may still speak of them */
+    f->log_count = 0; /* their topics are deleted, but the journal may still have entries */
     assert_int_equal(log_fixture_open(f), ERR_OK);
     log_fixture_turns(f, 20);
     for (unsigned i = 0; i < FIXTURE_LOG_COUNT; i++)
@@ -100,7 +100,7 @@ static void nothing_wakes_it(void **state)
     }
 }
 
-/* What waits to be written when it is deleted fails, and does not open its files. */
+/* Appends that are pending at the deletion fail, and do not open the log's files. */
 static void what_waits_fails(void **state)
 {
     struct log_fixture *f = log_fixture_new(1);
@@ -117,7 +117,7 @@ static void what_waits_fails(void **state)
     log_fixture_free(f);
 }
 
-/* The next start removes what a stop leaves: nobody claims it. */
+/* The next start removes the unclaimed directories that a stop leaves. */
 static void a_stop_does_not_wait_for_folders(void **state)
 {
     struct log_fixture *f = log_fixture_new(1);
@@ -141,7 +141,8 @@ static void a_stop_does_not_wait_for_folders(void **state)
     log_fixture_free(f);
 }
 
-/* The catalogue cannot forget it: the log is gone all the same, and whole at the next start. */
+/* If the catalogue cannot record the deletion, the log still closes, and is intact after a
+ * restart. */
 static void the_catalogue_fails(void **state)
 {
     struct log_fixture *f = log_fixture_new(1);
@@ -169,7 +170,7 @@ static void begun(void *arg, enum err err)
     f->done_err = err;
 }
 
-/* The journal still has the records of the one before. */
+/* The journal still has the records of the previous log with this key. */
 static void another_log_of_the_same_key(void **state)
 {
     struct log_fixture *f = log_fixture_new(1);

@@ -1,4 +1,4 @@
-// The bytes of a log outside its segments: journal entries and checkpoints.
+// The encoding of a log's journal entries and checkpoints.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,7 +6,7 @@
 
 #define LOG_HEAD_SIZE 64
 
-/* How the body of each journal entry begins. */
+/* The header that starts the body of each journal entry. */
 struct log_head {
     int64_t base_offset;
     int64_t next_offset;
@@ -23,14 +23,16 @@ struct log_head {
 struct text;
 
 void log_head_put(uint8_t out[LOG_HEAD_SIZE], const struct log_head *head);
-/* False: the body is damaged. */
+/* Returns false if the body is damaged. */
 NODISCARD bool log_head_get(struct slice body, struct log_head *out);
 NODISCARD enum err log_checkpoint_encode(struct store_log *log, struct text *out);
-/* Sets the numbers; the rest of value stays encoded until log_decode(). ERR_CORRUPT. */
+/* Reads the numeric fields; the rest of value stays encoded until log_decode(). May fail with
+ * ERR_CORRUPT. */
 NODISCARD enum err log_checkpoint_read(struct store_log *log, struct slice value);
-/* The offsets that lie in segments. False: there are none, or value is not a checkpoint. */
+/* Returns the range of offsets stored in segments. Returns false if there are none, or if value is
+ * not a checkpoint. */
 bool log_checkpoint_span(struct slice value, int64_t *out_start, int64_t *out_end);
-/* The last leader epoch, or -1, without the cost of decoding the tail. */
+/* Returns the last leader epoch, or -1, without decoding the whole tail. */
 int32_t log_checkpoint_epoch_last(struct slice tail);
 NODISCARD enum err log_checkpoint_decode_tail(struct store_log *log, struct slice tail,
                                               int64_t now_ms);

@@ -126,7 +126,8 @@ static bool removal_rename(const struct log_removal *removal)
         error = path.failed ? -ENOMEM : os->ops->rename(os, removal->dir, path.data);
     text_deinit(&path);
     if (error < 0 && error != -ENOENT)
-        log_warn(removal->store->logger, "store", "cannot set aside dir=%s error=%s", removal->dir,
+        log_warn(removal->store->logger, "store",
+                 "cannot set a log directory aside dir=%s error=%s", removal->dir,
                  err_name(err_from_errno(-error)));
     return error == 0;
 }
@@ -153,8 +154,8 @@ static void removal_run(struct core_work *work)
         error = os->ops->rmdir(os, removal->dir);
     removal->is_gone = error == 0;
     if (error < 0)
-        log_warn(removal->store->logger, "store", "cannot remove dir=%s error=%s", removal->dir,
-                 err_name(err_from_errno(-error)));
+        log_warn(removal->store->logger, "store", "cannot remove a log directory dir=%s error=%s",
+                 removal->dir, err_name(err_from_errno(-error)));
 }
 
 static void removal_free(struct log_removal *removal)

@@ -1,4 +1,4 @@
-// Logs that come to rest for good: to move to another core, to be truncated, or to be deleted.
+// Quiesces a log to move it to another core, to truncate it, or to delete it.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,12 +8,12 @@ struct log_core;
 
 struct log_truncation;
 
-/* What a log comes to rest for. It takes no appends meanwhile. */
+/* Why a log is being quiesced. It accepts no appends meanwhile. */
 enum log_purpose { LOG_STAYS, LOG_MOVES, LOG_IS_TRUNCATED, LOG_IS_DELETED };
 
 struct log_quiet {
     enum log_purpose purpose; /* MOVES: until the log has its new core */
-    bool is_awaited;          /* log_move_check() resumes when nothing of the log is on its way */
+    bool is_awaited;          /* log_move_check() resumes once nothing is in flight */
     bool keeps_files;         /* MOVES, then IS_DELETED: store_log_set_aside() */
     store_done_fn done;       /* MOVES, IS_DELETED */
     union {
@@ -23,20 +23,20 @@ struct log_quiet {
 };
 
 /* --- log_move.c --- */
-/* The log takes no more appends, and makes a checkpoint of all that it has. quiet: the purpose, and
- * what belongs to it. */
+/* Stops accepting appends and checkpoints the whole log. quiet holds the purpose and its
+ * arguments. */
 void log_quiet(struct store_log *log, struct log_quiet quiet);
-/* Resumes the move, truncation or deletion when the log is idle. The log may be gone then. */
+/* Resumes the move, truncation or deletion if the log is idle. May free the log. */
 void log_move_check(struct store_log *log);
-/* Removes the folder of a deleted log in the background, then its entry in the catalogue. */
+/* Removes the directory of a deleted log in the background, then its entry in the catalogue. */
 void log_move_unclaimed(struct store *store, const struct store_log_key *key);
-/* Folders that wait to be removed are left to the next start. */
+/* Leaves the pending directory removals to the next start. */
 void log_move_forget(struct log_core *home);
 
 /* --- log_truncate.c --- */
-/* Nothing of the log is on its way. */
+/* Runs the next step of the truncation. The log must have nothing in flight. */
 void log_truncate_continue(struct store_log *log);
-/* Frees a truncation that has not ended: the process ends. */
+/* Frees an unfinished truncation at shutdown. */
 void log_truncate_drop(struct store_log *log);
-/* The result of checkpoint_replace(). */
+/* Receives the result of checkpoint_replace(). */
 void log_truncate_stored(struct store_log *log, enum err err);

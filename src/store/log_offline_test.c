@@ -1,4 +1,4 @@
-// Logs whose files cannot be used, for good or for a moment, or are gone on purpose.
+// Tests of logs whose files are unusable, permanently or briefly, or were deleted on purpose.
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 
@@ -61,14 +61,14 @@ static void folder_fault(struct log_fixture *f, char *part, size_t size, int err
     }
 }
 
-/* Several times what the journal may hold goes through it after one log went offline. */
+/* After one log goes offline, the others write several times the journal's capacity. */
 static void others_go_on(void **state)
 {
     for (unsigned is_killed = 0; is_killed < 2; is_killed++) {
         struct log_fixture *f = opened();
         char part[64];
         folder_fault(f, part, sizeof(part), EPERM);
-        put_many(f, 0, 20, 9000); /* neighbours in its pieces */
+        put_many(f, 0, 20, 9000); /* shares journal files with the bad log */
         put_many(f, BAD, 5, 9000);
         put_many(f, 0, 600, 9000);
         assert_int_equal(store_log_state(f->logs[BAD]), ERR_OFFLINE);
@@ -93,7 +93,7 @@ static void others_go_on(void **state)
     }
 }
 
-/* Kept for several starts in a row, in which others write. */
+/* The offline log's data is kept across several starts in which other logs write. */
 static void it_is_kept_for_every_start(void **state)
 {
     struct log_fixture *f = opened();
@@ -131,8 +131,8 @@ static void seconds_pass(struct log_fixture *f, unsigned count)
     }
 }
 
-/* Something of the kernel's is short while logs are woken, written behind, checkpointed and
- * compacted. Then it is there again, and so are they. */
+/* A kernel resource is exhausted while logs are opened, written behind, checkpointed and compacted.
+ * The logs recover when it is available again. */
 static void short_for_a_while(enum os_fake_kind kind, int error)
 {
     struct log_fixture *f = opened();
@@ -146,7 +146,7 @@ static void short_for_a_while(enum os_fake_kind kind, int error)
     f->options.compaction.keys_bytes_max = 1 << 20;
     assert_int_equal(log_fixture_open(f), ERR_OK);
     put_many(f, 1, 1, 3000);
-    put_many(f, 2, 1, 3000); /* it is open */
+    put_many(f, 2, 1, 3000); /* the log is open */
     line_count = 0;
     struct os_fake_fault fault = {.kind = kind, .path_part = "/data/logs", .error = error};
     os_fake_fault_add(f->fake, &fault);
@@ -193,8 +193,8 @@ static int64_t first_size(struct log_fixture *f)
     return os_fake_size(f->fake, path, false);
 }
 
-/* DeleteRecords empties the log, and its file goes; no checkpoint knows yet when the process ends.
- * Nothing is missing, and nothing is made again. */
+/* DeleteRecords empties the log and removes its file, and the process ends before a checkpoint
+ * records that. Nothing is reported missing, and nothing is recreated. */
 static void what_was_deleted_is_not_missed(void **state)
 {
     for (unsigned is_covered = 0; is_covered < 2; is_covered++) {
@@ -220,8 +220,7 @@ static void what_was_deleted_is_not_missed(void **state)
     }
 }
 
-/* Without checkpoints the journal fills up. Then who appends is told, and does not wait for ever.
- */
+/* Without checkpoints the journal fills up. Appends then fail instead of waiting forever. */
 static void the_catalogue_fails(void **state)
 {
     struct log_fixture *f = opened();

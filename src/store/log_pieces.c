@@ -1,4 +1,4 @@
-// The journal's pieces that a log needs: it holds a reference to each until a checkpoint covers it.
+// A log's references to the journal files that it needs until a checkpoint covers them.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 

@@ -257,7 +257,7 @@ static void check(struct store_log *log, bool may_index)
     log->retention.oldest_ms = log_retain_oldest_ms(log);
     if (start > log->start) {
         log->retention.is_running = true;
-        log_info(log->store->logger, "store", "retention log=%s start=%lld",
+        log_info(log->store->logger, "store", "retention advances the log start log=%s start=%lld",
                  log_name(&log->key).text, (long long)start);
         store_log_start_set(log, start, retained, log);
     } else if (is_blind && may_index) {

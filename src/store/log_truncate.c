@@ -1,24 +1,25 @@
-// Truncation: what lies at and after an offset leaves a log for good.
+// Truncation: permanently removes the records at and after an offset from a log.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The log commits, writes and checkpoints all that it has, so that its segments and the catalogue
-// say everything. A helper finds the new end in them, and what producers and transactions were
-// there (rewind.c). The log's checkpoint is replaced by one that ends there: from that moment on a
-// start finds the shorter log, before it the longer one. Then the files behind the end go, and the
-// log is as after a start: what could not be removed is a remnant, as after a crash.
+// The log first commits, writes and checkpoints everything, so that its segments and the catalogue
+// hold its whole state. A worker thread finds the new end in the segments, and the state of
+// producers and transactions at that point (rewind.c). The log's checkpoint is then replaced by one
+// that ends there: before that change a start finds the longer log, and after it the shorter one.
+// Finally the files after the end are removed, and the log is in the same state as after a start. A
+// file that could not be removed is a remnant, as after a crash.
 //
-// Batches that come later lie in a new segment: whoever still sends from the old file, or copies a
-// link to it, never finds other records there.
+// Later batches go into a new segment, so that a reader that still sends from the old file, or
+// copies a link to it, never finds different records there.
 #include <stdlib.h>
 
 #include "store/rewind.h"
 
 enum truncation_step {
-    TRUNCATION_SETTLE, /* until nothing of the log is on its way */
-    TRUNCATION_REWIND, /* on the helper */
-    TRUNCATION_CUT,    /* until it is quiet again */
-    TRUNCATION_STORE,  /* on its way to the catalogue */
-    TRUNCATION_REMOVE, /* files are */
+    TRUNCATION_SETTLE, /* waiting until nothing is in flight */
+    TRUNCATION_REWIND, /* running on the worker thread */
+    TRUNCATION_CUT,    /* waiting until the log is idle again */
+    TRUNCATION_STORE,  /* writing the checkpoint to the catalogue */
+    TRUNCATION_REMOVE, /* removing files */
 };
 
 struct log_truncation {
@@ -27,8 +28,8 @@ struct log_truncation {
     enum truncation_step step;
     enum err err;
     int64_t offset;
-    bool is_restart;      /* all goes, and the log begins at offset */
-    int64_t segment_base; /* files behind it go */
+    bool is_restart;      /* remove everything and restart the log at offset */
+    int64_t segment_base; /* later segments are removed */
     char dir[LOG_PATH_SIZE];
     struct rewind rewind;
     store_done_fn done;
@@ -109,7 +110,7 @@ static void rewind_start(struct log_truncation *truncation)
     core_work_submit(log->home->core, CORE_LANE_BULK, &truncation->work);
 }
 
-/* --- cutting --- */
+/* --- truncating ------------------------------------------------------------------------------- */
 
 static enum err producers_rewind(struct store_log *log, const struct rewind *rewind)
 {
@@ -117,14 +118,14 @@ static enum err producers_rewind(struct store_log *log, const struct rewind *rew
     enum err err = ERR_OK;
     list_for_each (node, &rewind->touched) {
         const struct rewind_producer *producer = LIST_ENTRY(node, struct rewind_producer, node);
-        /* without a batch its next sequence is not known: any will do */
+        /* Without a batch, the producer's next sequence is unknown and any is accepted. */
         const struct producers *from = producer->batch_count > 0 ? &rewind->producers : NULL;
         if (err == ERR_OK)
             err = producers_replace(&log->producers, producer->producer_id, from, now_ms);
     }
     if (err != ERR_OK)
         return err;
-    /* after a start a log whose transactions are all over and committed has none */
+    /* After a start, a log whose transactions are all committed has no transaction state. */
     if (!log->transactions && rewind->transactions && rewind->transactions->open_count > 0)
         log->transactions = log_transactions_new(log);
     if (!log->transactions)
@@ -133,7 +134,7 @@ static enum err producers_rewind(struct store_log *log, const struct rewind *rew
     return transactions_truncate_end(log->transactions, rewind->end, rewind->transactions);
 }
 
-/* A log without records, which begins at the offset. */
+/* Makes the log empty, starting at offset. */
 static void clear(struct store_log *log, int64_t offset)
 {
     epochs_deinit(&log->epochs);
@@ -150,14 +151,14 @@ static void clear(struct store_log *log, int64_t offset)
 
 static enum err shorten(struct store_log *log, const struct rewind *rewind)
 {
-    /* of what lies below the log's start nothing is kept: the next batch begins there */
+    /* Nothing below the log's start is kept; the next batch begins at the start. */
     bool is_empty = rewind->end <= log->start;
     log->committed = MAX(rewind->end, log->start);
     log->place = is_empty ? (struct log_place){.segment_base = -1} : rewind->place;
     epochs_truncate_end(&log->epochs, rewind->end);
     holes_truncate_end(&log->holes, rewind->end);
     if (log->compaction.clean_end >
-        rewind->end) { /* what is left of it is compacted again, if need be */
+        rewind->end) { /* The remaining data is compacted again if necessary. */
         log->compaction.clean_end = 0;
         log->compaction.clean_bytes = 0;
         log->compaction.horizon_ms = -1;
@@ -166,7 +167,7 @@ static enum err shorten(struct store_log *log, const struct rewind *rewind)
     return producers_rewind(log, rewind);
 }
 
-/* Only what the log still has counts. */
+/* Drops the segments after the new end, and recomputes the sizes. */
 static void segments_forget(struct store_log *log)
 {
     while (log->segments.count > 0 &&
@@ -212,7 +213,8 @@ static void cut(struct store_log *log)
         log_truncate_stored(log, err);
 }
 
-/* The catalogue may have it or not: only a start can tell. */
+/* After an error, the change may or may not be in the catalogue; only a restart can determine
+ * it. */
 void log_truncate_stored(struct store_log *log, enum err err)
 {
     struct log_truncation *truncation = of(log);
@@ -224,7 +226,7 @@ void log_truncate_stored(struct store_log *log, enum err err)
     log_mark_finished(log);
 }
 
-/* --- files behind the end --- */
+/* --- removing the files after the end --------------------------------------------------------- */
 
 static void remove_run(struct core_work *work)
 {
@@ -240,9 +242,9 @@ static void remove_done(struct core *core, struct core_work *work)
     log->home->job_count--;
     log_rest(log);
     log->is_cut_back = true;
-    if (err != ERR_OK) /* after a power cut they might be back, among newer ones */
-        log_offline(log, "segments behind its end cannot be removed");
-    end(log, err); /* the log is dirty: it wakes and looks for what is left */
+    if (err != ERR_OK) /* after a power cut they could reappear among newer ones */
+        log_offline(log, "segments after its end cannot be removed");
+    end(log, err); /* the log is dirty, so it reopens and looks for remnants */
 }
 
 static void remove_start(struct log_truncation *truncation)
@@ -256,7 +258,7 @@ static void remove_start(struct log_truncation *truncation)
     backup_submit_removal(log->home, &truncation->work);
 }
 
-/* --- the course of things --- */
+/* --- the state machine ------------------------------------------------------------------------ */
 
 static void settled(struct store_log *log)
 {

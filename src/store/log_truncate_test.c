@@ -1,4 +1,4 @@
-// Tests of batches that come with their offsets, and of logs that are cut back.
+// Tests of appends at given offsets, and of log truncation.
 // SPDX-License-Identifier: Apache-2.0
 #include "store/log_fixture.h"
 
@@ -40,7 +40,7 @@ static enum err refused_at(struct log_fixture *f, int64_t offset, int32_t epoch)
     return err;
 }
 
-/* The header of the batch that holds the offset. */
+/* Returns the header of the batch that holds the offset. */
 static struct batch_header header_at(struct log_fixture *f, int64_t offset)
 {
     struct log_fixture_read r;
@@ -106,7 +106,7 @@ static void batches_that_cannot_come_there(void **state)
     log_fixture_free(f);
 }
 
-/* One empty batch stands for at most 2^31 - 1 offsets, and so does a segment. */
+/* One empty batch covers at most 2^31 - 1 offsets, and so does a segment. */
 static void gaps_of_any_size(void **state)
 {
     struct log_fixture *f = opened();
@@ -159,7 +159,7 @@ static int64_t find_time(struct log_fixture *f, int64_t timestamp_ms)
     return found.lookup.offset;
 }
 
-/* Several segments, a cut within one of them and within a batch: whole batches go. */
+/* Truncates inside a batch in one of several segments. Only whole batches are removed. */
 static void a_log_ends_where_it_is_cut(void **state)
 {
     struct log_fixture *f = opened();
@@ -172,7 +172,7 @@ static void a_log_ends_where_it_is_cut(void **state)
         assert_int_equal(find_time(f, 1250), -1);
         again(f);
     }
-    /* the producer goes on where it was, and the log in its next file */
+    /* the producer resumes at its earlier sequence, and the log in a new file */
     struct log_fixture_batch next = {
         .count = 2, .size = 10, .timestamp_ms = 5000, .producer_id = 9, .sequence = 50};
     assert_int_equal(log_fixture_put(f, 0, &next), 50);
@@ -193,7 +193,7 @@ static void appends_wait_for_a_truncation(void **state)
     assert_int_equal(err, ERR_BUSY);
     assert_int_equal(wait_done(f), ERR_OK);
     assert_int_equal(log_fixture_put(f, 0, &batch), 2);
-    assert_int_equal(truncate_at(f, 3), ERR_OK); /* nothing lies there */
+    assert_int_equal(truncate_at(f, 3), ERR_OK); /* at the end: nothing to remove */
     assert_int_equal(store_log_end(f->logs[0]), 3);
     log_fixture_free(f);
 }
@@ -214,8 +214,7 @@ static void epochs_go_back(void **state)
     log_fixture_free(f);
 }
 
-/* The end of the transaction lies behind the cut, its beginning some segments before: it is open
- * again. */
+/* The transaction starts several segments before the cut and ends after it, so it is open again. */
 static void transactions_are_open_again(void **state)
 {
     struct log_fixture *f = opened();
@@ -253,7 +252,7 @@ static void a_log_begins_anywhere(void **state)
     }
     put_at(f, 1000, 0);
     assert_int_equal(header_at(f, 1000).record_count, 2);
-    store_log_restart(f->logs[0], 7, truncated, f); /* also back */
+    store_log_restart(f->logs[0], 7, truncated, f); /* backwards too */
     assert_int_equal(wait_done(f), ERR_OK);
     put_at(f, 7, 0);
     again(f);

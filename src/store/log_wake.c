@@ -92,7 +92,8 @@ static enum err files_list(struct log_opening *opening)
         struct os_stat stat;
         found_path(opening, found.base, path);
         if (found.base > opening->place.segment_base) {
-            log_warn(opening->job.log->store->logger, "store", "removing a remnant file=%s", path);
+            log_warn(opening->job.log->store->logger, "store",
+                     "removing a leftover segment file=%s", path);
             error = os->ops->unlink(os, path);
             if (error < 0)
                 return err_from_errno(-error);

@@ -1,10 +1,10 @@
-// The first touch of a log's files, and their end when no caller uses the log.
+// Opens a log's files on first use, and closes them when the log is unused.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "store/journal.h"
 
-/* Bytes of a recovered log that its segment must get back from the journal. */
+/* Bytes of a recovered log that must be copied from the journal back to its segment. */
 struct log_restore {
     int64_t segment_base;
     uint32_t position;
@@ -14,18 +14,19 @@ struct log_restore {
 };
 
 struct log_waking {
-    struct log_restore *restores; /* made by the replay, written when the log wakes */
+    struct log_restore *restores; /* created by the replay, written when the log opens */
     uint32_t restore_count;
-    bool is_new;    /* made by this process: the log has no folder */
-    bool is_listed; /* the log knows all files in its folder */
-    bool is_visit;  /* woken for a checkpoint or retention alone: closes when that is done */
+    bool is_new;    /* created by this process and has no directory yet */
+    bool is_listed; /* the log knows all files in its directory */
+    bool is_visit;  /* opened only for a checkpoint or retention; closes afterwards */
 };
 
-/* Opens a closed log, on a helper. Harmless for any other. */
+/* Opens a closed log on a worker thread. Does nothing if the log is not closed. */
 void log_wake(struct store_log *log);
-/* Closes a log that only a checkpoint or retention woke: no files and no block stay. */
+/* Closes a log that was opened only for a checkpoint or retention, releasing its files and
+ * block. */
 void log_wake_undo(struct store_log *log);
-/* Closes a log that was used, when its segments hold all of it and a checkpoint says so. */
+/* Closes a log that was used, once its segments hold all its data and a checkpoint records that. */
 void log_wake_end(struct store_log *log);
-/* The log is as after a start: all of it is in its segments, nothing in memory. */
+/* Resets the log to its state after a start: all data is in its segments, and none in memory. */
 void log_rest(struct store_log *log);

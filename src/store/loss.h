@@ -1,4 +1,4 @@
-// Reports a loss that the start has found but cannot attribute to particular logs.
+// Reports a loss that startup has found but cannot attribute to particular logs.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

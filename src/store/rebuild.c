@@ -1,11 +1,11 @@
 // Rebuilds a lost catalogue from segments and journals.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Each log gets the checkpoint that it would have had: its end is that of its last good batch, and
-// of the journal's entries those count that say no more than the segments do; the replay that
-// follows adds the others. Transactions that are open then are aborted, except in an import. What
-// the broker knew of the topics it makes up itself. All of it becomes durable at once: of half a
-// catalogue the next start would take the rest for deleted.
+// Each log gets the checkpoint that it would have had. Its end is that of its last intact batch,
+// and it covers the journal entries whose data is already in the segments; the following replay
+// adds the others. Transactions that are open at that point are aborted, except in an import. The
+// broker reconstructs its own topic records. Everything becomes durable at once, because with a
+// partial catalogue the next start would treat the remaining logs as deleted.
 #include "store/rebuild.h"
 
 #include <errno.h>
@@ -22,13 +22,13 @@
 
 struct rebuild {
     struct store *store;
-    struct map logs; /* of store_log, by key */
+    struct map logs; /* store_log, by key */
     struct store_log **sorted;
     size_t log_count;
     struct read_window window;
     int64_t producer_next;
-    size_t open_count;   /* of imported logs with an open transaction */
-    struct list changes; /* of rebuild_change */
+    size_t open_count;   /* imported logs with an open transaction */
+    struct list changes; /* rebuild_change */
 };
 
 struct rebuild_change {
@@ -74,7 +74,7 @@ static enum err batch_take(struct rebuild *rebuild, struct store_log *log, int64
     if (err != ERR_OK)
         return err;
     if (header.base_offset < log->committed)
-        return ERR_OK; /* a segment before has it */
+        return ERR_OK; /* an earlier segment has it */
     if (header.base_offset > log->committed && log->place.segment_base >= 0)
         store_damage_add(rebuild->store, NULL, &log->key, log->committed, header.base_offset);
     if (log->place.segment_base != base) {
@@ -91,7 +91,7 @@ static enum err batch_take(struct rebuild *rebuild, struct store_log *log, int64
     return recover_batch(log, &header, batch);
 }
 
-/* offset_end: what the next segment begins with. */
+/* offset_end is the base offset of the next segment. */
 static enum err segment_read(struct rebuild *rebuild, struct store_log *log, int64_t base,
                              int64_t offset_end, uint64_t size)
 {
@@ -101,7 +101,7 @@ static enum err segment_read(struct rebuild *rebuild, struct store_log *log, int
                                .offset_end = offset_end};
     struct read_step step = {0, base};
     enum err err = ERR_OK;
-    epochs_init(&scope.epochs); /* each batch tells its own */
+    epochs_init(&scope.epochs); /* each batch supplies its own epoch */
     while (err == ERR_OK) {
         struct batch_header header = {0};
         const uint8_t *bytes = NULL;
@@ -134,7 +134,7 @@ static enum err segment_open(struct rebuild *rebuild, struct store_log *log, int
     int fd = os->ops->open(os, path, OS_OPEN_READ);
     if (fd < 0)
         return err_from_errno(-fd);
-    /* the journal lets go of what is here: it must not be in the cache alone */
+    /* The journal will drop this data, so it must not exist only in the page cache. */
     int error = os->ops->fdatasync(os, fd);
     if (error == 0)
         error = os->ops->fstat(os, fd, &stat);
@@ -186,7 +186,7 @@ static enum err log_of(struct rebuild *rebuild, const struct store_log_key *key,
     return ERR_OK;
 }
 
-/* What the segments have already counts as said. */
+/* Entries whose data is already in the segments count as applied. */
 static enum err entry_found(void *arg, const struct journal_found *found)
 {
     struct rebuild *rebuild = arg;
@@ -274,7 +274,7 @@ void rebuild_facts_free(struct list *facts)
         change_done(LIST_ENTRY(node, struct catalogue_change, node), ERR_OK);
 }
 
-/* topic NULL: what the broker knows besides topics. */
+/* Adds the broker's record for a topic or, if topic is NULL, for its other state. */
 static enum err fact_add(struct rebuild *rebuild, const struct uuid *topic, uint32_t count)
 {
     struct store_lost lost = {topic, count, rebuild->producer_next,
@@ -287,7 +287,7 @@ static enum err fact_add(struct rebuild *rebuild, const struct uuid *topic, uint
     return change_set(change);
 }
 
-/* A log that has no batch in a segment is new, or the journal has all of it. */
+/* A log with no batch in a segment needs no checkpoint: it is new, or entirely in the journal. */
 static enum err checkpoint_add(struct rebuild *rebuild, struct store_log *log)
 {
     uint8_t key[CHECKPOINT_KEY_SIZE];
@@ -304,7 +304,8 @@ static enum err checkpoint_add(struct rebuild *rebuild, struct store_log *log)
     producers_coordinators_forget(&log->producers); /* this server's epochs may be lower */
     if (log->transactions) {
         transactions_commit(log->transactions, log->committed);
-        /* An import includes their coordinator. Later journal entries may still end them. */
+        /* An import includes the transactions' coordinator. Later journal entries may still end
+         * them. */
         if (options->recover & STORE_RECOVER_IMPORT)
             rebuild->open_count += log->transactions->open_count > 0;
         else if (log->commit.lsn_next == log->commit.lsn + 1)
@@ -327,7 +328,7 @@ static int log_compare(const void *a, const void *b)
                                                       : left->key.partition > right->key.partition;
 }
 
-/* Facts of topics come first, as they would have. */
+/* Topic records come before checkpoints, as in normal operation. */
 static enum err changes_make(struct rebuild *rebuild, size_t *out_topic_count)
 {
     size_t position = 0, count = 0;
@@ -391,10 +392,11 @@ enum err rebuild_catalogue(struct store *store, struct diag *diag)
                  "the catalogue was lost and has been rebuilt from the logs topics=%zu logs=%zu",
                  topic_count, rebuild.log_count);
     if (err == ERR_OK && rebuild.open_count > 0)
-        log_warn(store->logger, "store",
-                 "open transactions stay open until they end or time out; abort those whose "
-                 "coordinator was another broker with kafka-transactions.sh partitions=%zu",
-                 rebuild.open_count);
+        log_warn(
+            store->logger, "store",
+            "open transactions stay open until they end or time out; use kafka-transactions.sh to "
+            "abort any whose coordinator was another broker partitions=%zu",
+            rebuild.open_count);
     if (err != ERR_OK)
         diag_set(diag, "the catalogue of %s cannot be rebuilt from its logs: %s", store->dir,
                  err_text(err));

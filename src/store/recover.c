@@ -334,7 +334,7 @@ enum err recover_replay(struct store *store, struct journal_replay_result *out, 
         .tallies = &store->tallies,
         .is_loss_accepted = store->options.recover & STORE_RECOVER_JOURNAL,
     };
-    /* The release of format 1 deletes replayed pieces and leaves the tallies that name them. */
+    /* The release of format 1 deletes replayed pieces but leaves them in the manifest. */
     bool is_downgraded = !store->folder.is_rebuilt && !store_format_has_sentinel(store) &&
                          tally_drop_guarded(&store->tallies);
     bool has_unguarded = tally_has_unguarded(&store->tallies);

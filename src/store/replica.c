@@ -1,4 +1,4 @@
-// The high watermark and the damage of logs that are replicas.
+// Tracks the high watermark and the damaged ranges of replica logs.
 // SPDX-License-Identifier: Apache-2.0
 #include "store/replica.h"
 

@@ -1,11 +1,11 @@
-// What a log was at an earlier offset, read from its segments on a helper thread.
+// Reconstructs a log's state at an earlier offset from its segments, on a worker thread.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Memory has the last five batches of each producer and its open transaction. Behind a truncation
-// older ones count again, and transactions whose marker is gone are open again. So the batches
-// behind the new end are asked whose they are, and then those in front of it are replayed for these
-// producers alone: from the last segment, the last three, seven and so on, until nothing older
-// matters.
+// Memory holds each producer's last five batches and its open transaction. After a truncation,
+// older batches matter again, and transactions whose marker was removed are open again. The batches
+// after the new end are therefore scanned for their producers, and the earlier batches are replayed
+// for these producers only: from the last segment, then the last three, seven and so on, until
+// nothing older matters.
 #include "store/rewind.h"
 
 #include <stdio.h>
@@ -35,13 +35,13 @@ void rewind_deinit(struct rewind *rewind)
     free(rewind->segments);
 }
 
-/* --- a walk over the batches of a segment --- */
+/* --- iterating over the batches of a segment -------------------------------------------------- */
 
 struct walk {
     struct read_window window;
     struct read_scope scope;
     struct segment_file *file;
-    struct read_step before; /* the last good batch */
+    struct read_step before; /* the last intact batch */
     struct read_step step;   /* the current one */
     struct batch_header header;
     bool has_batch;
@@ -83,7 +83,7 @@ static void walk_close(struct walk *walk)
     free(walk->window.data);
 }
 
-/* ERR_NOT_FOUND: that was the last. Damage is passed over. */
+/* Advances to the next batch, skipping damage. Returns ERR_NOT_FOUND at the end. */
 static enum err walk_next(struct walk *walk)
 {
     if (walk->has_batch) {
@@ -104,7 +104,7 @@ static enum err walk_next(struct walk *walk)
     return err;
 }
 
-/* --- where the log ends --- */
+/* --- finding the new end ---------------------------------------------------------------------- */
 
 static uint32_t segment_of(const struct rewind *rewind, int64_t offset)
 {
@@ -114,7 +114,7 @@ static uint32_t segment_of(const struct rewind *rewind, int64_t offset)
     return at;
 }
 
-/* The timestamp that a segment counts its time from. */
+/* Finds the timestamp from which the segment's age is measured. */
 static enum err first_ms_find(struct rewind *rewind, uint32_t at)
 {
     struct walk walk;
@@ -141,7 +141,7 @@ static enum err end_find(struct rewind *rewind, uint32_t *out_at)
     walk_close(&walk);
     if (err != ERR_OK && err != ERR_NOT_FOUND)
         return err;
-    if (size == 0 && at > 0) /* nothing of it stays: the log ends in the one before */
+    if (size == 0 && at > 0) /* the whole segment is removed; the log ends in the previous one */
         size = rewind->segments[--at].size;
     *out_at = at;
     if (size == 0)
@@ -150,7 +150,7 @@ static enum err end_find(struct rewind *rewind, uint32_t *out_at)
     return first_ms_find(rewind, at);
 }
 
-/* --- whose batches go --- */
+/* --- finding the affected producers ----------------------------------------------------------- */
 
 static enum err producer_touch(struct rewind *rewind, const struct batch_header *header)
 {
@@ -184,7 +184,7 @@ static enum err touched_find(struct rewind *rewind)
     return err;
 }
 
-/* --- what they were --- */
+/* --- replaying their earlier state ------------------------------------------------------------ */
 
 static enum err replay_marker(struct rewind *rewind, struct walk *walk,
                               struct rewind_producer *producer)
@@ -224,7 +224,7 @@ static enum err replay_batch(struct rewind *rewind, struct walk *walk)
     return err;
 }
 
-/* From the segment to the log's new end. */
+/* Replays from the given segment to the log's new end. */
 static enum err replay_from(struct rewind *rewind, uint32_t from, uint32_t last)
 {
     enum err err = ERR_OK;
@@ -247,7 +247,8 @@ static enum err replay_from(struct rewind *rewind, uint32_t from, uint32_t last)
     return err;
 }
 
-/* Transactions begin behind the marker of the one before, or with the producer's epoch. */
+/* Whether enough was replayed. A transaction starts after the previous marker, or with the
+ * epoch. */
 static bool is_known(const struct rewind_producer *producer)
 {
     return producer->is_new || producer->has_begun ||
@@ -285,7 +286,8 @@ static enum err names_sync(const struct rewind *rewind)
     return error < 0 ? err_from_errno(-error) : ERR_OK;
 }
 
-/* Its index files speak of what goes: gone for good before other batches come to lie there. */
+/* The segment's index files refer to removed batches, so they must be durably deleted before new
+ * batches are written. */
 static enum err index_remove(const struct rewind *rewind, uint32_t at)
 {
     char path[LOG_PATH_SIZE];
@@ -303,7 +305,7 @@ enum err rewind_remove(const struct rewind *rewind, int64_t base)
         if (rewind->segments[i].base <= base)
             continue;
         segment_name(rewind, i, path);
-        (void)os->ops->unlink(os, path); /* else when the log wakes */
+        (void)os->ops->unlink(os, path); /* on failure, removed when the log opens */
         index_file_remove(os, path);
         is_removed = true;
     }

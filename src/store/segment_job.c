@@ -1,4 +1,4 @@
-// A job on a helper thread with the files of a log's segments; a log has one at a time.
+// A worker thread job on a log's segment files. A log has at most one at a time.
 // SPDX-License-Identifier: Apache-2.0
 #include "store/segment_job.h"
 
@@ -16,7 +16,7 @@ struct segment_job *segment_job_new(struct store_log *log, size_t size)
         job->dir_parent = strdup(dir);
         job->log = log;
         job->os = log->store->os;
-        /* segments are never more than these and the one to come */
+        /* room for the existing segments and one new one */
         job->segments = calloc(log->segments.count + 1, sizeof(*job->segments));
     }
     free(dir);
@@ -97,7 +97,7 @@ void segment_job_give(struct segment_job *job)
     }
 }
 
-/* --- on the helper --- */
+/* --- on the worker thread --------------------------------------------------------------------- */
 
 static enum err file_open(struct segment_job *job, struct job_segment *segment, const char *path)
 {

@@ -296,7 +296,7 @@ static enum err store_fill(struct store *store, struct diag *diag)
 enum err store_open(const struct store_options *options, struct store **out, struct diag *diag)
 {
     if (strlen(options->data_dir) > LOG_PATH_SIZE - 256) {
-        diag_set(diag, "the path of the data folder is too long");
+        diag_set(diag, "the path of the data directory is too long");
         return ERR_TOO_LARGE;
     }
     struct store *store = store_make(options);
@@ -460,7 +460,7 @@ static void unknown_mark(const struct store_log *log)
         error = folder_sync(store->os, path);
     if (error < 0)
         log_error(store->logger, "store",
-                  "cannot make a folder, so the next start deletes these records: %s dir=%s",
+                  "cannot create a directory, so the next start deletes these records: %s dir=%s",
                   err_text(err_from_errno(-error)), path);
 }
 

@@ -15,55 +15,58 @@ struct tail_batch {
     int64_t segment_base;
     uint32_t position;
     bool is_written;
-    bool is_uncached; /* written past the page cache: a reader of the file waits for the disk */
+    bool is_uncached;       /* bypassed the page cache, so reading the file waits for the disk */
     struct buf_range bytes; /* one reference */
 };
 
-/* A ring; batches have running numbers: [first, written) are also in the segments, [written,
- * committed) are durable in the journal, [committed, next) are on their way there. */
+/* A ring of consecutively numbered batches: [first, written) are also in the segments, [written,
+ * committed) are durable in the journal, and [committed, next) are in flight to it. */
 struct tail {
     struct tail_batch *batches;
     uint32_t capacity;
-    uint32_t stuck_blocks; /* of buffers: written batches behind one that is not */
+    uint32_t stuck_blocks; /* buffer blocks of written batches after an unwritten one */
     uint64_t first;
     uint64_t written;
     uint64_t committed;
     uint64_t next;
     uint64_t unwritten_bytes; /* committed, not written */
-    uint64_t cached_bytes;    /* of buffers, for the written batches */
+    uint64_t cached_bytes;    /* buffer bytes held by the written batches */
     struct list cache_node;   /* in the core's list of logs with written batches */
     uint8_t *block;           /* the last partial block of the segment, as of block_number */
     uint64_t block_number;    /* batches below it are in the block */
 };
 
 void tail_init(struct tail *tail);
-/* Drops all batches; the block stays. */
+/* Drops all batches, but keeps the block. */
 void tail_clear(struct store_log *log);
 /* Frees the block. */
 void tail_block_free(struct store_log *log);
 NODISCARD enum err tail_push(struct store_log *log, const struct tail_batch *batch);
 struct tail_batch *tail_at(const struct tail *tail, uint64_t number);
-/* Number of the batch that holds offset, or of the first batch behind offset; next: none. */
+/* Returns the number of the batch that holds offset, or of the first batch after it; tail->next if
+ * there is none. */
 uint64_t tail_find(const struct tail *tail, int64_t offset);
 void tail_commit(struct tail *tail, uint32_t count);
-/* Batches below number are in the segments. */
+/* Records that the batches below number are in the segments. */
 void tail_written(struct tail *tail, uint64_t number);
-/* Drops the batches from number_next on; none of them is committed. */
+/* Drops the batches from number_next on, which must all be uncommitted. */
 void tail_pop_back(struct tail *tail, uint64_t number_next);
-/* Drops the oldest written batch. False: there is none, or no memory to keep its partial block. */
+/* Drops the oldest written batch. Returns false if there is none, or no memory for its partial
+ * block. */
 bool tail_drop_front(struct store_log *log);
-/* Brings the block up to what is committed. ERR_NO_MEMORY. */
+/* Updates the block to the committed state. May fail with ERR_NO_MEMORY. */
 NODISCARD enum err tail_block_sync(struct store_log *log);
-/* The same, and the segment's file has all of the block. False: it has not, or no memory. */
+/* Updates the block, and returns whether the segment's file has all of it. Returns false if out of
+ * memory. */
 bool tail_block_is_written(struct store_log *log);
 
 /* Shrinks the core's cache of written batches to its limit. */
 void tail_cache_trim(struct log_core *home);
-/* A buf_pressure_fn of the core's buffers: written batches leave the cache. */
+/* The buf_pressure_fn of the core's buffers: evicts written batches from the cache. */
 void tail_cache_pressure(void *arg, size_t size);
-/* before: cached_bytes before a change of the tail. */
+/* Updates the core's cache total; before is cached_bytes before the tail changed. */
 void tail_cache_account(struct store_log *log, uint64_t before);
-/* before: unwritten_bytes before a change of the tail. */
+/* Updates the core's unwritten total; before is unwritten_bytes before the tail changed. */
 void tail_unwritten_account(struct store_log *log, uint64_t before);
-/* Charges the budget; when it is used up, the caches shrink first. */
+/* Charges the budget. If it is exhausted, the caches shrink first. */
 bool tail_memory_charge(struct store_log *log, size_t size);

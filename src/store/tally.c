@@ -1,12 +1,14 @@
-// How far each core's journal came: what a start must find in the journal's folder.
+// The journal manifest: how far each core's journal got, which the next start must find.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Format. While a server runs, its data folder has the file "running"; after a stop with nothing
-// left in the journal it is named "stopped". It has 64 bytes for each core: a head as in
-// journal_group.h, with the magic "LTL1", of the last group that was durable: number is that of its
-// piece, body_size what the piece held with it, and crc is 1 from data format 3 on, else 0.
+// Format. While a server runs, its data directory has the file "running"; after a stop that leaves
+// nothing in the journal, it is renamed to "stopped". It has 64 bytes per core: a header as in
+// journal_group.h, with the magic "LTL1", for the last durable group. number is the group's journal
+// file, body_size is that file's size including the group, and crc is 1 from data format 3 on, else
+// 0.
 //
-// A start keeps the newest piece of each run that the file names, so that what it names is there.
+// A start keeps the newest journal file of each run in the manifest, so that every file that the
+// manifest names exists.
 #include "store/tally.h"
 
 #include <errno.h>
@@ -58,7 +60,7 @@ enum err tally_open(struct tallies *tallies, struct os *os, const char *dir)
     if (tallies->fd >= 0) {
         enum err err = slots_read(tallies);
         tallies->stop = TALLY_KILLED;
-        /* else a power cut may bring back an older one, whose pieces are about to go */
+        /* Otherwise a power cut could restore an older manifest whose journal files are deleted. */
         if (err == ERR_OK && tallies->count > 0 && os->ops->fdatasync(os, tallies->fd) < 0)
             err = ERR_IO;
         return err;
@@ -70,7 +72,7 @@ enum err tally_open(struct tallies *tallies, struct os *os, const char *dir)
     if (tallies->fd < 0)
         return err_from_errno(-tallies->fd);
     if (tallies->stop == TALLY_CLEAN)
-        (void)os->ops->unlink(os, stopped); /* the other name goes first */
+        (void)os->ops->unlink(os, stopped); /* "running" takes precedence if this fails */
     return ERR_OK;
 }
 

@@ -1,4 +1,4 @@
-// All bytes to their place in a file, however many writes that takes.
+// Writes all bytes at an offset of a file, repeating short writes.
 // SPDX-License-Identifier: Apache-2.0
 #include "store/write_all.h"
 

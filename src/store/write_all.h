@@ -1,4 +1,4 @@
-// All bytes to their place in a file, however many writes that takes.
+// Writes all bytes at an offset of a file, repeating short writes.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -6,6 +6,6 @@
 
 #include "os/os.h"
 
-/* On a helper. Changes parts. */
+/* Runs on a worker thread. Modifies parts. */
 NODISCARD enum err write_all(struct os *os, int fd, struct iovec *parts, int count,
                              uint64_t offset);
