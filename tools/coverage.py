@@ -42,7 +42,7 @@ def main() -> None:
         covered = sum(found.values())
         share = 100 * covered / len(found)
         print(f"{len(found):7} {share:7.1f}%  {path.relative_to(root)}")
-        sums = rooms[path.relative_to(root / "src").parts[0]]
+        sums = rooms[str(path.parent.relative_to(root / "src"))]
         sums[0] += len(found)
         sums[1] += covered
     print()

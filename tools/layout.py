@@ -35,6 +35,9 @@ SHORT_NAME_ROOMS = {
     "store": "the parts of the log are seen by no other room",
 }
 
+# Rooms inside another room's directory whose public names begin with their own name.
+OWN_PREFIX_ROOMS = {"store/import", "broker/statelog"}
+
 # Calls that no file may make.
 BANNED_CALLS = set("""
     strcpy strcat sprintf vsprintf gets strtok atoi atol atoll alloca rand srand random time
@@ -139,7 +142,7 @@ class Tree:
         rooms = {}
         path = self.root / "src/ROOMS"
         for line in path.read_text().splitlines() if path.exists() else []:
-            if match := re.fullmatch(r"([a-z]+):\s*(.*)", line):  # rooms, and single headers
+            if match := re.fullmatch(r"([a-z/]+):\s*(.*)", line):  # rooms, and single headers
                 rooms[match[1]] = set(match[2].split()) | {match[1]}
         return rooms
 
@@ -170,7 +173,13 @@ class Tree:
         return is_test(path) or path in self.test_headers
 
     def room_of(self, path: pathlib.Path) -> str:
-        return path.parts[1] if path.parts[0] == "src" and len(path.parts) > 2 else ""
+        """The directory of a file below src/, such as "store" or "lib/base"; "" for other files."""
+        return "/".join(path.parts[1:-1]) if path.parts[0] == "src" else ""
+
+    def prefix_of(self, room: str) -> str:
+        """The first word of a room's public names. The rooms of a family share that of its top."""
+        top, _, name = room.partition("/")
+        return top if not name or (top in self.rooms and room not in OWN_PREFIX_ROOMS) else name
 
 
 def is_test(path: pathlib.Path) -> bool:
@@ -238,7 +247,7 @@ def check_rooms(tree: Tree) -> Iterator[Finding]:
     above: set[str] = set()
     for room, uses in tree.rooms.items():
         above.add(room)
-        for used in sorted({use.split("/")[0] for use in uses} - above):
+        for used in sorted({re.sub(r"/\w+\.h$", "", use) for use in uses} - above):
             yield Finding("src/ROOMS", 1, "room-order", f"{room} uses {used}, which comes later")
     for room in sorted(folders):
         if room not in tree.rooms:
@@ -246,8 +255,8 @@ def check_rooms(tree: Tree) -> Iterator[Finding]:
         if not (tree.root / "src" / room / "README.md").exists():
             yield Finding(f"src/{room}", 1, "room-readme", "the room has no README.md")
     for path in tree.files:
-        if path.parts[0] == "src" and len(path.parts) > 3:
-            yield Finding(path, 1, "room-depth", "rooms have no folders inside")
+        if path.parts[0] == "src" and len(path.parts) > 4:
+            yield Finding(path, 1, "room-depth", "a room is at most two directories below src/")
 
 
 # --- rules on includes ------------------------------------------------------------------------
@@ -272,13 +281,14 @@ def check_includes(tree: Tree) -> Iterator[Finding]:
 
 def check_wall(tree: Tree, path: pathlib.Path, number: int, target: str) -> Iterator[Finding]:
     room = tree.room_of(path)
-    used = target.split("/")[0]
-    if "/" not in target:
+    used = target.rpartition("/")[0]
+    if used not in tree.rooms:
         yield Finding(path, number, "include-path", f"'{target}': include by path from src/")
-    elif used in tree.rooms and not {used, target} & tree.rooms.get(room, {room}) and not (
-            tree.is_test(path) and target.startswith("os/fake")):
+    elif not {used, target} & tree.rooms.get(room, {room}) and not (
+            tree.is_test(path) and "/os/fake" in f"/{target}"):
         yield Finding(path, number, "wall", f"{room} may not use {used} (src/ROOMS)")
-    elif used != room and target.endswith("/state.h") and not tree.is_test(path):
+    elif tree.prefix_of(used) != tree.prefix_of(room) and target.endswith("/state.h") and (
+            not tree.is_test(path)):
         yield Finding(path, number, "wall", f"{target} is for the files of {used}")
 
 
@@ -314,7 +324,7 @@ def calls_of(text: str) -> Iterator[tuple[int, str]]:
 
 def check_calls(tree: Tree) -> Iterator[Finding]:
     for path in tree.c_files():
-        room = tree.room_of(path)
+        room = tree.prefix_of(tree.room_of(path))
         for number, name in calls_of(tree.text(path)):
             if (str(path), name) in CALLS_ALLOWED:
                 continue
@@ -433,7 +443,7 @@ def step(stack: list[str], token: str, before: str, opened: str) -> tuple[str, s
 
 def name_prefixes(tree: Tree, path: pathlib.Path) -> Iterator[str]:
     """What a public function of this file may start with."""
-    room = tree.room_of(path)
+    room = tree.prefix_of(tree.room_of(path))
     parts = path.stem.split("_")
     for count in range(len(parts), 0, -1):
         stem = "_".join(parts[:count])
@@ -450,8 +460,8 @@ def name_prefixes(tree: Tree, path: pathlib.Path) -> Iterator[str]:
 
 def is_of_face(tree: Tree, function: Function) -> bool:
     """What src/room/room.h declares lies in any file of the room and begins with its name."""
-    room = tree.room_of(function.path)
-    face = pathlib.Path("src", room, room + ".h")
+    room = tree.prefix_of(tree.room_of(function.path))
+    face = function.path.with_name(room + ".h")
     return function.name.startswith(room + "_") and (tree.root / face).exists() and bool(
         re.search(rf"\b{function.name}\(", tree.text(face)))
 
@@ -529,7 +539,7 @@ def is_plain(build: pathlib.Path) -> bool:
 
 
 def check_globals(build: pathlib.Path) -> Iterator[Finding]:
-    for library in sorted(build.glob("src/*/libleat_*.a")):
+    for library in sorted(build.glob("src/**/libleat_*.a")):
         done = subprocess.run(
             ["objdump", "-t", str(library)], capture_output=True, text=True, check=True)
         for line in done.stdout.splitlines():

@@ -182,7 +182,24 @@ class Rules(unittest.TestCase):
     def test_rooms(self):
         self.fires("room-readme", {"src/store/x.c": HEAD, "src/store/README.md": None})
         self.fires("room-unknown", {"src/attic/x.c": HEAD, "src/attic/README.md": "# attic\n"})
-        self.fires("room-depth", {"src/store/deep/x.c": HEAD})
+        self.fires("room-depth", {"src/store/deep/deeper/notes.txt": ""})
+
+    def test_nested_rooms_have_walls_of_their_own(self):
+        rooms = {"src/ROOMS": "base:\nstore/index: base\nstore: store/index\nkafka: store\n",
+                 "src/store/index/README.md": "# index\n"}
+        index, state = (HEAD + f'#include "store/index/{name}.h"\n' for name in ("x", "state"))
+        self.silent(rooms | {"src/store/x.c": index, "src/store/y.c": state})
+        self.fires("wall", rooms | {"src/kafka/x.c": index})
+        self.fires("wall", rooms | {"src/store/index/x.c": HEAD + '#include "store/log.h"\n'})
+        self.fires("include-path", rooms | {"src/store/x.c": HEAD + '#include "index/x.h"\n'})
+
+    def test_a_nested_room_has_the_prefix_of_its_family_or_its_own(self):
+        rooms = {"src/ROOMS": "base:\nlib/json:\nkafka/auth:\nkafka:\n",
+                 "src/lib/json/README.md": "# json\n", "src/kafka/auth/README.md": "# auth\n"}
+        for path, good, bad in (("kafka/auth/x.c", "kafka_x", "auth_x"),
+                                ("lib/json/x.c", "json_x", "lib_x")):
+            self.silent(rooms | {f"src/{path}": body("", f"int {good}(void)")})
+            self.fires("name", rooms | {f"src/{path}": body("", f"int {bad}(void)")})
 
 
 class Globals(unittest.TestCase):
