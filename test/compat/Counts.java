@@ -1,6 +1,6 @@
-// Kafka Streams counts numbers by their last digit, exactly once, in a group of either protocol.
+// Kafka Streams counts numbers by their last digit, exactly once, with either group protocol.
 // SPDX-License-Identifier: Apache-2.0
-// usage: java -cp JARS Counts.java BOOTSTRAP FOLDER TOPIC; works until its input ends.
+// usage: java -cp JARS Counts.java BOOTSTRAP FOLDER TOPIC; runs until stdin closes.
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -12,7 +12,7 @@ import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler;
 
 public class Counts {
-    /* Every update of a count goes to counts-PROTOCOL: one that is lost, or done twice, shows. */
+    /* Writes every count update to counts-PROTOCOL, so lost or duplicate updates are visible. */
     static KafkaStreams start(String bootstrap, String folder, String topic, String protocol) {
         StreamsBuilder builder = new StreamsBuilder();
         builder.<String, String>stream(topic)

@@ -1,4 +1,4 @@
-// Two processes of Kafka Streams share the tasks of a group (KIP-1071); server and one are killed.
+// Two Kafka Streams instances share a group's tasks (KIP-1071); the server and one get killed.
 // SPDX-License-Identifier: Apache-2.0
 // usage: java -cp JARS TwoInstances.java LEATD FOLDER THIS_FILE; exits with 1 if a count is wrong.
 import java.io.File;
@@ -56,7 +56,7 @@ public class TwoInstances {
         }
     }
 
-    /* One instance of the application: works until its input ends. */
+    /* Runs one instance of the application until stdin closes. */
     static void work(String bootstrap, String folder) throws Exception {
         StreamsBuilder builder = new StreamsBuilder();
         builder.<String, String>stream("shared-lines")
@@ -126,7 +126,7 @@ public class TwoInstances {
         }
     }
 
-    /* Each word's counts come one by one, whoever counted. */
+    /* Each word's count must increase in steps of one, whichever instance counted it. */
     static boolean read(KafkaConsumer<String, Long> consumer, Map<String, Long> seen,
                         Map<String, Long> wanted) {
         for (ConsumerRecord<String, Long> record : consumer.poll(Duration.ofMillis(100))) {
@@ -140,7 +140,7 @@ public class TwoInstances {
         return seen.equals(wanted);
     }
 
-    /* Whether so many members have all tasks, each some of them. */
+    /* Returns whether all tasks are assigned to `members` members, each with at least one. */
     static boolean isShared(Admin admin, int members) throws Exception {
         StreamsGroupDescription group =
             admin.describeStreamsGroups(List.of(GROUP)).describedGroups().get(GROUP).get();

@@ -1,4 +1,4 @@
-# The web console in a browser.
+# Browser tests of the web console.
 if(NOT TARGET leatd OR NOT TARGET leat)
   return()
 endif()

@@ -1,4 +1,4 @@
-// Does in Chromium what people do with the console: tasks.mjs URL SLOWER [FOLDER FOR PICTURES].
+// Runs typical console tasks in Chromium: tasks.mjs URL SLOWER [SCREENSHOT DIRECTORY].
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -31,7 +31,7 @@ const button = (name) => page.getByRole('button', { name })
 const go = (place) => page.goto(url + place)
 const see = (text) => page.getByText(text).first().waitFor()
 
-/** Axe finds nothing, in both themes; a picture for the manual. */
+/** Checks accessibility with axe in both themes and takes a screenshot for the manual. */
 async function look(name) {
   await page.evaluate(axe)
   for (const colorScheme of ['dark', 'light']) {
@@ -77,7 +77,7 @@ async function messages() {
   await see('"o-297"')
 }
 
-/** What is published as a NATS message appears in the topic, which is followed meanwhile. */
+/** A published NATS message appears in the topic while the page follows it. */
 async function follow() {
   const other = await context.newPage()
   await other.goto(`${url}#/topics/orders?follow=1`)
@@ -164,7 +164,7 @@ async function fileOf(name) {
   return readFileSync(await (await coming).path())
 }
 
-/** Objects are files; this one has several pieces, the last of them a short one. */
+/** Uploads and downloads an object that has several chunks, the last of them short. */
 async function objects() {
   const dialog = page.getByRole('dialog')
   const content = Buffer.from(Array.from({ length: 1500001 }, (_, at) => (at * 7) & 255))
@@ -199,7 +199,7 @@ async function objects() {
   await look('objects')
 }
 
-/** What is put and deleted here, NATS clients see. */
+/** NATS clients see the keys that are put and deleted in the console. */
 async function buckets() {
   const dialog = page.getByRole('dialog')
   await go('#/buckets')
@@ -223,7 +223,7 @@ async function buckets() {
   await see('The bucket is empty')
 }
 
-/** Of thousands only those in sight are drawn; each is found at once. */
+/** With thousands of topics, only visible rows are rendered, and any topic is found at once. */
 async function many() {
   await go('#/topics')
   await page.getByRole('heading', { name: /^2,0\d\d topics$/ }).waitFor()
@@ -239,7 +239,7 @@ async function many() {
   await see('No records here')
 }
 
-/** Without a mouse: open records one after another, follow, pause, look at the list of keys. */
+/** Without a mouse: opens records in turn, follows, pauses and shows the list of keys. */
 async function keyboard() {
   const heading = page.getByRole('heading', { name: /^Record / })
   await go('#/topics/orders')
@@ -261,7 +261,7 @@ async function keyboard() {
   await page.keyboard.press('Escape')
 }
 
-/** What the list shows, as a file: no cell is a formula. */
+/** Exports the list to a file, in which no cell may be a spreadsheet formula. */
 async function files() {
   await go('#/topics/clickstream')
   await page.locator('tbody a').first().waitFor()
@@ -285,7 +285,7 @@ async function users() {
   await look('users')
 }
 
-/** Keys of a topic, schemas, and the log. */
+/** Visits the pages for a topic's keys, the schemas and the log. */
 async function others() {
   await go('#/topics/orders/keys')
   await see(/^\d+ keys$/)
@@ -297,7 +297,7 @@ async function others() {
   await look('log')
 }
 
-/** A page that was just opened shows what was before: more than its own first answers. */
+/** A newly opened page shows earlier history, not only the samples it has fetched itself. */
 async function history() {
   await go('')
   await page.evaluate(async () => {
@@ -319,7 +319,7 @@ async function history() {
   await page.getByRole('img', { name: /^Written in the last day/ }).waitFor()
 }
 
-/** Pages fit on a telephone, and an open record covers the list. */
+/** Pages fit on a phone screen, and an open record covers the list. */
 async function narrow() {
   await page.setViewportSize({ width: 380, height: 740 })
   for (const place of ['', '#/topics', '#/topics/orders', '#/groups/billing', '#/sql', '#/buckets',
@@ -403,7 +403,7 @@ async function dates() {
 const usual = [overview, messages, follow, keyboard, files, sql, topics, ...(shots ? [] : [many]),
   buckets, objects, history, groups, connections, users, others, narrow]
 const tasks = [...usual, storedBytes, largeIntegers, dates] // the last ones need other records
-const wanted = process.env.LEAT_TASKS?.split(',') // "sql,groups"; the usual ones unless it is there
+const wanted = process.env.LEAT_TASKS?.split(',') // such as "sql,groups"; default: the usual tasks
 for (const task of wanted ? tasks.filter(({ name }) => wanted.includes(name)) : usual) {
   try {
     await task()

@@ -1,4 +1,4 @@
-"""Kills a server under load; then its streams must be what a recount of their logs finds."""
+"""Kills a server under load and compares its streams with indexes rebuilt from their logs."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import random
@@ -27,7 +27,7 @@ HEADERS = [
 
 
 def see(server):
-    """What clients know of all streams."""
+    """Returns the state of all streams and consumers as clients see it."""
     client = jetstream.Client(server.nats_port)
     seen = {}
     for name in STREAMS:
@@ -60,13 +60,13 @@ class Recount(unittest.TestCase):
         client.close()
 
     def burst(self, client):
-        """Messages for one stream, and nobody waits for answers."""
+        """Publishes a burst of messages to one stream without waiting for PubAcks."""
         name = self.dice.choice(list(STREAMS))
         out = [f"PUB {name}.{self.dice.randrange(SUBJECTS)} 1\r\nx\r\n" for _ in range(BURST)]
         client.send("".join(out).encode())
 
     def remove(self, client):
-        """Removals that are acknowledged, so that they must last."""
+        """Removes messages with acknowledged requests, so the removals must be durable."""
         for name in ("all", "few"):
             state = client.must(f"STREAM.INFO.{name}")["state"]
             for _ in range(self.dice.randrange(10)):
@@ -85,7 +85,7 @@ class Recount(unittest.TestCase):
             client.request(message.reply, "+ACK")
 
     def recount(self):
-        """What a server finds that has the logs alone."""
+        """Returns the state that a second server rebuilds from the logs, without the indexes."""
         folder = tempfile.mkdtemp(prefix="leat-recount-")
         self.addCleanup(shutil.rmtree, folder, True)
         shutil.copytree(self.server.data, f"{folder}/data",

@@ -1,4 +1,4 @@
-// Gives a fuzz target each file of its corpus, in builds without libFuzzer.
+// Runs a fuzz target on each file of its corpus, in builds without libFuzzer.
 // SPDX-License-Identifier: Apache-2.0
 #include <dirent.h>
 #include <stdint.h>
@@ -14,7 +14,7 @@ static void die(const char *what, const char *path)
     exit(1);
 }
 
-/* The input lies in memory of its very size, for tools that watch its borders. */
+/* Allocates exactly the input's size, so that memory checkers detect out-of-bounds access. */
 static void run_file(const char *path, size_t size)
 {
     uint8_t *data = malloc(size > 0 ? size : 1);

@@ -1,4 +1,4 @@
-"""A Kafka client made of schema/kafka: requests and answers of any API as dicts."""
+"""A Kafka client driven by schema/kafka, with requests and responses of any API as dicts."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import hashlib
@@ -21,7 +21,7 @@ EMPTY = {"string": "", "bytes": b"", "records": b"", "uuid": bytes(16), "bool": 
 
 
 def schemas():
-    """What schema/kafka says of each API, by its name."""
+    """Returns the schema of each API in schema/kafka, by API name."""
     files = [schema_model.File(str(path)) for path in sorted((ROOT / "schema/kafka").glob("*.msg"))]
     return {file.api.name: file for file in files if file.api}
 
@@ -127,12 +127,12 @@ class Codec:
 
 
 class Client(raw.Client):
-    """Calls any API by its name; fields that are left out have their defaults."""
+    """Calls any API by name; omitted fields get their default values."""
 
     schemas = schemas()
 
     def ask(self, name, version=None, **fields):
-        """The answer as a dict; the newest version that the schema knows unless told."""
+        """Returns the response as a dict. The default version is the newest in the schema."""
         file = self.schemas[name]
         version = file.api.versions.high if version is None else version
         request, response = file.messages
@@ -146,7 +146,7 @@ class Client(raw.Client):
             raise raw.Closed(f"{name} {version}: {len(reader.data) - reader.at} bytes too many")
         return answer
 
-    # --- logins: each returns the last answer -----------------------------------------------------
+    # --- logins: each returns the last response ---------------------------------------------------
 
     def begin(self, mechanism):
         answer = self.ask("SaslHandshake", 1, mechanism=mechanism)
@@ -154,12 +154,12 @@ class Client(raw.Client):
             raise raw.Closed(f"{mechanism} is refused: {answer}")
 
     def login(self, user, password):
-        """By PLAIN."""
+        """Authenticates with SASL PLAIN."""
         self.begin("PLAIN")
         return self.ask("SaslAuthenticate", 2, auth_bytes=f"\0{user}\0{password}".encode())
 
     def login_scram(self, user, password, extensions=""):
-        """By SCRAM-SHA-256 (RFC 5802)."""
+        """Authenticates with SCRAM-SHA-256 (RFC 5802)."""
         def sign(key, text):
             return hmac.digest(key, text, "sha256")
 

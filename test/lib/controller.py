@@ -1,4 +1,4 @@
-"""Plays the active controller of a Kafka cluster for one broker, on a recorded metadata log."""
+"""A mock of Kafka's active controller for one broker, based on a recorded metadata log."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import socketserver
@@ -22,22 +22,22 @@ VERSIONS = {"Fetch": (4, 18), "FetchSnapshot": (0, 1), "ApiVersions": (0, 4),
             "AlterPartition": (2, 3), "AssignReplicasToDirs": (0, 0)}
 WAIT_S = 20
 CONTROL, SNAPSHOT_HEADER, SNAPSHOT_FOOTER = 0x20, 3, 4
-ASSIGNED = b"\1" * 16  # id of the topic that Controller.assign() makes
+ASSIGNED = b"\1" * 16  # id of the topic that Controller.assign() creates
 
 
 def record(kind, name, version, /, **fields):
-    """The value of a metadata record."""
+    """Encodes the value of a metadata record."""
     message = next(m for m in RECORDS.messages if m.c_name == f"kafka_{name}_record")
     return bytes((1, kind, version)) + api.Codec(message, version).write(message.root, fields)
 
 
 def topic_id_of(name):
-    """Of a topic that a request makes."""
+    """Returns the id that a topic gets when a request creates it."""
     return name.encode().ljust(16, b"\2")[:16]
 
 
 class Node(socketserver.ThreadingTCPServer):
-    """A node of a cluster: on_<api>() answers the APIs of VERSIONS, under the lock."""
+    """A mock cluster node. on_<api>() handles each API in VERSIONS, with the lock held."""
     allow_reuse_address = True
     daemon_threads = True
     VERSIONS = {}
@@ -52,20 +52,20 @@ class Node(socketserver.ThreadingTCPServer):
 
     def get_request(self):
         connection, peer = super().get_request()
-        if self.tls:  # the handshake comes with the first bytes, in the connection's thread
+        if self.tls:  # the handshake is deferred to the first read, in the connection's thread
             connection = self.tls.wrap_socket(connection, server_side=True,
                                               do_handshake_on_connect=False)
         return connection, peer
 
     def close(self):
-        """As when the process is gone."""
+        """Closes all sockets, as if the process had exited."""
         self.shutdown()
         for each in list(self.sockets):
             each.close()
         self.server_close()
 
     def wait(self, what):
-        """Until a condition on the node holds."""
+        """Waits until the predicate `what` is true for the node."""
         with self.changed:
             if not self.changed.wait_for(lambda: what(self), WAIT_S):
                 raise AssertionError(f"not within {WAIT_S} s: {self.state()}")
@@ -85,26 +85,27 @@ class Controller(Node):
     def __init__(self, port=0, tls=None):
         self.log = LOG.read_bytes()
         self.end = self.last_end(self.log)
-        self.snapshot, self.snapshot_end = b"", 0  # the newest one, of the log below that offset
-        self.is_elected = False  # just now: it does not know the high watermark yet
-        self.fetches = []        # their offsets
+        self.snapshot, self.snapshot_end = b"", 0  # latest snapshot and its exclusive end offset
+        self.is_elected = False  # True if newly elected: the high watermark is still unknown
+        self.fetches = []        # offset of each Fetch request
         self.registrations, self.heartbeats = [], []
-        self.broker = None       # its registration
+        self.broker = None       # the broker's registration
         self.epoch = -1
-        self.epochs = []         # of all its registrations
+        self.epochs = []         # broker epoch of each registration
         self.is_fenced = True
         self.topic, self.has_topic = "assigned", False
-        self.isr, self.leader_epoch, self.partition_epoch = [], -1, 0  # of the assigned topic
-        self.changes = []        # who was to be in sync: [(broker, its epoch)] each
-        self.change_errors = []  # of the next ones
-        self.folder = bytes(16)  # of its replica of the assigned topic, as it said last
-        self.refusals = []       # error codes of the next registrations
-        self.envelopes = []      # requests in the name of clients: (API, request, envelope)
-        self.busy = 0            # of the next envelopes, so many reach the wrong controller
+        # state of the assigned topic's partition
+        self.isr, self.leader_epoch, self.partition_epoch = [], -1, 0
+        self.changes = []        # each requested ISR, as [(broker, broker epoch)]
+        self.change_errors = []  # error codes for the next ISR changes
+        self.folder = bytes(16)  # last reported log directory of the assigned topic's replica
+        self.refusals = []       # error codes for the next registrations
+        self.envelopes = []      # forwarded client requests: (API, request, envelope)
+        self.busy = 0            # number of upcoming envelopes to reject with NOT_CONTROLLER
         self.producer_ids = 5000
-        self.taken = set()       # names of topics made by requests
-        self.reassignments = []  # topics of such requests
-        self.moving = []         # [(topic, partition)] as ListPartitionReassignments tells them
+        self.taken = set()       # names of topics created by requests
+        self.reassignments = []  # topics of AlterPartitionReassignments requests
+        self.moving = []         # [(topic, partition)] that ListPartitionReassignments returns
         super().__init__(port, tls)
 
     def state(self):
@@ -126,7 +127,7 @@ class Controller(Node):
         self.end += 1
 
     def assign(self, *replicas, epoch=0, isr=None):
-        """A topic with one partition, which moves to these brokers; the first one leads."""
+        """Assigns the test topic's only partition to these brokers; the first is the leader."""
         with self.changed:
             if not self.has_topic:
                 self.append(record(2, "topic", 0, name=self.topic, topic_id=ASSIGNED))
@@ -140,20 +141,20 @@ class Controller(Node):
             self.changed.notify_all()
 
     def add(self, *values):
-        """Metadata records."""
+        """Appends metadata records."""
         with self.changed:
             for value in values:
                 self.append(value)
             self.changed.notify_all()
 
     def set(self, name, value, topic=None, broker=""):
-        """A setting of the topic, else of the broker, else of all brokers; None deletes it."""
+        """Sets a config of the topic, else the broker, else all brokers; None deletes it."""
         self.add(record(4, "config", 0, resource_type=2 if topic else 4,
                         resource_name=topic or str(broker), name=name,
                         value=None if value is None else str(value)))
 
     def take_snapshot(self):
-        """From now on a broker that starts reads a snapshot of the log so far, then the rest."""
+        """Snapshots the log. A broker that starts later reads the snapshot, then newer records."""
         def control(kind):
             return batch.build([(struct.pack(">hh", 0, kind), b"", ())], 0, epoch=EPOCH,
                                attributes=CONTROL)
@@ -162,14 +163,14 @@ class Controller(Node):
             self.snapshot_end = self.end
 
     def add_broker(self, port, epoch=1):
-        """Broker 1, which is alive; with a greater epoch it has restarted."""
+        """Registers broker 1 as unfenced; a higher epoch simulates a restart."""
         self.add(record(0, "register_broker", 4, broker_id=1, incarnation_id=b"\3" * 16,
                         broker_epoch=epoch, features=[], rack=None, fenced=False,
                         log_dirs=[b"\4" * 16],
                         end_points=[{"name": "INTERNAL", "host": "127.0.0.1", "port": port,
                                      "security_protocol": 0}]))
 
-    # --- requests, under the lock -----------------------------------------------------------------
+    # --- request handlers, called with the lock held ----------------------------------------------
 
     def on_describecluster(self, request):
         assert request["endpoint_type"] == 2, request
@@ -251,7 +252,7 @@ class Controller(Node):
                            for topic in request["topics"]]}
 
     def on_deletetopics(self, request):
-        """Topics by their ids."""
+        """Deletes topics by id."""
         self.taken = {name for name in self.taken
                       if topic_id_of(name) not in [each["topic_id"] for each in request["topics"]]}
         for each in request["topics"]:
@@ -259,7 +260,7 @@ class Controller(Node):
         return {"responses": [{"topic_id": each["topic_id"]} for each in request["topics"]]}
 
     def create(self, topic, is_trial):
-        """On broker 1, unless the request says where."""
+        """Creates the topic on broker 1, unless the request has replica assignments."""
         if topic["name"] in self.taken:
             return 36
         if is_trial:
@@ -343,7 +344,7 @@ def version_of(data):
 
 
 def read_request(data):
-    """The API's schema, the fields, and what the response begins with."""
+    """Returns the API's schema, the request's fields and the response header."""
     key, version, correlation = struct.unpack_from(">hhi", data)
     file = next(f for f in api.Client.schemas.values() if f.api.key == key)
     reader = raw.Reader(data)

@@ -1,4 +1,4 @@
-"""A server that stops, loses records on disk, and starts again."""
+"""Helpers to stop a server, damage its records on disk, and restart it."""
 # SPDX-License-Identifier: Apache-2.0
 import shutil
 import time
@@ -10,11 +10,11 @@ from lib import raw
 TOPIC = "orders"
 COUNT = 60
 SIZE = 1000
-ZEROED = 20000  # bytes at a segment's end
+ZEROED = 20000  # bytes zeroed at the end of a segment
 
 
 def filled(**options):
-    """One topic with COUNT records, a batch each, all in one segment. The server has stopped."""
+    """Returns a stopped server whose one topic has COUNT one-record batches in one segment."""
     server = leatd.Server(**options)
     try:
         server.start()
@@ -31,7 +31,7 @@ def filled(**options):
 
 
 def produce(client, value):
-    """One more record."""
+    """Produces one record."""
     record = (None, value.ljust(SIZE, b"."), ())
     code = client.produce(TOPIC, 0, batch.build([record], int(time.time() * 1000)))[0]
     if code:
@@ -39,12 +39,12 @@ def produce(client, value):
 
 
 def segment(server):
-    """The file that has the records: the greatest of all."""
+    """Returns the segment file with the records, which is the largest one."""
     return max((server.data / "logs").rglob("*.log"), key=lambda path: path.stat().st_size)
 
 
 def zero_end(server):
-    """What a disk gives back for blocks that it has lost."""
+    """Zeroes the end of the segment, as a disk does when it loses blocks."""
     path = segment(server)
     size = path.stat().st_size
     with open(path, "r+b") as file:
@@ -53,6 +53,6 @@ def zero_end(server):
 
 
 def lose_logs(server):
-    """The folder of all segments is gone, and somebody has accepted that."""
+    """Deletes the directory of all segments and accepts the loss with --recover logs."""
     shutil.rmtree(server.data / "logs")
     server.args = ["--recover", "logs"]

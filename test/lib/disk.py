@@ -1,4 +1,4 @@
-"""Small disks for tests: file systems in a mount namespace, which end with the process."""
+"""Small test file systems in a mount namespace, which disappear when the process exits."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import pathlib
@@ -11,12 +11,12 @@ MARGIN_BYTES = 32 << 20
 
 
 def is_inside():
-    """Whether this process may mount."""
+    """Returns whether this process runs in the namespace and can mount."""
     return bool(os.environ.get(INSIDE))
 
 
 def enter():
-    """Runs this program again inside a mount namespace: its exit code, or why that is refused."""
+    """Reruns this program in a mount namespace; returns its exit code or an error message."""
     unshare = ["unshare", "--mount", "--propagation", "private"]
     if os.geteuid() != 0:
         unshare += ["--user", "--map-root-user"]
@@ -39,12 +39,12 @@ def unmount(folder):
 
 
 def fill(folder):
-    """Takes all that is left but a little, since others write meanwhile."""
+    """Allocates all free space except a small margin for concurrent writers."""
     with open(pathlib.Path(folder) / BALLAST, "wb") as file:
         space = os.statvfs(file.name)
         os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - MARGIN_BYTES)
 
 
 def free(folder):
-    """Gives it back."""
+    """Releases the space that fill() allocated."""
     (pathlib.Path(folder) / BALLAST).unlink()

@@ -1,4 +1,4 @@
-"""A strict reader of Prometheus' text format: what a page may not do raises a ValueError."""
+"""A strict parser of the Prometheus text format; an invalid page raises ValueError."""
 # SPDX-License-Identifier: Apache-2.0
 import re
 from typing import NoReturn
@@ -26,7 +26,7 @@ def refuse(line: str, why: str) -> NoReturn:
 
 
 def labels_of(text: str, line: str) -> Labels:
-    """In order of name, so that two orders are one series."""
+    """Returns the labels sorted by name, so that their order does not distinguish series."""
     labels: dict[str, str] = {}
     at = 0
     while at < len(text):
@@ -55,7 +55,7 @@ def add_sample(family: Family, line: str) -> None:
 
 
 def check_histogram(family: Family) -> None:
-    """Buckets grow, and the last has all."""
+    """Checks that buckets are cumulative and that the last one holds the total count."""
     buckets: dict[Labels, list[tuple[float, float]]] = {}
     for (name, labels), value in family.series.items():
         if name.endswith("_bucket"):
@@ -70,7 +70,7 @@ def check_histogram(family: Family) -> None:
 
 
 def read(page: str) -> dict[str, Family]:
-    """Families by name, each in one piece: its help, its type, its samples."""
+    """Returns the metric families by name. Each must be contiguous: HELP, TYPE, then samples."""
     if not page.endswith("\n"):
         refuse(page[-80:], "no end of the last line")
     families: dict[str, Family] = {}

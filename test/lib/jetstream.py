@@ -1,8 +1,8 @@
-"""A raw client of JetStream, and a test case whose server may be a nats-server."""
+"""A raw JetStream client, and a test case that runs against leatd or nats-server."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# Where LEATD names a program called nats-server, the tests of JetStream run against that: what they
-# expect of leatd is first proved with the original.
+# If LEATD names a program called nats-server, the JetStream tests run against it. This verifies
+# their expectations on the original before they are applied to leatd.
 import json
 import os
 import re
@@ -17,17 +17,17 @@ TIMEOUT_S = 20 * case.SLOWER
 
 
 class Message(typing.NamedTuple):
-    """What came: for a delivered message the subject is the stored one, reply its ack subject."""
+    """A received message. A delivery has the stored subject, and its ack subject as reply."""
 
     sid: int
     subject: str
     reply: str
-    headers: bytes  # the whole block, or nothing
+    headers: bytes  # the whole header block, or empty
     data: bytes
 
     @property
     def status(self):
-        """"404 No Messages" of a status message, else nothing."""
+        """The status of a status message, such as "404 No Messages"; otherwise empty."""
         return self.headers.split(b"\r\n")[0][9:].decode()
 
     def header(self, name):
@@ -38,26 +38,26 @@ class Message(typing.NamedTuple):
         return json.loads(self.data)
 
 
-# What may differ between two servers: the name that is shown for it, and where it is found.
+# Values that may differ between two servers: (placeholder, pattern that matches the value).
 MAY_DIFFER = (
     ("TIME", re.compile(r"\b(?!0001|2000|2099)\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z")),
-    ("NS", re.compile(r"(?<=\.)\d{19}(?=\.)")),  # a message's time in the subject of its ack
-    ("MADE_UP", re.compile(r'(?<=")(?=\w*[A-Z0-9])[0-9A-Za-z]{8}(?=")')),  # a nameless consumer
+    ("NS", re.compile(r"(?<=\.)\d{19}(?=\.)")),  # the timestamp in an ack subject
+    ("MADE_UP", re.compile(r'(?<=")(?=\w*[A-Z0-9])[0-9A-Za-z]{8}(?=")')),  # generated consumer name
     ("VERSION", re.compile(r'(?<="_nats.ver":")[^"]+')),
     ("SERVER", re.compile(r'(?<="leader":")[^"]+')),
-    ("ID", re.compile(r'(?<="id":")\w+')),  # of an advisory
-    ("FC", re.compile(r"(?<=\$JS\.FC\.)\S+")),  # where flow control wants its answer
-    ("DELAY", re.compile(r'(?<="ack_time":)\d+')),  # until an ack came
-    ("COUNTED", re.compile(r'(?<="level":5,)"total":\d+,"errors":\d+')),  # calls since the start
-    ("", re.compile(r" in {{[^\"]*")),  # which part of a subject transform is wrong
-    ("NAMES", re.compile(r"(?<=violates consumers: )[^\"]*")),  # in any order
+    ("ID", re.compile(r'(?<="id":")\w+')),  # advisory id
+    ("FC", re.compile(r"(?<=\$JS\.FC\.)\S+")),  # flow control reply subject
+    ("DELAY", re.compile(r'(?<="ack_time":)\d+')),  # ack latency
+    ("COUNTED", re.compile(r'(?<="level":5,)"total":\d+,"errors":\d+')),  # API call counters
+    ("", re.compile(r" in {{[^\"]*")),  # the invalid part of a subject transform
+    ("NAMES", re.compile(r"(?<=violates consumers: )[^\"]*")),  # their order varies
     ("PIN", re.compile(r"(?<=Nats-Pin-Id: )\S+")),
     ("LEFT", re.compile(r'(?<="pause_remaining":)\d+')),
 )
 
 
 def show(message, inbox):
-    """A message as text, in the notation of nats/jetstream_golden.txt."""
+    """Formats a message in the notation of nats/jetstream_golden.txt."""
     subject = message.subject.replace(f"{inbox}.{message.sid}", "_")
     lines = ["< " + subject + (message.reply and " ") + message.reply]
     lines += [": " + line for line in message.headers.decode().split("\r\n")[:-2]]
@@ -70,17 +70,17 @@ def show(message, inbox):
 
 
 class NoAnswer(AssertionError):
-    """The server was silent."""
+    """The server did not respond in time."""
 
 
 class Client(nats.Client):
-    """Requests have an inbox and a subscription each, so that every answer has its request."""
+    """Gives each request its own inbox and subscription, to match responses to requests."""
 
     def __init__(self, port, **options):
         super().__init__(port, options.pop("timeout_s", TIMEOUT_S), **options)
         self.inbox = f"_INBOX.{uuid.uuid4().hex}"
         self.sid = 0
-        self.others = []  # messages for other subscriptions than the one that was waited for
+        self.others = []  # messages received while waiting on another subscription
 
     def subscribe(self, subject, queue=""):
         self.sid += 1
@@ -103,22 +103,22 @@ class Client(nats.Client):
                   + block + body + b"\r\n")
 
     def ask(self, subject, body=b"", headers=(), ending=""):
-        """Sends a request; returns the subscription that gets its answers. ending: of the reply
-        subject, where that has a meaning."""
+        """Sends a request and returns the subscription that receives its responses. ending: a
+        suffix for the reply subject, for requests that encode data there."""
         reply = f"{self.inbox}.{self.sid + 1}"
         sid = self.subscribe(f"{reply}.>" if ending else reply)
         self.publish(subject, body, headers, reply + ending)
         return sid
 
     def read(self):
-        """The next message for any subscription."""
+        """Returns the next message of any subscription."""
         try:
             return self.parse(*self.message())
         except TimeoutError:
             raise NoAnswer("no answer") from None
 
     def settle(self):
-        """PING; returns what came before PONG and was not waited for."""
+        """Sends PING and returns the unread messages that arrived before the PONG."""
         self.send(b"PING\r\n")
         while (line := self.spoken()) != b"PONG":
             self.others.append(self.parse(line, self.take(int(line.split()[-1]) + 2)[:-2]))
@@ -133,7 +133,7 @@ class Client(nats.Client):
         return Message(int(words[2]), words[1], reply, payload[:size], payload[size:])
 
     def next(self, sid):
-        """The next message for this subscription; the others are kept."""
+        """Returns the next message of this subscription and queues those of others."""
         for i, message in enumerate(self.others):
             if message.sid == sid:
                 return self.others.pop(i)
@@ -142,19 +142,19 @@ class Client(nats.Client):
         return message
 
     def request(self, subject, body=b"", headers=()):
-        """The first answer."""
+        """Sends a request and returns the first response."""
         sid = self.ask(subject, body, headers)
         message = self.next(sid)
         self.unsubscribe(sid)
         return message
 
     def api(self, name, body=None):
-        """The answer of $JS.API.<name> as a dictionary."""
+        """Returns the response of $JS.API.<name> as a dict."""
         answer = self.request(f"$JS.API.{name}", b"" if body is None else json.dumps(body))
         return answer.json()
 
     def must(self, name, body=None):
-        """As api(), for what cannot fail."""
+        """Like api(), but fails the test on an error response."""
         answer = self.api(name, body)
         if "error" in answer:
             raise AssertionError(f"{name} {body}: {answer['error']}")
@@ -166,7 +166,7 @@ class Client(nats.Client):
                 self.must(f"STREAM.DELETE.{name}")
 
     def pull(self, stream, consumer, batch, expires_s=0.0):
-        """Messages until the request is over: (messages, status)."""
+        """Sends a pull request and reads until it ends; returns (messages, status)."""
         wanted = {"batch": batch, "no_wait": True}
         if expires_s:
             wanted = {"batch": batch, "expires": int(expires_s * 1e9)}
@@ -182,7 +182,7 @@ class Client(nats.Client):
 
 
 class Original(leatd.Server):
-    """A nats-server with JetStream under the handles of a leatd."""
+    """A nats-server with JetStream, wrapped in the interface of leatd.Server."""
 
     ready_words = re.compile("Server is ready")
 
@@ -203,8 +203,8 @@ IS_ORIGINAL = os.path.basename(leatd.BINARY or "") == "nats-server"
 
 
 def server(nats_config=None, **options):
-    """What the tests of JetStream are about: a leatd, or the nats-server that LEATD names.
-    nats_config: settings for either of them; config is for leatd alone."""
+    """Returns the server under test: a leatd, or the nats-server that LEATD names. nats_config
+    applies to both; config applies only to leatd."""
     if IS_ORIGINAL:
         return Original(leatd.BINARY, config=nats_config)
     if nats_config:
@@ -213,7 +213,7 @@ def server(nats_config=None, **options):
 
 
 class StreamCase(case.ServerCase):
-    """One server with JetStream for the tests of a class."""
+    """Shares one JetStream server among the tests of a class."""
 
     nats = True
     nats_config = None

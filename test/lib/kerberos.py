@@ -1,4 +1,4 @@
-"""A Kerberos realm of the test's own: a key distribution centre on loopback, in a folder."""
+"""A private Kerberos realm for tests: a KDC on loopback, in a temporary directory."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import pathlib
@@ -41,7 +41,7 @@ KDC_CONFIG = """[realms]
 
 
 def program(name):
-    """Where it is; administrators' programs are not on everybody's path."""
+    """Returns the path of a program; also searches sbin, which PATH may omit."""
     found = shutil.which(name, path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
     if not found:
         raise AssertionError(f"{name} is not installed (Debian: {PACKAGES[name]})")
@@ -49,7 +49,7 @@ def program(name):
 
 
 class Realm:
-    """Its environment makes all libraries of Kerberos use this realm alone."""
+    """A realm whose environment variables restrict all Kerberos libraries to it."""
 
     def __init__(self):
         programs = {name: program(name) for name in PACKAGES}
@@ -92,7 +92,7 @@ class Realm:
             return False
 
     def keytab(self, principal):
-        """Makes the principal, and a file with its key."""
+        """Creates the principal and returns the path of its keytab."""
         path = self.folder / f"{principal.replace('/', '-')}.keytab"
         self.run(self.admin, "addprinc", "-randkey", principal)
         self.run(self.admin, "ktadd", "-k", str(path), principal)

@@ -1,4 +1,4 @@
-"""Plays the broker that leads one partition: followers, consumers and producers come to it."""
+"""A mock of the leader of one partition, which serves followers, consumers and producers."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 import time
@@ -15,17 +15,17 @@ class Leader(controller.Node):
         self.batches = []   # (offset, end, epoch, bytes)
         self.start = 0
         self.epoch = 0
-        self.stable = None  # the last stable offset, where it is not the end
-        self.aborted = []   # [{"producer_id": ..., "first_offset": ...}] of all answers
-        self.fetch_errors = []  # of the next answers
-        self.high = None    # the high watermark; None: the log's end
-        self.batches_max = None  # in an answer
-        self.asked = []     # (offset, epoch of the last batch) of each partition in a Fetch
-        self.together = []  # how many partitions each Fetch is about
-        self.markers = []   # that were to be written, with the name of the topic
-        self.marker_errors = []  # of the next ones
+        self.stable = None  # the last stable offset; None: the log end offset
+        self.aborted = []   # [{"producer_id": ..., "first_offset": ...}] for every response
+        self.fetch_errors = []  # error codes for the next Fetch responses
+        self.high = None    # the high watermark; None: the log end offset
+        self.batches_max = None  # maximum number of batches in a response
+        self.asked = []     # (offset, last fetched epoch) of each partition in a Fetch
+        self.together = []  # number of partitions in each Fetch
+        self.markers = []   # requested transaction markers, each with its topic name
+        self.marker_errors = []  # error codes for the next markers
         self.sequences = {}      # (producer id, sequence): offset
-        self.produce_errors = []  # of the next batches: (code, whether they are written)
+        self.produce_errors = []  # for the next batches: (error code, whether to append)
         super().__init__(port, tls)
 
     @property
@@ -37,7 +37,7 @@ class Leader(controller.Node):
         return b"".join(each[3] for each in self.batches)
 
     def write(self, *values, skip=0):
-        """One batch; skip: offsets in front of it that compaction has emptied."""
+        """Appends one batch. skip: number of offsets before it that compaction has removed."""
         self.write_pairs(*((b"key", value) for value in values), skip=skip)
 
     def write_pairs(self, *pairs, skip=0):
@@ -49,27 +49,27 @@ class Leader(controller.Node):
             self.changed.notify_all()
 
     def take_over(self, data):
-        """The log begins with these batches of the leader before."""
+        """Initializes the log with these batches from the previous leader."""
         with self.changed:
             self.batches = [(each.offset, each.offset + each.last_delta + 1, each.epoch, each.data)
                             for each in batch.split(data)]
 
     def elect(self, epoch, batches):
-        """Another leader begins, which has only the first batches."""
+        """Simulates a new leader that has only the first `batches` batches."""
         with self.changed:
             self.epoch = epoch
             del self.batches[batches:]
             self.changed.notify_all()
 
     def forget(self, batches):
-        """The oldest batches are deleted."""
+        """Deletes the oldest batches."""
         with self.changed:
             self.start = self.batches[batches - 1][1]
             del self.batches[:batches]
             self.changed.notify_all()
 
     def epoch_end(self, epoch):
-        """The greatest epoch up to this one, and where it ends."""
+        """Returns the highest epoch that is at most `epoch`, and its end offset."""
         found = [each for each in self.batches if each[2] <= epoch]
         return (found[-1][2], found[-1][1]) if found else (epoch, self.start)
 
@@ -80,7 +80,8 @@ class Leader(controller.Node):
             for part in topic["partitions"]]} for topic in request["topics"]]}
 
     def place(self, time_ms, isolation):
-        """-1: the end, -2: the beginning, else the first record that is not older."""
+        """Returns the offset for a timestamp: -1 is latest, -2 is earliest, and any other finds the
+        first record at or after that time."""
         if time_ms == -2:
             return self.start
         if time_ms == -1:
@@ -101,7 +102,7 @@ class Leader(controller.Node):
         return {"markers": answers}
 
     def on_produce(self, request):
-        """Writes a batch once, however often it comes."""
+        """Appends a batch only once, even if it is retried."""
         topic = request["topic_data"][0]
         part = topic["partition_data"][0]
         data = part["records"]
@@ -117,7 +118,7 @@ class Leader(controller.Node):
              "base_offset": -1 if error else self.sequences[key]}]}]}
 
     def on_fetch(self, request):
-        """Every partition has the same log."""
+        """Serves the same log for every partition."""
         parts = [(topic["topic_id"], part) for topic in request["topics"]
                  for part in topic["partitions"]]
         self.together.append(len(parts))

@@ -1,4 +1,4 @@
-"""Links between the nodes of a cluster, which a test cuts: who comes is known by its client id."""
+"""Proxies between cluster nodes that a test can cut; the client id identifies the sender."""
 # SPDX-License-Identifier: Apache-2.0
 import asyncio
 import re
@@ -10,14 +10,14 @@ CHUNK = 1 << 16
 
 
 class Links:
-    """A door before each node. A cut link loses nothing, as TCP does: what was under way comes
-    late, or, with a reset, never."""
+    """A proxy in front of each node. As with TCP, a cut link loses no data: bytes in flight arrive
+    late, or never if the connection is reset."""
 
     def __init__(self):
-        self.targets = {}   # by node: the port on which it listens
+        self.targets = {}   # listening port of each node
         self.servers = {}
-        self.gates = {}     # of pairs that were ever cut: set while they are whole
-        self.pairs = {}     # by pair: the connections
+        self.gates = {}     # an Event for each pair of nodes, set while their link is up
+        self.pairs = {}     # connections of each pair of nodes
         self.loop = asyncio.new_event_loop()
         self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
         self.thread.start()
@@ -26,7 +26,7 @@ class Links:
         return asyncio.run_coroutine_threadsafe(coroutine, self.loop).result(20)
 
     def open(self, node, target):
-        """The port by which others reach the node."""
+        """Starts a proxy for the node and returns the port that other nodes connect to."""
         self.targets[node] = target
         return self.call(self._open(node))
 

@@ -1,4 +1,4 @@
-"""NATS's keys: made from seeds, and signing what a server asks for."""
+"""NATS NKeys: derives keys from seeds and signs server nonces."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import binascii
@@ -15,7 +15,7 @@ PREFIXES = {"A": 0, "O": 0x70, "U": 0xA0, "N": 0x68, "X": 0xB8}
 
 
 def _text(raw):
-    """Raw bytes with their checksum as base32."""
+    """Encodes raw bytes and their checksum as base32."""
     checked = raw + binascii.crc_hqx(raw, 0).to_bytes(2, "little")
     return base64.b32encode(checked).decode().rstrip("=")
 
@@ -25,7 +25,7 @@ def url64(raw):
 
 
 class Key:
-    """A key of the kind that the letter names; the same number gives the same key."""
+    """An NKey with the prefix letter `kind`; the same number always gives the same key."""
 
     def __init__(self, kind, number, secret=None):
         secret = secret or bytes([number]) * 32
@@ -41,11 +41,11 @@ class Key:
 
     @classmethod
     def of_seed(cls, seed):
-        """The user's key with that seed."""
+        """Returns the user key for a seed."""
         return cls("U", 0, base64.b32decode(seed + "=" * (-len(seed) % 8))[2:34])
 
     def token(self, subject, kind, claims, **options):
-        """A JWT about another key, signed by this one."""
+        """Returns a JWT for the key `subject`, signed by this key."""
         parts = [{"typ": "JWT", "alg": "ed25519-nkey"},
                  {"jti": "X", "iat": int(time.time()), "iss": self.public, "sub": subject.public,
                   "name": kind, "nats": {"type": kind, "version": 2, **claims}, **options}]
@@ -54,7 +54,7 @@ class Key:
 
 
 class Curve:
-    """A curve key: what it seals for another one nobody else can read."""
+    """A curve key (xkey), which encrypts messages that only the recipient's key can decrypt."""
 
     def __init__(self, number):
         self.sodium = ctypes.CDLL(ctypes.util.find_library("sodium"))

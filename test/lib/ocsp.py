@@ -1,4 +1,4 @@
-"""A responder that says what certificates are worth (OCSP), on loopback."""
+"""An OCSP responder on loopback."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import datetime
@@ -19,7 +19,7 @@ GOOD, REVOKED, UNKNOWN = (ocsp.OCSPCertStatus.GOOD, ocsp.OCSPCertStatus.REVOKED,
 
 
 class Responder(http.server.ThreadingHTTPServer):
-    """Signs as the issuer of each certificate; statuses and life change while it runs."""
+    """Signs as each certificate's issuer. Tests may change `statuses` and `life` at run time."""
 
     daemon_threads = True
     request_queue_size = 128
@@ -29,7 +29,7 @@ class Responder(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", port or leatd.free_port()), Answer)
         self.folder = pathlib.Path(folder)
         self.known = {}  # by serial number: certificate, issuer, the issuer's key
-        self.statuses = {}  # by name; good is not said
+        self.statuses = {}  # by certificate name; the default is good
         self.asked = 0
         self.extension = f"authorityInfoAccess=OCSP;URI:http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()

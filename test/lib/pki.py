@@ -1,4 +1,4 @@
-"""Certificates for tests, made with openssl: an authority, and whoever it signs."""
+"""Creates test certificate authorities and certificates with openssl."""
 # SPDX-License-Identifier: Apache-2.0
 import copy
 import pathlib
@@ -12,7 +12,7 @@ def openssl(*arguments, folder):
 
 
 class Authority:
-    """An authority in a folder of its own; every file is PEM."""
+    """A certificate authority in its own directory; all files are PEM."""
 
     def __init__(self, folder, name="ca"):
         self.folder = pathlib.Path(folder)
@@ -22,7 +22,7 @@ class Authority:
                 "-keyout", f"{name}.key", "-out", f"{name}.crt", folder=self.folder)
 
     def sign(self, name, subject=None, names="DNS:localhost,IP:127.0.0.1", extensions=()):
-        """Makes name.key, name.crt and name.pem, which has both; returns the last."""
+        """Creates name.key, name.crt and name.pem, which holds both; returns the last path."""
         openssl("req", *CURVE, "-nodes", "-utf8", "-subj", subject or f"/CN={name}",
                 "-keyout", f"{name}.key", "-out", f"{name}.csr", folder=self.folder)
         (self.folder / f"{name}.ext").write_text(
@@ -37,7 +37,7 @@ class Authority:
         return both
 
     def appoint(self, name, extensions=()):
-        """An authority below this one."""
+        """Returns an intermediate CA signed by this one."""
         self.sign(name, names=f"DNS:{name}",
                   extensions=("basicConstraints=critical,CA:TRUE", *extensions))
         other = copy.copy(self)

@@ -1,4 +1,4 @@
-"""Quotas of Kafka clients: AlterClientQuotas and DescribeClientQuotas."""
+"""Helpers for Kafka client quotas: AlterClientQuotas and DescribeClientQuotas."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 
@@ -12,7 +12,7 @@ def entity(parts):
 
 
 def alter(client, parts, limits, validate_only=False):
-    """(error code, words); a limit of None removes."""
+    """Returns (error code, message). A limit of None removes the quota."""
     ops = [raw.string(key) + struct.pack(">db", value or 0, value is None)
            for key, value in limits.items()]
     body = raw.array([entity(parts) + raw.array(ops)]) + struct.pack(">b", validate_only)
@@ -23,7 +23,7 @@ def alter(client, parts, limits, validate_only=False):
 
 
 def describe(client, components=(), strict=False):
-    """{entity as sorted pairs: {key: limit}}, or the error code."""
+    """Returns {entity as sorted pairs: {key: limit}}, or the error code."""
     asked = [raw.string(kind) + struct.pack(">b", match) + raw.string(name)
              for kind, match, name in components]
     reader = client.call(DESCRIBE, 0, raw.array(asked) + struct.pack(">b", strict))

@@ -1,4 +1,4 @@
-"""What Kafka asks of the caller of each API, and Leat of NATS clients that reach topics."""
+"""The ACLs that Kafka requires for each API, and that Leat requires of NATS clients on topics."""
 # SPDX-License-Identifier: Apache-2.0
 import dataclasses
 from collections.abc import Callable
@@ -6,7 +6,7 @@ from collections.abc import Callable
 TOPIC, GROUP, CLUSTER, TXN, TOKEN, USER = range(2, 8)
 (READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, CLUSTER_ACTION, DESCRIBE_CONFIGS, ALTER_CONFIGS,
  IDEMPOTENT_WRITE, CREATE_TOKENS, DESCRIBE_TOKENS) = range(3, 15)
-# What each kind of resource knows.
+# The valid operations of each resource type.
 OPERATIONS = {
     TOPIC: {READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS},
     GROUP: {READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS},
@@ -16,7 +16,7 @@ OPERATIONS = {
     TOKEN: {DESCRIBE},
     USER: {CREATE_TOKENS, DESCRIBE_TOKENS},
 }
-# What is allowed to those who may do one of these.
+# Implied operations: the key is allowed if any operation in its set is allowed.
 INCLUDED = {DESCRIBE: {READ, WRITE, DELETE, ALTER}, DESCRIBE_CONFIGS: {ALTER_CONFIGS}}
 REFUSALS = {TOPIC: 29, GROUP: 30, CLUSTER: 31, TXN: 53, TOKEN: 65, USER: 65}
 BROKER, LOGGER, METRICS, GROUP_CONFIG = 4, 8, 16, 32
@@ -25,14 +25,15 @@ LATEST = -1
 
 @dataclasses.dataclass(frozen=True)
 class Need:
-    """One of the operations suffices; the name is a field of the world."""
+    """A required permission. Any one of `operations` suffices; `name` is a field of the test's
+    world object."""
 
     kind: int
     operations: tuple[int, ...]
     name: str = ""
 
     def lacking(self):
-        """All that the resource knows, but what would be enough."""
+        """Returns the operations of the resource type that do not satisfy this requirement."""
         enough = set(self.operations).union(*(INCLUDED.get(each, set())
                                               for each in self.operations))
         return OPERATIONS[self.kind] - enough
@@ -40,16 +41,16 @@ class Need:
 
 @dataclasses.dataclass(frozen=True)
 class Row:
-    """A request of an API, and all that its caller needs."""
+    """A request to an API and all the permissions that it requires."""
 
     api: str
     needs: tuple[Need, ...]
     fields: Callable = lambda w: {}
     version: int | None = None
-    # Where there is no error: whether the answer shows what the last need is about.
+    # For APIs that filter instead of failing: whether the response shows the last need's resource.
     shows: Callable | None = None
-    refusal: int | None = None  # where it is not that of the last need's resource
-    before: Callable | None = None  # what the same client does first
+    refusal: int | None = None  # error code, if not the default for the last need's resource
+    before: Callable | None = None  # called first, with the same client
 
 
 def topic(*operations, name="topic"):
@@ -69,7 +70,7 @@ def cluster(*operations):
 
 
 def parts(name, w, **fields):
-    """One topic with its partition 0."""
+    """Returns a topic list with partition 0 of one topic."""
     return [{name: w.topic, "partitions": [{"partition_index": 0, **fields}]}]
 
 
@@ -118,11 +119,11 @@ def any_acl(suffix):
 
 
 def names(field, key):
-    """Whether an answer's list has the name."""
+    """Returns a predicate for whether a list in the response contains a name."""
     return lambda answer, name: name in [each[key] for each in answer[field]]
 
 
-# What the brokers of a cluster ask each other, with ClusterAction: cluster/shares.py tries them.
+# Inter-broker APIs, which require ClusterAction; cluster/shares.py tests them.
 BETWEEN_BROKERS = tuple(f"{verb}ShareGroupState{more}" for verb, more in (
     ("Initialize", ""), ("Read", ""), ("Write", ""), ("Delete", ""), ("Read", "Summary")))
 ROWS = [
@@ -258,7 +259,7 @@ ROWS = [
     Row("UnregisterBroker", (cluster(ALTER),), lambda w: {"broker_id": 99}),
     Row("AddRaftVoter", (cluster(ALTER),)),
     Row("RemoveRaftVoter", (cluster(ALTER),)),
-    # --- who may do what
+    # --- ACLs, quotas and credentials
     Row("DescribeAcls", (cluster(DESCRIBE),), lambda w: any_acl("User:nobody")),
     Row("CreateAcls", (cluster(ALTER),), lambda w: {"creations": [
         {"resource_type": TOPIC, "resource_name": w.topic, "principal": "User:nobody", "host": "*",
@@ -282,7 +283,7 @@ ROWS = [
         shows=lambda answer, w: names("tokens", "token_id")(answer, w.token)),
     Row("RenewDelegationToken", (), lambda w: {"hmac": b"x"}),
     Row("ExpireDelegationToken", (), lambda w: {"hmac": b"x"}),
-    # --- everybody may
+    # --- no permission required
     Row("ApiVersions", (), lambda w: {"client_software_name": "t", "client_software_version": "1"}),
     Row("SaslHandshake", (), lambda w: {"mechanism": "PLAIN"}),
     Row("SaslAuthenticate", ()),
@@ -290,9 +291,9 @@ ROWS = [
     Row("PushTelemetry", ()),
 ]
 
-# NATS clients reach topics through subjects: those of the view, and those bound to the topic.
-PUBLISHED = ("kafka.{topic}", "{topic}.bound.x")  # WRITE
-RECEIVED = {  # READ; subscription: where a record must be published to arrive there
+# NATS clients access a topic through its view's subjects or through subjects bound to it.
+PUBLISHED = ("kafka.{topic}", "{topic}.bound.x")  # these require WRITE
+RECEIVED = {  # require READ; {subscription: subject to publish to for it to match}
     "kafka.{topic}.0": "kafka.{topic}",
     "kafka.{topic}.*": "kafka.{topic}",
     "kafka.*.0": "kafka.{topic}",
@@ -304,8 +305,8 @@ RECEIVED = {  # READ; subscription: where a record must be published to arrive t
     ">": "{topic}.bound.x",
 }
 
-# What requests to JetStream need on the topic that their stream is, by the beginning of their
-# subject behind "$JS.API."; the stream's name follows.
+# The operation that each JetStream request requires on the stream's topic. The key is the part of
+# the subject between "$JS.API." and the stream name.
 STREAMS = {
     "STREAM.CREATE.": CREATE,
     "STREAM.RESTORE.": CREATE,
@@ -330,19 +331,19 @@ STREAMS = {
     "CONSUMER.DELETE.": READ,
     "STREAM.DELETE.": DELETE,
 }
-# Only users of the system account get an answer; test/nats/tool.py has it.
+# Only users of the system account get a response; test/nats/tool.py tests this.
 SYSTEM = ("ACCOUNT.PURGE.",)
-# Everybody may ask; the answers cover the streams that the caller may describe.
+# Allowed for all users; the responses include only streams that the caller may describe.
 FILTERED = ("INFO", "STREAM.NAMES", "STREAM.LIST")
-# These need ALTER on the cluster. A request that is in none of the lists is refused.
+# These require ALTER on the cluster. A request that is not in any list is denied.
 SERVERS = (
     "STREAM.LEADER.STEPDOWN.", "STREAM.PEER.REMOVE.", "STREAM.PEER.EVACUATE.",
     "STREAM.CANCEL_MOVE.", "CONSUMER.LEADER.STEPDOWN.", "CONSUMER.PEER.REMOVE.",
     "CONSUMER.PEER.EVACUATE.",
 )
 
-# What requests over HTTP need: path, body, what for, and the status of those who have it. Those
-# below /api/v1/ but SQL are there where the build has the console.
+# HTTP requests: (path, body, required permission, status when authorized). Routes under /api/v1/,
+# except SQL, exist only in builds with the console.
 HTTP = (
     ("/api/v1/sql", '{{"sql": "SELECT * FROM \\"{topic}\\""}}', topic(READ), 200),
     ("/api/v1/publish?topic={topic}", "x", topic(WRITE), 200),

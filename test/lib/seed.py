@@ -1,4 +1,4 @@
-"""The seed of random tests: LEAT_SEED, else the one that CI chose for its run, else a new one."""
+"""The seed of randomized tests: LEAT_SEED, else the seed of the CI run, else a random one."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import random

@@ -1,4 +1,4 @@
-"""Asks a server with SQL over HTTP."""
+"""Sends SQL queries to a server over HTTP."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
@@ -8,7 +8,7 @@ from lib import leatd
 
 
 class Answer:
-    """status, and what came: rows, or the error."""
+    """A query response: the HTTP status, and the rows or the error."""
 
     def __init__(self, response):
         self.status = response.status
@@ -23,7 +23,7 @@ class Answer:
 
 
 class SqlCase(case.ServerCase):
-    """A server with an HTTP port; in kafka and settings is more of its configuration."""
+    """A server with an HTTP port; `kafka` and `settings` add to its configuration."""
 
     nats = True
     kafka = ""

@@ -1,4 +1,4 @@
-"""A transactional producer that a test leads by the hand."""
+"""A transactional producer that a test drives one request at a time."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 import time
@@ -15,7 +15,7 @@ def places(indexes):
 
 
 def topics_of(reader):
-    """{topic: [(partition, code), ...]}."""
+    """Parses a topic list into {topic: [(partition, error code), ...]}."""
     def topic():
         name = reader.compact()
         parts = reader.compact_array(lambda: reader.take("ihb")[:2])
@@ -25,7 +25,7 @@ def topics_of(reader):
 
 
 class Producer:
-    """A producer that a test leads by the hand; version 1 adds partitions, version 2 does not."""
+    """A producer driven by the test. Version 1 adds partitions explicitly; version 2 does not."""
 
     def __init__(self, client, name, version, timeout_ms=60000):
         self.client, self.name, self.version = client, name, version
@@ -42,7 +42,7 @@ class Producer:
         return batch.build([(None, b"x", ())], int(time.time() * 1000), **fields)
 
     def send(self, topic, partition=0, name=..., **fields):
-        """Sends one batch and waits for nothing."""
+        """Sends one batch without waiting for the response."""
         data = self.batch(**fields)
         name = self.name if name is ... else name
         head = struct.pack(">hi", -1, 30000)
@@ -56,7 +56,7 @@ class Producer:
             [raw.compact(topic) + raw.compact_array([one]) + b"\0"]) + b"\0")
 
     def answer(self):
-        """(code, base offset) of the next answer."""
+        """Returns (error code, base offset) of the next response."""
         _, reader = self.client.receive()
         if self.version == 1:
             return self.client.produce_answer(reader)[:2]
@@ -70,7 +70,7 @@ class Producer:
         return self.answer()[0]
 
     def add(self, topics, version=1):
-        """{(topic, partition): code}."""
+        """Sends AddPartitionsToTxn; returns {(topic, partition): error code}."""
         body = raw.string(self.name) + struct.pack(">qh", self.id, self.epoch) + raw.array(
             [raw.string(topic) + raw.array([struct.pack(">i", index) for index in indexes])
              for topic, indexes in topics.items()])
@@ -80,7 +80,7 @@ class Producer:
         return {(topic, index): code for topic, parts in found for index, code in parts}
 
     def verify(self, topic, indexes):
-        """Version 4, for brokers: {partition: code}."""
+        """Sends the inter-broker AddPartitionsToTxn v4; returns {partition: error code}."""
         one = (raw.compact(self.name) + struct.pack(">qh?", self.id, self.epoch, True)
                + raw.compact_array([raw.compact(topic) + places(indexes) + b"\0"]) + b"\0")
         reader = self.client.call_compact(ADD_PARTITIONS, 4, raw.compact_array([one]) + b"\0")
@@ -90,7 +90,7 @@ class Producer:
         return dict(found[0][1][topic])
 
     def commit_offset(self, group, topic, offset, version):
-        """TxnOffsetCommit: the code."""
+        """Sends TxnOffsetCommit; returns the error code."""
         one = struct.pack(">iqi", 0, offset, -1) + raw.compact("") + b"\0"
         body = (raw.compact(self.name) + raw.compact(group) + struct.pack(">qhi", self.id,
                 self.epoch, -1) + raw.compact("") + raw.compact(None) + raw.compact_array(
@@ -100,7 +100,7 @@ class Producer:
         return topics_of(reader)[topic][0][1]
 
     def mark(self, topic, partition, commit):
-        """WriteTxnMarkers, as an administrator does it: the code."""
+        """Sends WriteTxnMarkers as an admin client does; returns the error code."""
         one = (struct.pack(">qh?", self.id, self.epoch, commit) + raw.compact_array(
             [raw.compact(topic) + places([partition]) + b"\0"]) + struct.pack(">i", 0) + b"\0")
         reader = self.client.call_compact(MARKERS, 1, raw.compact_array([one]) + b"\0")
@@ -108,7 +108,7 @@ class Producer:
         return found[0][1][topic][0][1]
 
     def end(self, commit, version=None, epoch=None):
-        """The code; with version 5 the new epoch is taken up."""
+        """Sends EndTxn and returns the error code; with version 5, adopts the new epoch."""
         version = version or (1 if self.version == 1 else 5)
         tail = struct.pack(">qh?", self.id, self.epoch if epoch is None else epoch, commit)
         if version < 3:

@@ -1,4 +1,4 @@
-"""A web server of the test's own: texts by path, over HTTP or HTTPS, changed while it runs."""
+"""An HTTP or HTTPS server for tests, whose pages can be changed at run time."""
 # SPDX-License-Identifier: Apache-2.0
 import http.server
 import ssl
@@ -19,7 +19,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         status, headers = 200, {}
         if isinstance(answer, int):
             status, answer = answer, b""
-        elif isinstance(answer, str):  # an address
+        elif isinstance(answer, str):  # a redirect URL
             status, headers, answer = 302, {"Location": answer}, b""
         self.send_response(status)
         for name, value in headers.items():
@@ -37,14 +37,14 @@ class _Server(http.server.ThreadingHTTPServer):
     site = None
 
     def handle_error(self, *_):
-        """Clients that do not like the certificate just go."""
+        """Ignores errors: clients that reject the certificate simply disconnect."""
 
 
 class Site:
-    """pages: by path what is answered: bytes, a status, an address to go to, or a function."""
+    """`pages` maps a path to its response: bytes, a status, a redirect URL or a function."""
 
     def __init__(self, certificate=None):
-        """certificate: a file with key and certificate."""
+        """certificate: path of a file with the key and the certificate."""
         self.pages = {}
         self.asked = []
         self.changed = threading.Condition()
@@ -54,7 +54,7 @@ class Site:
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(certificate)
-            # the handshake is the handler's, so that nobody else waits for it
+            # Defer the handshake to the handler thread, so that it does not block other clients.
             self.server.socket = context.wrap_socket(self.server.socket, server_side=True,
                                                      do_handshake_on_connect=False)
         self.thread = threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True)
@@ -64,7 +64,7 @@ class Site:
         return f"{self.scheme}://{host}:{self.server.server_address[1]}{path}"
 
     def wait_for(self, path, count, timeout_s):
-        """Whether the path has been asked for so often in that time."""
+        """Returns whether the path is requested at least `count` times before the timeout."""
         with self.changed:
             return self.changed.wait_for(lambda: self.asked.count(path) >= count, timeout_s)
 

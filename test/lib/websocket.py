@@ -1,4 +1,4 @@
-"""A raw WebSocket client, and servers that have such a listener: leatd or a real nats-server."""
+"""A raw WebSocket client, and a leatd or nats-server with a WebSocket listener."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import hashlib
@@ -29,17 +29,17 @@ HEADERS = {"Host": "localhost", "Upgrade": "websocket", "Connection": "Upgrade",
 
 
 def address_of(server):
-    """Where a leatd listens that was given BLOCK."""
+    """Returns the WebSocket URL of a leatd configured with BLOCK."""
     return f"ws://{READY.search(server.ready_line)[1]}"
 
 
 def is_nats_server():
-    """Whether the real one is tested: it proves what the tests expect."""
+    """Returns whether the tests run against nats-server, to verify their expectations."""
     return os.path.basename(leatd.BINARY) == "nats-server"
 
 
 class Server:
-    """Started as nats-server, with a configuration that has a block websocket."""
+    """A server started with nats-server's command line and a websocket configuration block."""
 
     def __init__(self, config, websocket="no_tls: true", arguments=()):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="leat-test-"))
@@ -77,7 +77,7 @@ class Server:
 
 
 class Client:
-    """Frames in, frames out."""
+    """Sends and receives raw WebSocket frames."""
 
     def __init__(self, port, timeout_s=10, context=None, **headers):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=timeout_s)
@@ -85,7 +85,7 @@ class Client:
         if context:
             self.socket = context.wrap_socket(self.socket, server_hostname="localhost")
         self.buffer = b""
-        self.text = b""  # of the NATS conversation
+        self.text = b""  # unread NATS protocol bytes
         self.masks = True
         self.status, self.headers = self.request(
             headers={name.replace("_", "-"): value for name, value in headers.items()})
@@ -121,7 +121,7 @@ class Client:
         return bool(data)
 
     def send(self, payload, first=FINAL | BINARY, mask=b"\x01\x9a\x00\xff"):
-        """A frame."""
+        """Sends one frame."""
         self.socket.sendall(frame(payload, first, mask if self.masks else None))
 
     def _take(self, size):
@@ -132,9 +132,9 @@ class Client:
         return data
 
     def frame(self):
-        """(first byte, payload) of the next frame; None when the server has closed."""
+        """Returns (first byte, payload) of the next frame, or None if the server closed."""
         while (got := self._frame()) == (FINAL | BINARY, b"PING\r\n"):
-            pass  # the server measures the round trip, at any time
+            pass  # the server may send PING at any time to measure the RTT
         return got
 
     def _frame(self):
@@ -149,7 +149,7 @@ class Client:
         return head[0], self._take(size)
 
     def line(self):
-        """The next line of the NATS conversation; None when it ended."""
+        """Returns the next NATS protocol line, or None if the connection closed."""
         while b"\r\n" not in self.text:
             got = self.frame()
             if not got or got[0] & 0x0f == CLOSE:
@@ -166,7 +166,7 @@ class Client:
         return json.loads(line[5:])
 
     def connect(self, **fields):
-        """CONNECT and PING; what comes before PONG, but for INFO."""
+        """Sends CONNECT and PING; returns the lines before PONG, except INFO."""
         said = {"verbose": False, "pedantic": False, "protocol": 1, "headers": True, **fields}
         self.send(b"CONNECT " + json.dumps(said).encode() + b"\r\nPING\r\n")
         return self.until_pong()

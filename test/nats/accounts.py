@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Accounts: subjects, topics and services of one are unknown to the others."""
+"""Accounts: the subjects, topics and services of one account are invisible to the others."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest
@@ -16,14 +16,14 @@ class AccountCase(case.ServerCase):
     cores = 2
 
     def client(self, user, **fields):
-        """A client whose password is its name; without a name it says nothing of itself."""
+        """Connects with the user name as password; without a user, sends no credentials."""
         named = {"user": user, "pass": user} if user else {}
         client = nats.Client(self.server.nats_port, 10 * SLOWER, **{**named, **fields})
         self.addCleanup(client.close)
         return client
 
     def request(self, client, subject, body=b""):
-        """The answer to a request, as (line, payload)."""
+        """Sends a request and returns the response as (line, payload)."""
         client.send(b"SUB in.box r\r\nPUB %s in.box %d\r\n%s\r\n" % (subject, len(body), body))
         answer = client.message()
         client.send(b"UNSUB r\r\n")
@@ -277,12 +277,12 @@ class StreamLimits(AccountCase):
     """
 
     def error(self, client, name, body):
-        """Its code and words."""
+        """Returns the code and description of the API error."""
         fault = client.api(name, body)["error"]
         return fault["err_code"], fault["description"]
 
     def test_limits(self):
-        """As nats-server says them."""
+        """The errors match those of nats-server."""
         client = jetstream.Client(self.server.nats_port, user="ann", **{"pass": "ann"})
         self.addCleanup(client.close)
         stream = {"name": "S"}
@@ -340,7 +340,7 @@ class Sharing(AccountCase):
     """
 
     def info(self, user, subject):
-        """What the service learns about a client that asks."""
+        """Returns the client information that the service receives with a request."""
         ann = self.client("ann")
         ann.send(b"SUB ask.* 1\r\n")
         ann.flush()

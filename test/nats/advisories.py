@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What advisories told of nats-server and Kafka: each request that got around a rule there."""
+"""Regression tests for the requests in security advisories of nats-server and Kafka."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest
@@ -18,7 +18,7 @@ SECRET = "s3cretword"
 
 
 class AdvisoriesTest(case.ServerCase):
-    """bob may not see some subjects, ann may do everything."""
+    """bob is denied some subjects; ann has all permissions."""
 
     @classmethod
     def setUpClass(cls):
@@ -65,7 +65,7 @@ class AdvisoriesTest(case.ServerCase):
         self.assertIn(b"Permissions Violation for Subscription", bob.flush())
 
     def test_a_right_to_restore_one_stream(self):
-        """The stream of the subject is meant, whatever the body says."""
+        """The stream name in the subject applies, regardless of the name in the body."""
         self.kafka().ask("CreateAcls", creations=[{
             "resource_type": kind, "resource_name": name, "resource_pattern_type": 3, "host": "*",
             "operation": 2, "principal": "User:bob", "permission_type": 3}
@@ -79,7 +79,7 @@ class AdvisoriesTest(case.ServerCase):
         self.assertEqual(ann.api("STREAM.NAMES").get("streams") or [], [])
 
     def test_short_keys(self):
-        """They crashed the server before the login."""
+        """Short keys crashed nats-server before authentication."""
         for fields in ({"nkey": "UA", "sig": "AA"}, {"jwt": "e30.e30.AA", "sig": "AA"},
                        {"nkey": "U" * 56, "sig": ""}):
             client = nats.Client(self.nats_port, 30 * case.SLOWER, connect=False)
@@ -110,7 +110,7 @@ class AdvisoriesTest(case.ServerCase):
         return client
 
     def test_removing_an_acl_leaves_the_others(self):
-        """CVE-2024-27309: a deny vanished with it."""
+        """CVE-2024-27309: removing an ACL also dropped a deny rule."""
         ann = self.kafka()
         common = {"resource_type": 2, "resource_name": "t", "resource_pattern_type": 3,
                   "host": "*", "operation": 3}
@@ -126,7 +126,7 @@ class AdvisoriesTest(case.ServerCase):
         ann.ask("DeleteAcls", filters=[rights.any_acl("User:*")])
 
     def test_settings_run_and_read_nothing(self):
-        """CVE-2023-25194 and CVE-2024-31141: login modules and ${env:...} in values of clients."""
+        """CVE-2023-25194, CVE-2024-31141: login modules and ${env:...} in values from clients."""
         ann = self.kafka()
         module = "com.sun.security.auth.module.JndiLoginModule required x=y;"
         answer = ann.ask("IncrementalAlterConfigs", resources=[

@@ -1,4 +1,4 @@
-"""The audit log about NATS clients: who was refused, and who asked for a change of a stream."""
+"""The audit log records denied NATS clients and the users who request stream changes."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest

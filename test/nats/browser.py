@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""nats.js in Chromium, against a leatd that compresses and knows where its pages come from."""
+"""Runs nats.js in Chromium against a leatd with WebSocket compression and origin checks."""
 # SPDX-License-Identifier: Apache-2.0
 import functools
 import http.server
@@ -22,7 +22,7 @@ PACKAGES = ("@nats-io", "js-sha256", "tweetnacl")
 
 
 def modules():
-    """The files of the packages that the page needs, by their path."""
+    """Returns the package files that the page needs, by path."""
     root = FOLDER / "node_modules"
     found = [path for name in PACKAGES for path in (root / name).rglob("*.js*")
              if path.suffix in (".js", ".json")]
@@ -30,7 +30,7 @@ def modules():
 
 
 class Pages(http.server.SimpleHTTPRequestHandler):
-    """The files of this folder, and a place for the result."""
+    """Serves the files of this directory and receives the test result by POST."""
 
     protocol_version = "HTTP/1.1"
     results = queue.Queue()
@@ -65,7 +65,7 @@ class Browser(unittest.TestCase):
         self.origin = f"http://127.0.0.1:{self.pages.server_port}"
 
     def visit(self, query):
-        """What the page says in the end."""
+        """Opens the page and returns the result that it reports."""
         program = shutil.which("chromium")
         self.assertTrue(program, "there is no chromium")
         profile = tempfile.mkdtemp(prefix="leat-test-")

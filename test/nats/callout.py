@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Authorization callouts: a service beside the server decides who may come in."""
+"""Auth callouts: an external service decides which clients may connect."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import json
@@ -36,20 +36,20 @@ accounts {{
 
 
 class Named:
-    """A key of which only the public name is known."""
+    """A key for which only the public part is known."""
 
     def __init__(self, public):
         self.public = public
 
 
 def claims_of(token):
-    """(header, claims) of a token."""
+    """Returns (header, claims) of a JWT."""
     return [json.loads(base64.urlsafe_b64decode(part + "=" * (-len(part) % 4)))
             for part in token.decode().split(".")[:2]]
 
 
 class Service:
-    """A callout service, which answers what decide(request) returns: a token, or nothing."""
+    """A callout service that responds with decide(request), or not at all if that is None."""
 
     def __init__(self, client, decide, curve=None):
         self.requests = []
@@ -95,13 +95,13 @@ class Service:
 
 
 def answer(request, signer=ISSUER, audience=None, user=None, **claims):
-    """The response to a request, with these claims."""
+    """Returns an authorization response with these claims."""
     return signer.token(Named(user or request["user_nkey"]), "authorization_response", claims,
                         aud=audience or request["server_id"]["id"])
 
 
 def admit(request, account="SHOP", signer=ISSUER, user=None, claims=None, **options):
-    """A response that lets the client in."""
+    """Returns a response that accepts the client."""
     key = Named(user or request["user_nkey"])
     options = {"aud": account, "name": request["connect_opts"].get("user", ""), **options}
     return answer(request, jwt=signer.token(key, "user", claims or {}, **options))
@@ -126,10 +126,10 @@ class CalloutCase(unittest.TestCase):
 
 
 class Callout(CalloutCase):
-    """The configuration file has users and accounts."""
+    """Callouts with users and accounts defined in the configuration file."""
 
     def begin(self, decide=None, timeout_s=30, more=""):
-        """(program, service); without decide there is none."""
+        """Returns (program, service); without `decide`, no service is started."""
         program = self.start(CONFIG % (timeout_s, more))
         return program, decide and self.listen(program, decide)
 
@@ -167,7 +167,7 @@ class Callout(CalloutCase):
         me = self.whoami(self.client(program))
         self.assertEqual((me["user"], me["account"]), ("zoe", "SHOP"))
         self.assertEqual(me["permissions"]["publish"]["allow"], rules["pub"]["allow"])
-        # the configuration knows this one: the service decides all the same
+        # The service decides even for a user that is in the configuration.
         me = self.whoami(self.client(program, "bob", "wrong"))
         self.assertEqual((me["user"], me["account"]), ("bob", "SHOP"))
         self.assertEqual(len(service.requests), 2)
@@ -225,7 +225,7 @@ class Callout(CalloutCase):
             self.assertEqual(client.flush(), b"")
         with self.client(program, "service", "wrong") as client:
             self.assertEqual(client.until_closed(), VIOLATION)
-        with self.client(program, "bob", "b") as client:  # of BANK
+        with self.client(program, "bob", "b") as client:  # a user of account BANK
             self.assertEqual(client.flush(), b"")
         self.assertEqual(service.requests, [])
         for user, password in ("ann", "a"), ("bob", "wrong"), ("zoe", "z"):
@@ -301,7 +301,7 @@ class Callout(CalloutCase):
         ann.flush()
         program.configure(CONFIG % (30, ""))
         program.signal(signal.SIGHUP)
-        self.assertNotIn(b"-ERR", ann.until_closed())  # it comes again, and is asked about
+        self.assertNotIn(b"-ERR", ann.until_closed())  # on reconnect, the callout applies
         service = self.listen(program, admit)
         self.client(program, "ann", "a").flush()
         self.assertEqual(len(service.requests), 1)
@@ -373,7 +373,7 @@ SERVER, SENTINEL = nkey.Key("U", 8), nkey.Key("U", 9)
 
 
 class Operator(CalloutCase):
-    """Accounts have tokens; the one that clients name first says who decides."""
+    """Operator mode: the account in the client's initial JWT selects the callout service."""
 
     def begin(self, decide, curve=None):
         def account(key, **claims):
@@ -404,7 +404,7 @@ class Operator(CalloutCase):
                            pub={"deny": [">"]}, sub={"deny": [">"]})
 
     def decide(self, request):
-        """The password names who signs the user."""
+        """The password selects the account that signs the user JWT."""
         signer = {"shop": SHOP, "bank": BANK, "auth": AUTH}[request["connect_opts"]["pass"]]
         user = signer.token(Named(request["user_nkey"]), "user", {}, name="zoe")
         return answer(request, AUTH, jwt=user)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Events of the server in the system account: who comes, who leaves, who uses the accounts."""
+"""Server events in the system account: connects, disconnects and account usage."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import re

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Backups of streams: those of two nats-servers, Leat's own, and those that are cut or damaged."""
+"""Stream backups: from two nats-server versions, from Leat, and truncated or corrupt ones."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# backups/ holds what `nats backup stream` wrote from nats-server 2.9 (a tar archive of its files)
-# and 2.15 (one entry a message): a stream ORDERS, and its consumer mail in the middle of its work.
+# backups/ holds the output of `nats backup stream` for nats-server 2.9 (a tar archive of its files)
+# and 2.15 (one entry per message). Each has a stream ORDERS whose consumer "mail" has processed
+# part of the messages.
 import json
 import pathlib
 import unittest
@@ -20,7 +21,7 @@ class Backup(jetstream.StreamCase):
 
     @staticmethod
     def recorded(version):
-        """What a client sends first, and the packed bytes."""
+        """Returns the body of the restore request and the compressed archive."""
         folder = BACKUPS / version
         packed, = folder.glob("stream.*")
         return json.loads((folder / "backup.json").read_text()), packed.read_bytes()
@@ -30,7 +31,7 @@ class Backup(jetstream.StreamCase):
         return client.must(f"STREAM.RESTORE.{about['config']['name']}", about)["deliver_subject"]
 
     def restore(self, client, about, packed):
-        """The last answer."""
+        """Restores a backup and returns the last response."""
         subject = self.begin(client, about)
         for at in range(0, len(packed), PIECE):
             answer = client.request(subject, packed[at:at + PIECE])
@@ -40,7 +41,7 @@ class Backup(jetstream.StreamCase):
 
     @staticmethod
     def back_up(client, name, **options):
-        """As recorded()."""
+        """Takes a backup; returns the same values as recorded(), and the final status."""
         sid = client.subscribe("backup")
         about = client.must(f"STREAM.SNAPSHOT.{name}", {"deliver_subject": "backup", **options})
         packed = b""
@@ -52,7 +53,7 @@ class Backup(jetstream.StreamCase):
         return {"config": about["config"], "state": about["state"]}, packed, message.status
 
     def see(self, client):
-        """What clients know of the stream."""
+        """Returns the state of the stream as clients see it."""
         info = client.must("STREAM.INFO.ORDERS", {"subjects_filter": ">", "deleted_details": True})
         consumer = client.must("CONSUMER.INFO.ORDERS.mail")
         bodies = [client.must("STREAM.MSG.GET.ORDERS", {"seq": seq})["message"]
@@ -64,7 +65,7 @@ class Backup(jetstream.StreamCase):
     def check_recorded(self, client, about):
         state, delivered, floor, waiting, pending, bodies = self.see(client)
         for name, value in about["state"].items():
-            if not name.endswith("_ts"):  # stored in milliseconds
+            if not name.endswith("_ts"):  # timestamps are stored with millisecond precision
                 self.assertEqual(state[name], value, name)
         self.assertEqual((delivered, floor, waiting, pending), (18, 15, 3, 110))
         self.assertEqual([body["subject"] for body in bodies],

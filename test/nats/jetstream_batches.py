@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Fast batches, and faults of atomic ones: what a nats-server 2.15 answers, message by message."""
+"""Fast batches and atomic batch errors: each response matches that of nats-server 2.15."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# Also for a nats-server that LEATD names. Each message waits for the answers to the one before:
-# which subject an answer comes to depends on that.
+# Also runs against a nats-server named by LEATD. Each message waits for the responses to the
+# previous one, because the subject of a response depends on that timing.
 import unittest
 
 from lib import jetstream
@@ -26,7 +26,7 @@ class FastBatches(jetstream.StreamCase):
         self.sid = self.talk.subscribe("answer.>")
 
     def put(self, batch, seq, operation, *answers, gaps="fail", headers=()):
-        """Sends message `seq`, which must have these answers and no others."""
+        """Sends message `seq` and expects exactly these responses."""
         self.talk.publish("f", str(seq), headers,
                             f"answer.{batch}.2.{gaps}.{seq}.{operation}.$FI")
         found = [self.talk.next(self.sid).json() for _ in answers]
@@ -38,7 +38,7 @@ class FastBatches(jetstream.StreamCase):
         return {"stream": "F", "seq": seq, **more, "batch": batch, "count": count}
 
     def tearDown(self):
-        # What nobody has waited for would be here.
+        # Checks that no unexpected response arrived.
         self.assertEqual(self.talk.settle(), [])
         super().tearDown()
 
@@ -92,12 +92,13 @@ class FastBatches(jetstream.StreamCase):
         same = (("Nats-Msg-Id", "same"),)
         self.put("a", 1, COMMIT, self.end("a", 1, 1), headers=same)
         self.put("b", 1, COMMIT, self.end("b", 1, 1, duplicate=True), headers=same)
-        # A repeat is passed over whatever else it asks, and the end names no sequence of it.
+        # A duplicate is skipped regardless of its other headers, and the final PubAck does not
+        # report its sequence.
         for seq in range(2, 22):
             self.put("c", 1, START, ack(0))
             self.put("c", 2, COMMIT, headers=same + EXPECTS)
             answer = self.talk.next(self.sid).json()
-            if answer == ack(2):  # unless the first message was still on its way to the disk
+            if answer == ack(2):  # not sent if the first message was not yet durable
                 answer = self.talk.next(self.sid).json()
             self.assertEqual(answer, self.end("c", seq, 2))
 

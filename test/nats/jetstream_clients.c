@@ -1,4 +1,4 @@
-// JetStream through nats.c: publish, pull, push, ordered, every acknowledgement, key-value.
+// Tests JetStream with nats.c: publish, pull, push, ordered consumers, all ack types, key-value.
 // SPDX-License-Identifier: Apache-2.0
 #include <nats/nats.h>
 #include <stdio.h>
@@ -79,7 +79,7 @@ static int publish(jsCtx *js)
     return 0;
 }
 
-/* Fetches count messages, waits for the last one's acknowledgement. */
+/* Fetches and acks count messages, and waits until the last ack is confirmed. */
 static int fetch_and_ack(natsSubscription *sub, int count)
 {
     jsErrCode code = 0;
@@ -111,7 +111,7 @@ static int pull(jsCtx *js)
     MUST(natsMsg_InProgress(list.Msgs[2], NULL));
     MUST(natsMsg_Ack(list.Msgs[2], NULL));
     MUST(natsMsg_Term(list.Msgs[3], NULL));
-    MUST(natsMsg_AckSync(list.Msgs[0], NULL, &code)); /* the others have been heard as well */
+    MUST(natsMsg_AckSync(list.Msgs[0], NULL, &code)); /* implies the earlier acks arrived too */
     natsMsgList_Destroy(&list);
     MUST(natsSubscription_Fetch(&list, sub, 1, TIMEOUT_MS, &code));
     MUST(natsMsg_GetMetaData(&meta, list.Msgs[0]));
@@ -119,7 +119,7 @@ static int pull(jsCtx *js)
     jsMsgMetaData_Destroy(meta);
     MUST(natsMsg_NakWithDelay(list.Msgs[0], 10, NULL));
     natsMsgList_Destroy(&list);
-    if (fetch_and_ack(sub, MANY - 2)) /* all that is left: 2 for the third time, 5 and later ones */
+    if (fetch_and_ack(sub, MANY - 2)) /* the rest: 2 (third delivery), then 5 and later */
         return 1;
     MUST_BE(natsSubscription_Fetch(&list, sub, 1, 50, &code) == NATS_TIMEOUT);
     jsConsumerInfo *info = NULL;
@@ -131,7 +131,7 @@ static int pull(jsCtx *js)
     return 0;
 }
 
-/* Push: a plain one with acknowledgements, and an ordered one. */
+/* Tests a push consumer: either a plain one with acks, or an ordered one. */
 static int push(jsCtx *js, bool is_ordered)
 {
     jsErrCode code = 0;
@@ -163,7 +163,7 @@ static int push(jsCtx *js, bool is_ordered)
     return 0;
 }
 
-/* The next entry of the watcher has this key and operation; NULL: the end of what was there. */
+/* Checks the watcher's next key and operation; a NULL key expects the end of initial data. */
 static int watched(kvWatcher *watcher, const char *key, kvOperation operation)
 {
     jsErrCode code = 0;

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs what applications do with JetStream, in clients for node and on nats.c, against a server."""
+"""Runs typical JetStream application code with the Node.js clients and nats.c."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import pathlib

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Random calls of JetStream, the same to leatd and to a nats-server 2.15: the same answers."""
+"""Sends the same random JetStream requests to leatd and nats-server 2.15 and compares responses."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# LEAT_NATS_SERVER names the other server. Every round begins without streams; where the answers
-# differ, the round is shortened to the calls that matter. LEAT_SEED repeats a run, LEAT_ROUNDS
-# changes how long it is; LEAT_SECONDS ends it earlier. What may differ stands in lib/jetstream.py.
+# LEAT_NATS_SERVER names the nats-server binary. Each round starts without streams; a round whose
+# responses differ is shrunk to the requests that matter. LEAT_SEED reproduces a run, LEAT_ROUNDS
+# sets its length and LEAT_SECONDS limits its time. lib/jetstream.py lists the values that may
+# differ.
 import json
 import os
 import random
@@ -22,12 +23,12 @@ SECONDS = float(os.environ.get("LEAT_SECONDS", "inf"))
 STEPS = 50
 FAULTS_SHOWN = 8
 HOUR_NS = 3600 * 10**9
-SHORTEN_S = 20 * case.SLOWER  # at most for one round
+SHORTEN_S = 20 * case.SLOWER  # time limit for shrinking one round
 SILENCE_S = 1 * case.SLOWER
 SHORTLY_S = 0.1 * case.SLOWER
 TOKENS = ("a", "b", "c.d")
-# Of the consumers C, D and E; G is the one of a priority group. They stay: nats-server delivers
-# nothing once a filter was taken away.
+# Filters of the consumers C, D and E; G is the consumer with a priority group. Filters do not
+# change within a round, because nats-server stops delivering once a filter is removed.
 FILTERS = (
     ({}, {}, {}),
     ({"filter_subject": "s.a"}, {"filter_subject": "s.b"}, {"filter_subject": "s.c.>"}),
@@ -36,7 +37,7 @@ FILTERS = (
 )
 
 
-# What a round's stream is besides, and what its publishes may ask for. Schedules are for later.
+# (extra stream configuration, extra publish headers) for a round. All schedules are due much later.
 KINDS = (*[({}, {})] * 5, *[({"republish": republish}, {}) for republish in (
     {"src": "s.>", "dest": "copy.>"}, {"src": "s.a", "dest": "copy", "headers_only": True})],
     ({"allow_msg_counter": True, "retention": "limits"}, {
@@ -48,8 +49,8 @@ KINDS = (*[({}, {})] * 5, *[({"republish": republish}, {}) for republish in (
         "Nats-Schedule-Rollup": ["sub", "all"]}))
 
 
-# Where leatd differs on purpose: what, and how that shows in nats-server's answer or in leatd's. A
-# round ends there.
+# Intentional differences: (description, pattern in the response of nats-server or leatd). A match
+# ends the round.
 EXCUSED = (
     ("an empty stream has no deleted message 0", r'"deleted":\[0\]'),
     ("an empty stream that was purged is as new", r'"first_seq":1,"first_ts":"0001-'),
@@ -61,15 +62,15 @@ PENDING = re.compile(r'(?<="num_pending":)\d+|(?<=[.]NS[.])\d+')
 
 
 class Step(typing.NamedTuple):
-    """One request; the subject "@7" is that of the ack of the seventh delivery, PIN in the body the
-    id of the client to which the consumer is pinned."""
+    """One request. The subject "@7" means the ack subject of the seventh delivery, and PIN in the
+    body means the id of the client that the consumer is pinned to."""
 
     subject: str
     body: str = ""
     headers: tuple = ()
-    is_over: re.Pattern = re.compile(b"")  # matches the last answer, which begins with its headers
-    count: int = 1  # answers at most
-    reply: str = ""  # what follows the inbox in the reply subject: of a fast batch
+    is_over: re.Pattern = re.compile(b"")  # matches the last response, headers first
+    count: int = 1  # maximum number of responses
+    reply: str = ""  # for a fast batch: the suffix of the reply subject after the inbox
 
     def __str__(self):
         lines = [f"> {self.subject} {self.body} {self.reply}".rstrip()]
@@ -77,13 +78,13 @@ class Step(typing.NamedTuple):
 
 
 class Maker:
-    """Thinks of requests."""
+    """Generates random requests."""
 
     def __init__(self, seed):
         self.dice = random.Random(seed)
         self.filters = {}
-        self.batches = {}  # id: number of its newest message
-        self.extras = {}  # what the round's publishes ask for besides
+        self.batches = {}  # batch id: number of its latest message
+        self.extras = {}  # extra publish headers for this round
         self.kinds = {
             self.create_stream: 4, self.update_stream: 3, self.delete_stream: 1,
             self.ask_stream: 8, self.create_consumer: 9, self.ask_consumer: 6, self.publish: 32,
@@ -91,7 +92,7 @@ class Maker:
             self.command_consumer: 4, self.remove: 6, self.read: 7, self.read_direct: 7}
 
     def steps(self):
-        """One round: something that works, and what comes to mind."""
+        """Returns one round: a valid setup, followed by random requests."""
         stream = {"name": "S", "subjects": ["s.>"]} | self.some(
             0.3, retention=["interest", "workqueue"], max_msgs_per_subject=[1, 2], max_msgs=[6],
             allow_rollup_hdrs=[True], allow_msg_ttl=[True]) | self.some(
@@ -109,7 +110,7 @@ class Maker:
                 *(make() for make in kinds)]
 
     def some(self, chance, **fields):
-        """A part of the fields; a list is a choice, a function a call."""
+        """Returns a random subset of the fields, each with a random value from its list."""
         return {name: self.dice.choice(value) for name, value in fields.items()
                 if self.dice.random() < chance}
 
@@ -117,7 +118,7 @@ class Maker:
         return self.dice.choice("SSSSST")
 
     def consumer(self):
-        """Stream and consumer."""
+        """Returns a random "stream.consumer"."""
         return f"{self.stream()}.{self.dice.choice('CCCCDDDEEG')}"
 
     def subject(self, wild=0.0):
@@ -167,7 +168,7 @@ class Maker:
         stream, name = self.consumer().split(".")
         config = {"durable_name": name, "ack_wait": HOUR_NS, "ack_policy":
                   self.dice.choice(("explicit", "explicit", "explicit", "all", "none"))}
-        if name == "E":  # the one whose pulls may have to wait
+        if name == "E":  # the consumer whose pulls may have to wait
             config["max_ack_pending"] = self.dice.choice((1, 2, 3))
         config |= self.some(
             0.1, deliver_policy=["all", "last", "new", "last_per_subject", "by_start_sequence"],
@@ -196,7 +197,7 @@ class Maker:
         return Step(f"$JS.API.CONSUMER.INFO.{self.consumer()}")
 
     def command_consumer(self):
-        """The consumers C and D are never paused: their pulls do not wait."""
+        """Never pauses the consumers C and D, because their pulls use no_wait."""
         what = self.dice.choice(("PAUSE", "PAUSE", "RESET", "UNPIN"))
         consumer = self.consumer()
         if what == "PAUSE":
@@ -205,16 +206,17 @@ class Maker:
                 times.append("2099-01-01T00:00:00Z")
             body = self.some(0.7, pause_until=times)
         elif what == "RESET":
-            consumer = f"S.{self.dice.choice('CD')}"  # nothing comes where there is none
+            consumer = f"S.{self.dice.choice('CD')}"  # a missing consumer would not respond
             body = {"seq": self.dice.choice((1, 2, 5, 9))}
-            if not self.filters[consumer[-1]]:  # else the floor may lie before what it passes over
+            # with a filter, the floor may precede skipped messages
+            if not self.filters[consumer[-1]]:
                 body = self.some(0.6, seq=[0, 1, 2, 5, 9])
         else:
             body = self.some(0.8, group=["g", "g", "h", ""])
         return Step(f"$JS.API.CONSUMER.{what}.{consumer}", json.dumps(body) if body else "")
 
     def next_of(self, batch):
-        """The number of a batch's next message: mostly the right one."""
+        """Returns the number of a batch's next message, which is occasionally wrong."""
         right = self.batches.get(batch, 0) + 1
         self.batches[batch] = self.dice.choice([right] * 12 + [right + 1, 1])
         return self.batches[batch]
@@ -232,7 +234,7 @@ class Maker:
         return Step(self.subject(), "x" * self.dice.choice((0, 1, 10)), tuple(headers.items()))
 
     def publish_fast(self):
-        """Every message is acknowledged, and there may be something to say before that."""
+        """Every message is acknowledged, but other responses may precede the ack."""
         batch, gaps = self.dice.choice((("f", "fail"), ("f", "fail"), ("g", "ok")))
         number = self.next_of(batch)
         operation = 0 if number == 1 else self.dice.choice((1, 1, 1, 1, 2, 3, 4))
@@ -258,7 +260,7 @@ class Maker:
         return Step(self.subject(), "x" * size, tuple(headers.items()))
 
     def pull(self):
-        """Without waiting, but for the consumer that may have to."""
+        """Pulls with no_wait, except from the consumers that may have to wait."""
         consumer = self.consumer()
         batch = self.dice.choice((1, 1, 2, 5))
         body = {"batch": batch, "no_wait": True} | self.some(0.05, max_bytes=[1, 100000])
@@ -304,7 +306,7 @@ class Maker:
 
 
 class Side:
-    """One of the servers: sends the steps of a round, shows the answers."""
+    """One of the two servers: sends the steps of a round and formats the responses."""
 
     def __init__(self, port):
         self.client = jetstream.Client(port, timeout_s=SILENCE_S)
@@ -315,7 +317,7 @@ class Side:
         self.copied = []
 
     def ask(self, step):
-        """Sends the request; 0: there is no delivery yet that it could acknowledge."""
+        """Sends the request; returns its sid, or 0 for an ack when nothing was delivered yet."""
         subject = step.subject
         if subject.startswith("@"):
             if not self.acks:
@@ -325,7 +327,7 @@ class Side:
         return self.client.ask(subject, body, step.headers, step.reply)
 
     def hear(self, step, sid, until_s):
-        """What was answered, as text; after until_s the server is silent."""
+        """Returns the responses as a string; stops waiting at the deadline until_s."""
         shown = []
         for _ in range(step.count if sid else 0):
             try:
@@ -344,7 +346,7 @@ class Side:
         return "\n".join(shown)
 
     def republished(self):
-        """All that came from streams that publish again what they have stored."""
+        """Returns all messages that streams have republished so far."""
         self.copied += [jetstream.show(message, self.client.inbox)
                         for message in self.client.settle() if message.sid in self.copies]
         return "\n".join(self.copied)
@@ -359,10 +361,11 @@ class Side:
 
 
 def is_excused(steps, mine, theirs):
-    """nats-server counts wrongly what consumers still get after a purge of subjects, and after a
-    reset to a message that is still to come. A stream that turns to interest keeps there what
-    nobody has wanted until then. After a refused atomic batch, nats-server holds fast batches
-    against a last sequence that counts the refused messages."""
+    """Returns whether the difference is a known one. nats-server miscounts the pending messages of
+    consumers after a purge by subject, and after a reset to a future sequence. When a stream
+    changes to interest retention, nats-server keeps older messages that have no interest. After a
+    rejected atomic batch, it checks fast batches against a last sequence that includes the rejected
+    messages."""
     has_purged = any(dict(step.headers).keys() & {"Nats-Rollup", "Nats-Schedule"} or
                      ("PURGE" in step.subject and step.body) for step in steps)
     has_reset = any("RESET" in step.subject and "seq" in step.body for step in steps)
@@ -390,12 +393,12 @@ class Compare(jetstream.StreamCase):
         cls.original.start()
 
     def difference(self, steps):
-        """(number of steps until the answers differ, leatd's, the other's); None: they do not."""
+        """Returns (steps up to the first difference, leatd's response, nats-server's), or None."""
         mine, theirs = Side(self.server.nats_port), Side(self.original.nats_port)
         try:
             has_skipped = has_removed = False
             for number, step in enumerate(steps, 1):
-                # leatd removes what a consumer has skipped at its next look, nats-server at a start
+                # leatd removes skipped messages at its next retention scan, nats-server at startup
                 has_removed |= has_skipped and bool(LOOKS_AGAIN.search(step.subject))
                 has_skipped |= theirs.skips_the_end(step) | mine.skips_the_end(step)
                 sids = mine.ask(step), theirs.ask(step)
@@ -413,7 +416,7 @@ class Compare(jetstream.StreamCase):
         return None
 
     def shorten(self, steps, found):
-        """Leaves out what the difference does not need."""
+        """Removes the steps that are not needed to reproduce the difference."""
         steps, size = steps[:found[0]], found[0] // 2
         until_s = time.monotonic() + SHORTEN_S
         while size and time.monotonic() < until_s:
@@ -437,7 +440,7 @@ class Compare(jetstream.StreamCase):
             found = self.difference(steps)
             if not found:
                 continue
-            if not self.difference(steps):  # nats-server counts what is pending beside its work
+            if not self.difference(steps):  # nats-server updates pending counts asynchronously
                 print(f"round {number} differed once: {found[1]!r} {found[2]!r}", flush=True)
                 continue
             steps, (_, mine, theirs) = self.shorten(steps, found)

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Kills a server under publishes, pulls and double acks, and looks for what it lost or repeated."""
+"""Kills a server during publishes, pulls and double acks; checks for losses and duplicates."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# LEAT_SEED repeats the choices of a run, LEAT_KILLS changes its length.
+# LEAT_SEED reproduces the random choices of a run; LEAT_KILLS sets its length.
 import collections
 import os
 import random
@@ -16,15 +16,15 @@ from lib import seed
 KILLS = int(os.environ.get("LEAT_KILLS", "15"))
 SEED = seed.SEED
 LIFE_S = (0.02, 0.8)
-WINDOW = 40  # publishes under way
+WINDOW = 40  # publishes in flight
 ACK_WAIT_NS = 10**9 * case.SLOWER
 DEADLINE_S = 60 * case.SLOWER
-# What a killed server does to a client: a reset, a refused connection, an end, silence.
+# Client errors after a kill: connection reset, connection refused, EOF or timeout.
 LOST = (OSError, AssertionError)
 
 
 class History:
-    """What clients of one stream were told; faults() says what cannot be true together."""
+    """The results that the clients of one stream observed; judge() returns the inconsistencies."""
 
     def __init__(self):
         self.lock = threading.Lock()
@@ -49,7 +49,7 @@ class History:
             self.acknowledged[consumer].add(sequence)
 
     def judge(self, stored):
-        """stored: {sequence: value}, what the stream has at the end; None: nothing is kept."""
+        """stored: the stream's final {sequence: value}, or None if it retains no messages."""
         faults = list(self.faults)
         counts = collections.Counter(self.published.values())
         faults += [f"{sequence} was given to {count} messages"
@@ -70,7 +70,7 @@ class History:
 
 
 class Worker(threading.Thread):
-    """Has a connection again and again until its work is done."""
+    """A client thread that reconnects until its work is done."""
 
     def __init__(self, port, stream, history):
         super().__init__(daemon=True)
@@ -90,7 +90,7 @@ class Worker(threading.Thread):
 
 
 class Publisher(Worker):
-    """Sends values with ids, and sends again what nobody answered."""
+    """Publishes values with message ids and resends any that were not acknowledged."""
 
     def __init__(self, name, *rest):
         super().__init__(*rest)
@@ -117,7 +117,7 @@ class Publisher(Worker):
                 return
             message = client.read()
             number = int(message.subject.rpartition(".")[2])
-            if message.status.startswith("503"):  # the stream is not there yet
+            if message.status.startswith("503"):  # the stream is not available yet
                 self.send_one(client, number)
                 continue
             answer = message.json()
@@ -128,7 +128,7 @@ class Publisher(Worker):
 
 
 class Reader(Worker):
-    """The only reader of its consumer: acknowledges, and waits for the answers."""
+    """The only reader of its consumer: sends double acks and waits for their confirmations."""
 
     def __init__(self, consumer, *rest):
         super().__init__(*rest)
@@ -154,7 +154,7 @@ class Reader(Worker):
         self.done = True
 
     def take(self, client, message):
-        """In the order in which messages came: none may follow the answer to its own ack."""
+        """Handles messages in arrival order; a delivery must not follow its confirmed ack."""
         if not message.reply.startswith("$JS.ACK."):
             return
         sequence = int(message.reply.split(".")[5])
@@ -167,7 +167,7 @@ class Reader(Worker):
 
 
 class Listener(Reader):
-    """The same for a push consumer, whose messages come by themselves."""
+    """A Reader for a push consumer."""
 
     def work(self, client):
         answers = client.subscribe(f"{client.inbox}.acked.*")
@@ -182,24 +182,25 @@ class Listener(Reader):
 
 
 class Keeper(Worker):
-    """The only writer of a bucket's keys. Each value follows from the one before, as a client's
-    update() does it; after a kill the key has the last answered value or the one under way."""
+    """The only writer of a bucket's keys. Each value derives from the previous one, as with a
+    client's update(). After a kill, a key must have the last acknowledged value or the one in
+    flight."""
 
     KEYS = ("a", "b", "c.d")
 
     def __init__(self, *rest):
         super().__init__(*rest)
         self.known = dict.fromkeys(self.KEYS, (0, 0))  # key: (revision, value)
-        self.trying = {}  # key: value without an answer
+        self.trying = {}  # key: unacknowledged value
         self.count = 0
 
     def get(self, client, key):
-        """(revision, value) as the bucket has it."""
+        """Returns the stored (revision, value) of a key."""
         while True:
             message = client.request(f"$JS.API.DIRECT.GET.{self.stream}.$KV.bucket.{key}")
             if message.status.startswith("404"):
                 return 0, 0
-            if not message.status.startswith("503"):  # else the stream is not there yet
+            if not message.status.startswith("503"):  # 503: the stream is not available yet
                 return int(message.header("Nats-Sequence")), int(message.data)
 
     def check(self, client, key):
@@ -229,7 +230,7 @@ class Keeper(Worker):
 
 
 class HistoryTest(unittest.TestCase):
-    """The judge sees every kind of wrong."""
+    """History.judge() detects every kind of anomaly."""
 
     def judge(self, change=None, stored=None):
         history = History()
@@ -257,7 +258,7 @@ class HistoryTest(unittest.TestCase):
 
 class Crash(jetstream.StreamCase):
     def make(self, stream, retention, consumers):
-        """Two publishers and a reader for each consumer."""
+        """Creates a stream with two publishers, and a reader for each consumer."""
         port, history = self.server.nats_port, History()
         client = self.client()
         client.must(f"STREAM.CREATE.{stream}", {"name": stream, "subjects": [f"{stream}.*"],
@@ -288,7 +289,7 @@ class Crash(jetstream.StreamCase):
         return info["num_pending"] == info["num_ack_pending"] == 0
 
     def stored(self, stream):
-        """{sequence: value} of all messages."""
+        """Returns {sequence: value} for all stored messages."""
         self.asker.must(f"CONSUMER.CREATE.{stream}.scan", {
             "stream_name": stream, "config": {"name": "scan", "ack_policy": "none"}})
         messages = []

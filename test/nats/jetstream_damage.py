@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Streams with damaged files, and short of descriptors or memory: nothing more is lost."""
+"""Streams lose no further data when files are damaged or descriptors or memory run out."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import http.client
@@ -24,7 +24,7 @@ from lib import leatd
 
 
 class Case(jetstream.StreamCase):
-    """Each test has a server of its own, because damage stays."""
+    """Each test gets its own server, because the damage is permanent."""
 
     def setUp(self):
         self.tearDownClass()
@@ -62,7 +62,7 @@ class Case(jetstream.StreamCase):
         return path
 
     def flip(self, text, last=False):
-        """Flips a bit of the first or last record with the text; returns a new client."""
+        """Flips a bit in the first or last record that contains `text`; returns a new client."""
         self.assertEqual(self.server.stop(), 0)
         path = self.segment_with(text)
         data = bytearray(path.read_bytes())
@@ -97,7 +97,7 @@ class ConsumerRecords(Case):
         self.assertEqual(counts(), [12, 3, 0])
         self.assertTrue(case.eventually(lambda: self.said("$JS.API.STREAM.CONFIRM.I"), WAIT_S))
         self.assertEqual((self.health(), self.health("?account=$G&stream=I")), (200, 503))
-        if command.BINARY:  # The build with ThreadSanitizer has no leat.
+        if command.BINARY:  # The ThreadSanitizer build has no leat binary.
             advice = command.run(self.server.address, "doctor").out
             self.assertIn("STREAM.CONFIRM", advice)
             self.assertNotIn("topic trim", advice)
@@ -119,7 +119,7 @@ class ConsumerRecords(Case):
             self.assertEqual(self.health("?account=$G&stream=I"), 200)
 
         fill(client, "NEW.a", 4)
-        client = self.flip(b"auditor")  # no confirmation covers new damage
+        client = self.flip(b"auditor")  # an earlier confirmation does not cover new damage
         self.assertEqual(counts(), [10, 2, 4])
 
     def test_the_last_group_of_the_journal_had_a_consumer(self):
@@ -154,7 +154,7 @@ class ConsumerRecords(Case):
 
 class Messages(Case):
     def test_consumers_pass_over_a_damaged_batch(self):
-        """The stream is large enough for a checkpoint, which still has the damaged messages."""
+        """The stream is large enough for a checkpoint, which still lists the damaged messages."""
         client = self.client()
         make_stream(client, "S")
         for part, count in (("before", 100), ("victim", 1), ("after", 10_000)):
@@ -189,7 +189,7 @@ class Messages(Case):
 
 class Shortage(Case):
     def test_stream_is_online_again_with_descriptors(self):
-        """A topic becomes a stream, whose log is then opened for the first time in this run."""
+        """A topic becomes a stream, which opens its log for the first time since the restart."""
         self.make_topic(name="T")
         records = batch.build([(None, b"x")], int(time.time() * 1000))
         self.assertEqual(self.raw().produce("T", 0, records)[0], 0)

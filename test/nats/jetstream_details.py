@@ -83,7 +83,7 @@ class Details(jetstream.StreamCase):
         self.stream("KEPT", allow_direct=True)
         self.js.request("KEPT")
         self.js.publish("$JS.API.DIRECT.GET.KEPT", '{"seq":1}', reply="$JS.API.STREAM.PURGE.KEPT")
-        for _ in range(2):  # the second request is queued behind anything that the first has caused
+        for _ in range(2):  # the second request is queued after any effect of the first
             self.js.request("$JS.API.DIRECT.GET.KEPT", '{"seq":1}')
         self.assertEqual(self.js.must("STREAM.INFO.KEPT")["state"]["messages"], 1)
 
@@ -270,7 +270,7 @@ class FullMemory(jetstream.StreamCase):
         body = json.dumps({"seq": 1, "next_by_subj": "x" * 1_000_000})
 
         def get(request):
-            """Fills the budget first, because buffers that are freed make room again."""
+            """Exhausts the memory budget first, because freed buffers make memory available."""
             answers = []
             while not any("error" in answer for answer in answers):
                 for _ in range(100):

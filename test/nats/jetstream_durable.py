@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What JetStream has answered still holds after a restart, and messages expire on time."""
+"""Acknowledged JetStream operations survive a restart, and messages expire on time."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest
@@ -20,7 +20,7 @@ def make_stream(client, name, **config):
 
 
 def make_consumer(client, stream, name="", **config):
-    """Returns its name, which the server generates if none is given."""
+    """Creates a consumer and returns its name, which the server generates if none is given."""
     config = {"ack_policy": "explicit", "inactive_threshold": HOUR_NS, **config}
     subject = f"CONSUMER.CREATE.{stream}"
     if name:
@@ -54,7 +54,7 @@ class Case(jetstream.StreamCase):
 
 class Consumers(Case):
     def make_three(self, client):
-        """An interest stream of five messages; returns the consumers that have a stored state."""
+        """Creates an interest stream with five messages; returns the consumers stored on disk."""
         make_stream(client, "S", retention="interest")
         names = [make_consumer(client, "S", "named"), make_consumer(client, "S")]
         make_consumer(client, "S", "volatile", mem_storage=True, filter_subject="S.other")
@@ -135,7 +135,7 @@ class Removals(Case):
         self.assertEqual(state(self.restarted(), "S")["messages"], 1)
 
     def test_by_double_acknowledgements(self):
-        """No stored consumer tells the next start that the messages were acknowledged."""
+        """The removals persist even without a stored consumer that records the acks."""
         for config, is_deleted in (({"mem_storage": True}, False), ({"durable_name": "c"}, True)):
             client = self.client()
             client.forget_streams()

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Plays requests to JetStream whose answers were recorded from a nats-server 2.15."""
+"""Replays JetStream requests and expects the responses recorded from nats-server 2.15."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# jetstream_golden.txt has the exchanges; its head describes the notation. To record its answers
-# again, from the server that LEATD names:
+# jetstream_golden.txt holds the exchanges; its header describes the notation. To record the
+# responses again from the server that LEATD names:
 #   LEATD=.../nats-server PYTHONPATH=test test/nats/jetstream_golden.py --record [SECTION]
 import pathlib
 import re
@@ -13,11 +13,11 @@ import unittest
 from lib import jetstream
 
 FILE = pathlib.Path(__file__).with_suffix(".txt")
-QUIET_S = 0.15  # only when answers are recorded: how long silence means that there is no more
+QUIET_S = 0.15  # when recording: the idle time after which no more responses are expected
 
 
 class Exchange:
-    """One request and its answers, as texts."""
+    """One request and its responses, as strings."""
 
     def __init__(self, line):
         self.line = line
@@ -29,7 +29,7 @@ class Exchange:
 
 
 def parse(text):
-    """The head, and [(name of the section, [exchange, ...]), ...]"""
+    """Returns the file header and [(section name, [exchange, ...]), ...]."""
     head, _, rest = text.partition("\n== ")
     sections = []
     words = []
@@ -57,7 +57,7 @@ def parse(text):
 
 
 class Talk:
-    """Sends the requests of one section and shows the answers as the file does."""
+    """Sends the requests of one section and formats the responses in the file's notation."""
 
     def __init__(self, client):
         self.client = client
@@ -65,7 +65,7 @@ class Talk:
         self.listening = {}  # subject: its subscription
 
     def send(self, exchange):
-        """Returns the subscription that gets the answers."""
+        """Sends the request and returns the subscription that receives the responses."""
         if exchange.listens:
             if exchange.request not in self.listening:
                 self.listening[exchange.request] = self.client.subscribe(exchange.request)
@@ -82,7 +82,7 @@ class Talk:
         return jetstream.show(message, self.client.inbox)
 
     def late(self):
-        """Answers that came and were not waited for."""
+        """Returns the unexpected responses that have arrived."""
         others = self.client.settle()
         kept = set(self.listening.values())
         self.client.others = [message for message in others if message.sid in kept]
@@ -116,7 +116,7 @@ class Golden(jetstream.StreamCase):
 
 
 def write(exchange):
-    """The exchange as it stands in the file."""
+    """Formats the exchange in the file's notation."""
     return "\n".join([*(f"# {line}" for line in exchange.words),
                       f"{'~' if exchange.listens else '>'} {exchange.request}",
                       *("+ " + ": ".join(header) for header in exchange.headers),
@@ -138,7 +138,7 @@ def record_one(exchange, talk):
 
 
 def record(words):
-    """Asks the server for the answers of the sections whose name has the words."""
+    """Records the server's responses for the sections whose name contains `words`."""
     head, sections = parse(FILE.read_text(encoding="utf-8"))
     server = jetstream.server()
     server.start()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""JetStream across accounts: what it sends follows exports and imports, and nothing else."""
+"""JetStream messages cross accounts only through exports and imports."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import signal
@@ -150,7 +150,7 @@ class Imports(jetstream.StreamCase):
             return
         self.server.config = self.server.config.replace(
             "# a reload adds an import here", '{ stream: { account: A, subject: "late.>" } },')
-        self.server.command()  # writes the file
+        self.server.command()  # rewrites the configuration file
         self.server.process.send_signal(signal.SIGHUP)
         self.assertEqual(self.b.next(sid).data, b"x")
 

@@ -39,7 +39,7 @@ class TwoViews(case.ServerCase):
         return answer["seq"]
 
     def produce(self, topic, *records, **settings):
-        """(key, value, headers) each; returns the error of each."""
+        """Produces (key, value, headers) records; returns the error of each."""
         errors = []
         producer = confluent_kafka.Producer({**self.kafka, "linger.ms": 100, **settings})
         for key, value, headers in records:
@@ -65,11 +65,11 @@ class TwoViews(case.ServerCase):
         return {name: entry.value for name, entry in found.items()}
 
     def set(self, topic, setting):
-        """Changes a setting; returns what leat says."""
+        """Changes a topic setting with leat and returns its stderr."""
         return command.run(self.server.address, "topic", "config", topic, setting).err
 
     def test_gets_find_their_messages_in_a_large_batch(self):
-        """In any order: a get begins at places that earlier ones have passed."""
+        """Gets in random order: each may start from a position that an earlier get has scanned."""
         self.make("L", ["l.>"])
         values = [str(number).encode() * (1 + number % 9) for number in range(1000)]
         for codec in ("none", "lz4"):
@@ -96,7 +96,7 @@ class TwoViews(case.ServerCase):
         self.assertEqual((message.subject, message.data), ("orders.old", b"from kafka"))
 
     def test_records_without_a_time(self):
-        """They are delivered, and can be acknowledged."""
+        """Records without a timestamp are delivered and can be acknowledged."""
         self.make("TIMELESS", ["timeless"])
         with raw.Client(self.server.port) as client:
             client.produce("TIMELESS", 0, batch.build([(b"timeless", b"x", ())], -1))

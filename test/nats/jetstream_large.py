@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Much that goes from a stream at once: nobody sees what should be gone, and nothing else goes."""
+"""Bulk removals from a stream: removed messages are never visible, and all others remain."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# Also for a nats-server that LEATD names, but it takes minutes for test_limit_of_subjects.
+# Also runs against a nats-server named by LEATD, which takes minutes for test_limit_of_subjects.
 import unittest
 
 from lib import jetstream
 
-COUNT = 50_000  # messages: more than go in a turn
+COUNT = 50_000  # messages; more than the server removes in one turn
 SUBJECTS = 10_000
 BLOCK = 5000
 
@@ -41,7 +41,7 @@ class Large(jetstream.StreamCase):
         self.assertNotIn("error", answer)
 
     def test_rollup(self):
-        """Also the last message that the stream has room for makes room."""
+        """A rollup frees space even if it is the last message that fits in the stream."""
         self.stream(max_msgs=COUNT + 1, discard="new")
         self.fill(COUNT, 1)
         asked = self.talk.ask("l.0", "x", [("Nats-Rollup", "sub")]), self.talk.ask("l.1", "y")
@@ -54,7 +54,7 @@ class Large(jetstream.StreamCase):
         self.assertEqual([message.subject for message in messages], ["l.0", "l.1"])
 
     def test_rollup_of_many_subjects(self):
-        """What comes behind it does not push out what stays."""
+        """Messages published after the rollup do not evict the messages that it keeps."""
         self.stream(max_msgs=COUNT + 2)
         self.before += self.talk.request("l.stays.here", "x").json()["seq"]
         self.fill(COUNT, SUBJECTS)

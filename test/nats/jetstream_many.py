@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Many consumers of one stream: each gets what its filter names, and that alone."""
+"""Many consumers on one stream: each receives exactly the messages that match its filter."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# Also for a nats-server that LEATD names.
+# Also runs against a nats-server named by LEATD.
 import unittest
 
 from lib import jetstream
 
-COUNT = 100  # more than a stream asks one by one
+COUNT = 100  # more consumers than a stream matches by linear scan
 
 
 class ManyConsumers(jetstream.StreamCase):
@@ -27,7 +27,7 @@ class ManyConsumers(jetstream.StreamCase):
                                            "ack_policy": "explicit", **key}})
 
     def wait(self, name):
-        """A request for one message, and where it comes to."""
+        """Sends a pull request for one message; returns the subscription that receives it."""
         sid = self.talk.subscribe(f"to.{name}")
         self.talk.publish(f"$JS.API.CONSUMER.MSG.NEXT.M.{name}",
                           '{"batch":1,"expires":60000000000}', (), f"to.{name}")
@@ -48,7 +48,7 @@ class ManyConsumers(jetstream.StreamCase):
             self.assertEqual(self.talk.next(sids[name]).data, b"m.8.b", name)
         self.put("m.7.b")
         self.assertEqual(self.talk.next(sids["c7"]).data, b"m.7.b")
-        # Filters that change count from then on.
+        # A changed filter applies from the time of the update.
         self.talk.must("CONSUMER.CREATE.M.c99", {
             "stream_name": "M", "action": "update",
             "config": {"name": "c99", "durable_name": "c99", "ack_policy": "explicit",
@@ -59,7 +59,7 @@ class ManyConsumers(jetstream.StreamCase):
         self.assertEqual(self.talk.settle(), [])
 
     def test_interest(self):
-        """What no consumer wants is not kept."""
+        """A message that matches no consumer is not retained."""
         self.stream(retention="interest")
         for i in range(COUNT):
             self.consumer(f"c{i}", f"m.{i}")
@@ -71,7 +71,7 @@ class ManyConsumers(jetstream.StreamCase):
         self.assertEqual(self.talk.must("STREAM.INFO.M")["state"]["messages"], 0)
 
     def test_interest_of_a_copy(self):
-        """What only another stream wants is kept until that has it."""
+        """A message that only a sourcing stream needs is retained until it has been copied."""
         self.stream(retention="interest")
         for i in range(COUNT):
             self.consumer(f"c{i}", f"m.{i}")
@@ -79,7 +79,7 @@ class ManyConsumers(jetstream.StreamCase):
         self.talk.must("CONSUMER.CREATE.COPY.all", {
             "stream_name": "COPY", "config": {"name": "all", "ack_policy": "explicit"}})
         got = []
-        while not got:  # it may take a while to ask for the first
+        while not got:  # the source may take a while to start
             self.put("m.500")
             got, _ = self.talk.pull("COPY", "all", 1, 1)
         self.assertEqual(got[0].data, b"m.500")

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Mirrors and sources: streams that copy the messages of others."""
+"""Mirrors and sources: streams that copy messages from other streams."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# Also for a nats-server that LEATD names, which looks for a missing origin twice a minute.
+# Also runs against a nats-server named by LEATD, which retries a missing origin twice a minute.
 import base64
 import datetime
 import random
@@ -21,7 +21,7 @@ BURST = 3000  # messages between two kills
 
 
 class CopyCase(jetstream.StreamCase):
-    """Streams that take the messages of others."""
+    """Base class for tests of mirrors and sources."""
 
     def setUp(self):
         super().setUp()
@@ -44,18 +44,18 @@ class CopyCase(jetstream.StreamCase):
         return self.talk.must(f"STREAM.INFO.{name}", asked or None)
 
     def until(self, name, last_seq):
-        """The stream's state when it has got so far."""
+        """Waits until the stream reaches last_seq and returns its state."""
         def state():
             found = self.info(name, deleted_details=True)["state"]
             return found if found["last_seq"] >= last_seq else None
         found = case.eventually(state, PATIENCE_S)
         self.assertIsNotNone(found, self.info(name))
         self.assertEqual(found["last_seq"], last_seq)
-        self.stored(name, last_seq)  # is answered when the message is on disk
+        self.stored(name, last_seq)  # returns once the message is on disk
         return found
 
     def stored(self, name, seq):
-        """(subject, headers, body, time) or an error code."""
+        """Returns (subject, headers, body, time) of a message, or an error code."""
         answer = self.talk.api(f"STREAM.MSG.GET.{name}", {"seq": seq})
         if "error" in answer:
             return answer["error"]["err_code"]
@@ -114,7 +114,7 @@ class Mirrors(CopyCase):
         self.make("O", subjects=["o.>"])
         for seq in range(1, 4):
             self.put("o.a", str(seq))
-        pause = datetime.timedelta(milliseconds=2)  # leatd's times have milliseconds
+        pause = datetime.timedelta(milliseconds=2)  # leatd's timestamps have millisecond precision
         then = datetime.datetime.now(datetime.UTC) + pause
         while datetime.datetime.now(datetime.UTC) < then + pause:
             self.talk.flush()
@@ -215,7 +215,7 @@ class Mirrors(CopyCase):
             self.assertEqual((found.header("Nats-Stream"), found.data), ("M", b"1"))
 
     def test_origins_that_forget(self):
-        """What is only kept for consumers goes when the mirror has it."""
+        """Work queue and interest origins remove a message once the mirror has copied it."""
         for retention in ("workqueue", "interest"):
             with self.subTest(retention):
                 self.make("O", subjects=["o"], retention=retention)
@@ -259,15 +259,15 @@ class Mirrors(CopyCase):
 
 
 class Sources(CopyCase):
-    """Streams that gather messages of others."""
+    """Streams with sources."""
 
     def origin(self, name, seq):
-        """What the header of a copied message says: stream, sequence, filter, target, subject."""
+        """Returns the Nats-Stream-Source fields: stream, sequence, filter, target, subject."""
         found = re.search(rb"Nats-Stream-Source: ([^\r]*)", self.stored(name, seq)[1])
         return found and found[1].decode().split(" ")[:5]
 
     def heard(self, name, count):
-        """Waits until all sources are followed."""
+        """Waits until all sources are active."""
         self.assertTrue(case.eventually(
             lambda: sum(one["active"] >= 0 for one in self.info(name)["sources"]) == count,
             PATIENCE_S))
@@ -321,7 +321,7 @@ class Sources(CopyCase):
         self.assertEqual([self.stored("S", seq)[2] for seq in (1, 2)], [b"3", b"4"])
 
     def test_what_was_copied_is_not_copied_again(self):
-        """Also when the copies are gone."""
+        """This holds even after the copies have been removed."""
         self.make("O", subjects=["o"])
         self.make("S", sources=[{"name": "O"}], retention="workqueue")
         for _ in range(3):
@@ -351,7 +351,7 @@ class Sources(CopyCase):
         self.assertEqual(self.stored("S", 3)[2], b"later")
 
     def test_sums(self):
-        """A stream that counts adds what its sources count, each at its own pace."""
+        """A counter stream sums the counters of its sources, which advance independently."""
         for name in "AB":
             self.make(name, subjects=[f"{name}.*"], allow_msg_counter=True)
         for number in range(300):
@@ -422,10 +422,10 @@ class Sources(CopyCase):
 
 
 class Kills(CopyCase):
-    """Stops, clean and by kill -9, in the middle of copying."""
+    """Clean stops and kill -9 while messages are being copied."""
 
     def everything(self, name):
-        """[(sequence, subject, body)] of a stream."""
+        """Returns [(sequence, subject, body)] for all messages of a stream."""
         state = self.info(name)["state"]
         self.talk.must(f"CONSUMER.CREATE.{name}.all", {"stream_name": name, "config": {
             "name": "all", "ack_policy": "none"}})

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Random use of a stream and its consumers, compared with a simple model after every step."""
+"""Runs random operations on a stream and its consumers, and checks each against a model."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# A game is one stream and some 60 steps; the model is jetstream_reference.py. A game that fails is
-# shortened to the steps that matter. Thousands of games:
+# A game is one stream and about 60 steps; the model is jetstream_reference.py. A failing game is
+# shrunk to the steps that matter. To run thousands of games:
 #   LEAT_GAMES=5000 LEATD=build/dev/leatd PYTHONPATH=test test/nats/jetstream_model.py
-# LEAT_SEED=<n> begins with that game, LEATD=.../nats-server plays against the original.
+# LEAT_SEED=<n> starts with that game; LEATD=.../nats-server tests the original.
 import base64
 import json
 import os
@@ -23,21 +23,21 @@ GAMES = int(os.environ.get("LEAT_GAMES", "12")) // case.SLOWER or 1
 STEPS = 60
 FAULTS_SHOWN = 4
 SILENCE_S = 3 * case.SLOWER
-SHORTEN_S = 60  # at most for one game
+SHORTEN_S = 60  # time limit for shrinking one game
 SOON_S = 1 * case.SLOWER
 SUBJECTS = ("s.a", "s.b", "s.c.d", "s.c.e")
 FILTERS = ("s.a", "s.b", "s.*", "s.c.*", "s.>")
 HOUR_NS = 3600 * 10**9
-SHORT_NS = 30 * 10**6  # the consumer T waits so long for an acknowledgement
-SHARES = {"C": "s.a", "D": "s.b", "T": "s.c.>"}  # of a work queue
+SHORT_NS = 30 * 10**6  # ack wait of consumer T
+SHARES = {"C": "s.a", "D": "s.b", "T": "s.c.>"}  # consumer filters on a work queue
 
 
 class Difference(AssertionError):
-    """The server does not do what the model does."""
+    """The server's behaviour differs from the model's."""
 
 
 class Maker:
-    """Thinks of steps: names of methods of Game, with arguments that fit any state."""
+    """Generates steps: names of Game methods, with arguments that are valid in any state."""
 
     def __init__(self, seed):
         self.dice = random.Random(seed)
@@ -58,7 +58,7 @@ class Maker:
                 *(make() for make in made), ("read",)]
 
     def some(self, chance, **fields):
-        """A part of the fields, each with one of its values."""
+        """Returns a random subset of the fields, each with a random value from its list."""
         return {name: self.dice.choice(values) for name, values in fields.items()
                 if self.dice.random() < chance}
 
@@ -109,11 +109,11 @@ class Maker:
         return ("delete_consumer", self.dice.choice("CDT"))
 
     def publish(self):
-        """Several at once: the server takes what came in one turn as one batch."""
+        """Publishes several messages at once; the server batches those received in one turn."""
         return ("publish", [self.message() for _ in range(self.dice.choice((1, 1, 2, 5)))])
 
     def message(self):
-        """Numbers in headers are differences to what would be right."""
+        """Numbers in the headers are offsets from the correct value."""
         wrong = self.dice.choice((0, 0, 0, 1))
         headers = self.some(0.05, **{
             "Nats-Expected-Stream": ["S", "S", "T"], "Nats-Expected-Last-Sequence": [wrong],
@@ -129,7 +129,7 @@ class Maker:
         return ("pull_timed", self.dice.choice((1, 2, 4)))
 
     def acknowledge(self):
-        """Mostly one of the last deliveries."""
+        """Usually acknowledges a recent delivery."""
         what = self.dice.choice(("", "+ACK", "+ACK", "+ACK", "-NAK", "-NAK", "+WPI", "+TERM why",
                                  '+NXT {"batch":2,"no_wait":true}'))
         back = self.dice.choice((1, 1, 2, 3, 5, 9))
@@ -153,14 +153,14 @@ class Maker:
 
 
 def wanted_part(wanted, found):
-    """What the model knows of an answer; a field that is left out stands for nothing."""
+    """Returns the part of a response that the model predicts; omitted fields count as empty."""
     if isinstance(wanted, dict):
         return {name: wanted_part(value, (found or {}).get(name)) for name, value in wanted.items()}
     return None if wanted is None else found or type(wanted)()
 
 
 class Game:
-    """Plays steps on a server and on the model, and compares."""
+    """Applies steps to a server and to the model, and compares the results."""
 
     def __init__(self, server):
         self.server = server
@@ -168,10 +168,10 @@ class Game:
         self.client = jetstream.Client(server.nats_port, timeout_s=SILENCE_S)
         self.client.forget_streams()
         self.stream = None
-        self.deliveries = {}  # consumer: [(subject for the acknowledgement, Delivery), ...]
-        self.waited = set()  # consumers whose position depends on time
-        self.sent_s = {}  # sequence: when T's last delivery of it was asked for
-        self.is_early = False  # an acknowledgement without an answer may be on its way
+        self.deliveries = {}  # consumer: [(ack subject, Delivery), ...]
+        self.waited = set()  # consumers whose position depends on timing
+        self.sent_s = {}  # sequence: time of the pull for its last delivery to T
+        self.is_early = False  # an unconfirmed ack may be in flight
 
     def close(self):
         self.client.close()
@@ -191,7 +191,7 @@ class Game:
             raise Difference(f"{what}\n  is     {found}\n  not    {wanted}")
 
     def ask_all(self, requests):
-        """Answers to (name, body) of the API, asked for at once."""
+        """Pipelines the (name, body) API requests and returns their responses."""
         sids = [self.client.ask(f"$JS.API.{name}", json.dumps(body) if body else b"")
                 for name, body in requests]
         answers = [self.client.next(sid).json() for sid in sids]
@@ -200,7 +200,7 @@ class Game:
         return answers
 
     def compare_infos(self):
-        """The original answers some acknowledgements before it has done what they ask for."""
+        """Retries, because nats-server confirms some acks before it has applied them."""
         deadline = time.monotonic() + (SOON_S if self.is_original or self.is_early else 0)
         self.is_early = False
         while True:
@@ -219,7 +219,7 @@ class Game:
         for (name, consumer), found in zip(consumers.items(), others):
             wanted = consumer.info()
             if self.is_original and name == "T":
-                del wanted["ack_floor"]  # it depends on the order in which deliveries were late
+                del wanted["ack_floor"]  # depends on the order in which deliveries timed out
             self.expect(f"consumer {name}", wanted, found)
 
     # --- steps on the stream ---
@@ -232,7 +232,7 @@ class Game:
         return "error" not in answer
 
     def create_stream(self, config):
-        if self.is_original:  # it may still be removing the one before
+        if self.is_original:  # nats-server may still be deleting the previous stream
             case.eventually(lambda: self.is_made(config), SILENCE_S)
         self.client.must("STREAM.CREATE.S", config)
         self.stream = reference.Stream(config)
@@ -266,7 +266,7 @@ class Game:
             self.expect(f"answer to {message}", {"error": 0, "duplicate": False} | wanted, answer)
 
     def delete_message(self, part):
-        """One that is there, or the next one to come."""
+        """Deletes an existing message, or tries the next unused sequence."""
         seqs = [*self.stream.messages, self.stream.last + 1]
         seq = seqs[int(part * len(seqs))]
         answer = self.client.api("STREAM.MSG.DELETE.S", {"seq": seq})
@@ -287,7 +287,7 @@ class Game:
         self.stream.purge(seqs)
 
     def read(self):
-        """Every sequence, and the last message of every subject."""
+        """Gets every sequence, and the last message of every subject."""
         stream = self.stream
         seqs = range(1, stream.last + 2)
         answers = self.ask_all([("STREAM.MSG.GET.S", {"seq": seq}) for seq in seqs] +
@@ -305,7 +305,7 @@ class Game:
 
     def restart(self):
         if self.is_original or self.stream.config.get("storage") == "memory":
-            return  # the original forgets what is to be delivered again
+            return  # nats-server loses pending redeliveries
         self.client.close()
         self.server.restart()
         self.client = jetstream.Client(self.server.nats_port, timeout_s=SILENCE_S)
@@ -339,7 +339,7 @@ class Game:
             self.stream.release_all()
 
     def note(self, name, message):
-        """A delivery as the model shows it."""
+        """Records a delivered message and returns it as the model's Delivery."""
         words = message.reply.split(".")
         if words[:2] != ["$JS", "ACK"]:
             raise Difference(f"consumer {name} delivers {message}")
@@ -354,7 +354,7 @@ class Game:
             self.take(name, sid, batch)
 
     def take(self, name, sid, batch):
-        """What a request without waiting gets."""
+        """Checks the responses to a no_wait pull request."""
         consumer, count = self.stream.consumers[name], 0
         has_any = bool(consumer.again or consumer.wanted())
         while has_any and count < batch and self.take_one(name, sid):
@@ -364,14 +364,14 @@ class Game:
             self.expect(f"status of {name}", "404 No Messages", self.client.next(sid).status)
             is_over = True
         if not is_over:
-            self.waiting(name)  # the server has seen the request before its client goes
+            self.waiting(name)  # ensures the server has the request before the UNSUB
         self.client.unsubscribe(sid)
-        # Else it waits for acknowledgements, until nobody listens to its answers.
+        # An unfinished request waits for acks until its reply subject has no subscriber.
         if not is_over and not case.eventually(lambda: self.waiting(name) == 0, SOON_S):
             raise Difference(f"{self.waiting(name)} requests of {name} wait without a client")
 
     def take_one(self, name, sid):
-        """False: the model has no message for the request."""
+        """Checks one delivery; returns False if the model has no message to deliver."""
         messages = dict(self.stream.messages)
         wanted = self.stream.consumers[name].deliver()
         if not wanted:
@@ -386,7 +386,7 @@ class Game:
         return self.client.must(f"CONSUMER.INFO.S.{name}")["num_waiting"]
 
     def pull_timed(self, count):
-        """T delivers again what is not acknowledged in time: the model checks each delivery."""
+        """T redelivers messages whose ack wait expired; the model checks each delivery."""
         consumer = self.stream.consumers.get("T")
         for _ in range(count):
             if not consumer or not (consumer.pending or consumer.wanted()):
@@ -406,13 +406,13 @@ class Game:
             self.expect("delivery of T", consumer.send(found.seq)._asdict(), found._asdict())
 
     def may_be_due(self, known):
-        """Whether T may have waited long enough for the acknowledgement of a delivery."""
+        """Returns whether T's ack wait for a delivery may have expired."""
         waits = self.stream.consumers["T"].config.get("backoff", [SHORT_NS])
         waited_s = time.monotonic() - self.sent_s[known.seq] + 0.002
         return waited_s >= waits[min(known.count, len(waits)) - 1] / 1e9
 
     def acknowledge(self, name, back, what, is_answered):
-        """back: 1 for the last delivery, 2 for the one before ..."""
+        """back: 1 for the last delivery, 2 for the one before it, and so on."""
         consumer, deliveries = self.stream.consumers.get(name), self.deliveries.get(name)
         is_next = what.startswith("+NXT")
         if not consumer or consumer.ack == "none" or not deliveries or (name == "T" and is_next):
@@ -436,10 +436,10 @@ class Game:
         if name == "T" and known and what == "-NAK":
             self.sent_s[delivery.seq] = -1
         elif name == "T" and known and is_answered and not self.may_be_due(known):
-            self.sent_s[delivery.seq] = began_s  # +WPI came in time
+            self.sent_s[delivery.seq] = began_s  # +WPI arrived in time
 
     def refuse_later(self, name):
-        """-NAK with a delay, where nothing else can come in between."""
+        """Sends -NAK with a delay, but only if no other delivery can come first."""
         consumer = self.stream.consumers.get(name)
         if not consumer or consumer.again or (consumer.has_room() and consumer.wanted()):
             return
@@ -457,7 +457,7 @@ class Game:
 
 class Model(jetstream.StreamCase):
     def difference(self, steps):
-        """None: the server does what the model does."""
+        """Plays the steps; returns the first difference from the model, or None."""
         if not self.server.is_alive():
             self.server.start()
         game = Game(self.server)
@@ -470,7 +470,7 @@ class Model(jetstream.StreamCase):
         return None
 
     def shorten(self, steps, found):
-        """Leaves out what the difference does not need."""
+        """Removes the steps that are not needed to reproduce the difference."""
         size, until = len(steps) // 2, time.monotonic() + SHORTEN_S
         while size and time.monotonic() < until:
             end = len(steps)

@@ -1,7 +1,7 @@
-"""What a stream and its consumers do, in plain Python: what jetstream_model.py expects."""
+"""A reference model of a stream and its consumers, used by jetstream_model.py."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# The rules are those of nats-server 2.15. What None stands for is not predicted.
+# The rules are those of nats-server 2.15. None marks a value that the model does not predict.
 import typing
 
 from model import matches
@@ -12,7 +12,7 @@ ERRORS = {"last_id": 10070, "last_seq": 10071, "stream": 10060, "size": 10054, "
 
 class Message(typing.NamedTuple):
     subject: str
-    headers: tuple  # of (name, value)
+    headers: tuple  # (name, value) pairs
     data: str
 
     def header(self, name):
@@ -23,7 +23,7 @@ class Message(typing.NamedTuple):
         return self.headers and 12 + sum(len(name) + len(value) + 4 for name, value in self.headers)
 
     def size(self, storage):
-        """Its share of max_bytes."""
+        """Returns the number of bytes that count towards max_bytes."""
         size = len(self.subject) + (self.headers_size or 0) + len(self.data)
         return size + (16 if storage == "memory" else 34 if self.headers else 30)
 
@@ -34,10 +34,10 @@ class Stream:
         self.messages = {}  # sequence: Message, in order
         self.last = config.get("first_seq", 1) - 1
         self.ids = {}
-        self.unsure = set()  # ids of removed messages: a restart may forget them
+        self.unsure = set()  # ids of removed messages, which a restart may lose
         self.last_id = ""
         self.consumers = {}
-        self.is_unlike_original = False  # nats-server acknowledges or counts more than was asked
+        self.is_unlike_original = False  # True once nats-server would ack or count too many
 
     def limit(self, name):
         return max(self.config.get(name, 0), 0)
@@ -68,7 +68,7 @@ class Stream:
     # --- publishes ---
 
     def publish(self, message, is_repeat):
-        """The answer; is_repeat: what the server says, for ids that it may have forgotten."""
+        """Returns the PubAck. is_repeat: the server's verdict, for ids that it may have lost."""
         id_ = message.header("Nats-Msg-Id")
         size_max = self.limit("max_msg_size")
         if size_max and (message.headers_size or 0) + len(message.data) > size_max:
@@ -121,7 +121,8 @@ class Stream:
             consumer.is_for(message) for consumer in self.consumers.values())
 
     def is_full(self, message):
-        """The first message of a full subject makes room."""
+        """Returns whether discard=new rejects the message. Evicting the oldest message of a full
+        subject frees space."""
         if self.config.get("discard") != "new":
             return False
         storage, same = self.config.get("storage"), self.matching(message.subject)
@@ -167,19 +168,19 @@ class Stream:
             del self.messages[seq]
         for consumer in self.consumers.values():
             consumer.purged(seqs)
-        # nats-server's first sequence may stay behind, and it miscounts what is left for a filter.
+        # nats-server may not advance its first sequence, and it miscounts for filtered consumers.
         self.is_unlike_original |= not self.messages or any(
             consumer.filters != [">"] for consumer in self.consumers.values())
 
     def to_purge(self, body):
-        """The messages that a purge removes."""
+        """Returns the sequences that a purge removes."""
         found = self.matching(body.get("filter", ">"))
         if "seq" in body:
             return [seq for seq in found if seq < body["seq"]]
         return found[:-body["keep"]] if body.get("keep") else found
 
     def release(self, seqs):
-        """A consumer is done with these."""
+        """Applies the retention policy to messages that a consumer has finished with."""
         if self.config.get("retention", "limits") == "limits":
             return
         for seq in seqs:
@@ -188,7 +189,7 @@ class Stream:
                 self.remove([seq])
 
     def release_all(self):
-        """Consumers have changed."""
+        """Applies interest retention to all messages after the consumers have changed."""
         if self.config.get("retention") == "interest":
             self.release(list(self.messages))
 
@@ -201,7 +202,7 @@ class Stream:
 
 
 class Delivery(typing.NamedTuple):
-    """What the subject for the acknowledgement says."""
+    """The fields of an ack subject."""
 
     seq: int
     count: int
@@ -214,16 +215,16 @@ class Consumer:
         self.stream = stream
         self.configure(config)
         self.ack = config["ack_policy"]
-        self.heads = []  # deliver policy last_per_subject: what it begins with
+        self.heads = []  # initial sequences for deliver policy last_per_subject
         self.heads_until = 0
         self.next = self.start()
-        self.pending = {}  # sequence: its first delivery with the count of the last one
-        self.again = []  # sequences that are to be delivered again
-        self.spent = set()  # delivered as often as allowed
+        self.pending = {}  # sequence: its first delivery, with the latest delivery count
+        self.again = []  # sequences awaiting redelivery
+        self.spent = set()  # sequences that reached max_deliver
         self.delivered = 0
         self.delivered_seq = self.next - 1
         self.floor = (0, self.next - 1)
-        self.refusable = 1  # the first delivery whose -NAK counts
+        self.refusable = 1  # the first delivery for which -NAK is accepted
 
     def configure(self, config):
         self.has_other_filter = hasattr(self, "config")
@@ -253,7 +254,7 @@ class Consumer:
         return any(matches(filter_, message.subject) for filter_ in self.filters)
 
     def wanted(self):
-        """Sequences that were never delivered."""
+        """Returns the matching sequences that were never delivered."""
         begin = max(self.next, self.heads_until + 1)
         return [seq for seq in self.heads if seq in self.stream.messages] + [
             seq for seq, message in self.stream.messages.items()
@@ -279,11 +280,11 @@ class Consumer:
     # --- deliveries ---
 
     def is_last(self, seq):
-        """The message was delivered as often as allowed."""
+        """Returns whether the message has reached max_deliver."""
         return 0 < self.config.get("max_deliver", -1) <= self.pending[seq].count
 
     def deliver(self):
-        """The next delivery, if there is one now."""
+        """Returns the next delivery, or None if none is possible now."""
         while self.again:
             seq = self.again.pop(0)
             if self.is_last(seq):
@@ -293,7 +294,7 @@ class Consumer:
         wanted = self.wanted()
         if not self.has_room():
             return None
-        if not wanted:  # also for other filters, later
+        if not wanted:  # skipped messages stay skipped even if the filter changes later
             self.next = max(self.next, self.stream.last + 1)
             return None
         return self.send(wanted[0])
@@ -361,7 +362,7 @@ class Consumer:
             self.floor = (first.consumer_seq - 1, first.seq - 1) if self.floor else None
             self.refusable = first.consumer_seq
 
-    # --- what happens to the stream ---
+    # --- stream events ---
 
     def removed(self, seq):
         self.note_removal([seq])
@@ -371,17 +372,17 @@ class Consumer:
         self.spent.discard(seq)
 
     def note_removal(self, seqs):
-        """With ack policy all, nats-server takes a message that goes for an acknowledgement of all
-        before it; with deliver policy last_per_subject it counts wrongly from then on."""
+        """With ack policy all, nats-server treats a removed message as an ack of all earlier ones.
+        With deliver policy last_per_subject, its counts are wrong after a removal."""
         is_of_last = self.config.get("deliver_policy") == "last_per_subject"
         if seqs and (is_of_last or (self.ack == "all" and min(self.pending, default=seqs[-1]) <
                                     seqs[-1])):
             self.stream.is_unlike_original = True
 
     def purged(self, seqs):
-        """The positions move, too: by rules that no client can use."""
+        """A purge also moves the consumer's positions, by rules that clients cannot rely on."""
         self.note_removal(seqs)
-        if self.pending.keys() & set(seqs):  # nats-server forgets those of the present filter
+        if self.pending.keys() & set(seqs):  # nats-server drops only those that match the filter
             self.stream.is_unlike_original |= self.has_other_filter
         for seq in seqs:
             self.forget(seq)
@@ -389,8 +390,8 @@ class Consumer:
         self.floor = self.delivered_seq = None
 
     def restarted(self):
-        """The last messages of subjects are looked up again: those that have newer ones by now are
-        no longer wanted for themselves."""
+        """Recomputes the last message of each subject. A message that has since been superseded is
+        no longer in the initial set."""
         self.again.sort()
         if self.heads_until:
             last = {message.subject: seq for seq, message in self.stream.messages.items()

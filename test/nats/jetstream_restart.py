@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Streams are the same after a clean stop and after kill -9, from the checkpoints of large ones."""
+"""Streams are unchanged after a clean stop or kill -9; large ones load from checkpoints."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import shutil
@@ -26,7 +26,7 @@ class Restart(jetstream.StreamCase):
         client.request(subject % 0, "last")
 
     def see(self, client):
-        """What clients know of all streams."""
+        """Returns the state of all streams and consumers as clients see it."""
         seen = {}
         for name in client.must("STREAM.NAMES")["streams"]:
             info = client.must(f"STREAM.INFO.{name}", {"subjects_filter": ">", "deleted_details":
@@ -35,7 +35,7 @@ class Restart(jetstream.StreamCase):
             for consumer in client.must(f"CONSUMER.LIST.{name}")["consumers"]:
                 consumer.pop("ts")
                 for position in ("delivered", "ack_floor"):
-                    consumer[position].pop("last_active", None)  # not kept
+                    consumer[position].pop("last_active", None)  # not persisted
                 seen[name, consumer["name"]] = consumer
         return seen
 
@@ -72,18 +72,18 @@ class Restart(jetstream.StreamCase):
             self.assertEqual(repeat, {"stream": "queue", "seq": 11991, "duplicate": True})
         again = client.request("limits.new", "x").json()
         self.assertEqual(again["seq"], before["limits"][1]["last_seq"] + 1)
-        # only a schedule can be ended so
+        # This succeeds only if the message is still known as a schedule.
         end = client.request("limits.end", "", [("Nats-Scheduler", "limits.plan"),
                                                 ("Nats-Schedule-Next", "purge")]).json()
         self.assertEqual(end, {"stream": "limits", "seq": again["seq"] + 1})
 
     def bytes_read(self):
-        """By system calls, since the start."""
+        """Returns the bytes that the server has read through system calls since it started."""
         with open(f"/proc/{self.server.process.pid}/io", encoding="ascii") as file:
             return int(file.readline().split()[1])
 
     def test_the_log_is_not_read(self):
-        """A start reads what came behind the checkpoint."""
+        """Startup reads only the part of the log after the checkpoint."""
         client = self.client()
         client.must("STREAM.CREATE.long", {"name": "long", "subjects": ["long.>"]})
         payload = "x" * 1000
@@ -111,7 +111,7 @@ class Restart(jetstream.StreamCase):
         client.must("STREAM.DELETE.long")
 
     def test_the_index_moves_to_its_file(self):
-        """A running server uses its checkpoint as a start does, and changes the stream there."""
+        """A running server maps its checkpoint, as at startup, and applies changes to it."""
         client = self.client()
         client.must("STREAM.CREATE.wide", {"name": "wide", "subjects": ["wide.>"]})
         block = "".join(f"PUB wide.{number % 1000} 1\r\nx\r\n" for number in range(10_000)).encode()
@@ -123,7 +123,7 @@ class Restart(jetstream.StreamCase):
             client.send(block)
             last = client.request("wide.last", "x").json()["seq"]
             return maps.read_text().count(f"{name}/") > before and last
-        last = case.eventually(grows_into_its_file, 120 * case.SLOWER)  # some 300,000 messages
+        last = case.eventually(grows_into_its_file, 120 * case.SLOWER)  # about 300,000 messages
         self.assertTrue(last)
         each = last // 10_001 * 10
         self.assertEqual(client.must("STREAM.PURGE.wide", {"filter": "wide.7"})["purged"], each)
@@ -137,7 +137,7 @@ class Restart(jetstream.StreamCase):
         client.must("STREAM.DELETE.wide")
 
     def damage(self):
-        """Another time for the first message of a block, in the only checkpoint."""
+        """Corrupts the timestamp of a block's first message in the only checkpoint."""
         path, = (self.server.data / "indexes").iterdir()
         data = bytearray(path.read_bytes())
         unit = max(struct.unpack_from("<QII", data, at + 16) for at in (0, 4096))[1]
@@ -150,7 +150,7 @@ class Restart(jetstream.StreamCase):
         path.write_bytes(data)
 
     def test_damage(self):
-        """The log is read again, and clients go on."""
+        """The index is rebuilt from the log, and clients continue to work."""
         client = self.client()
         self.fill(client, "hurt")
         for name, config in (("a", {}), ("b", {"filter_subject": "hurt.none"})):
@@ -175,7 +175,7 @@ class Restart(jetstream.StreamCase):
         client.must("STREAM.DELETE.hurt")
 
     def test_the_last_id_is_that_of_the_last_message(self):
-        """Not that of an older one: after a batch that was refused, and after a start."""
+        """An older message's id does not match, even after a rejected batch or a restart."""
         client = self.client()
         client.must("STREAM.CREATE.I", {"name": "I", "subjects": ["I.>"], "allow_atomic": True})
         expects = [("Nats-Expected-Last-Msg-Id", "old")]
@@ -192,7 +192,7 @@ class Restart(jetstream.StreamCase):
         client.must("STREAM.DELETE.I")
 
     def test_counters(self):
-        """More than the server keeps in memory."""
+        """Uses more counter data than the server keeps in memory."""
         client = self.client()
         client.must("STREAM.CREATE.N", {"name": "N", "subjects": ["N.>"], "allow_atomic": True,
                                         "allow_msg_counter": True})

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Messages that come and go many in a row fare as they do one by one."""
+"""Messages published or delivered in bulk behave the same as single messages."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# Also for a nats-server that LEATD names.
+# Also runs against a nats-server named by LEATD.
 import datetime
 import json
 import unittest
@@ -11,7 +11,7 @@ from lib import jetstream
 
 
 def publishes(messages):
-    """The bytes of (subject, reply, payload) or (subject, reply, payload, id), for one write."""
+    """Encodes (subject, reply, payload[, id]) tuples as publishes for a single write."""
     parts = []
     for subject, reply, payload, *ids in messages:
         block = "".join(f"NATS/1.0\r\nNats-Msg-Id: {one}\r\n\r\n" for one in ids)
@@ -21,7 +21,7 @@ def publishes(messages):
 
 
 def nanoseconds(time):
-    """Of a time such as 2026-01-02T03:04:05.678Z."""
+    """Converts a time such as 2026-01-02T03:04:05.678Z to nanoseconds."""
     whole, _, fraction = time.removesuffix("Z").partition(".")
     seconds = int(datetime.datetime.fromisoformat(whole + "+00:00").timestamp())
     return seconds * 10**9 + int(fraction.ljust(9, "0"))
@@ -43,7 +43,7 @@ class Runs(jetstream.StreamCase):
             "name": "c", "ack_policy": "none", **config}})
 
     def publish(self, messages):
-        """(subject, payload[, id]) in one write; the answers, in the same order."""
+        """Publishes (subject, payload[, id]) in one write; returns the PubAcks in that order."""
         sid = self.talk.subscribe("to.*")
         self.talk.send(publishes((subject, f"to.{number}", *rest)
                                  for number, (subject, *rest) in enumerate(messages)))
@@ -56,7 +56,7 @@ class Runs(jetstream.StreamCase):
         return [(one.subject, one.data.decode()) for one in self.talk.pull("R", "c", count, 20)[0]]
 
     def test_sizes_and_ids(self):
-        """One that is too large, or a repeat, is told so between others that are not."""
+        """Oversized and duplicate messages get the right PubAck among valid ones."""
         self.stream(max_msg_size=60)
         messages = [(f"r.{number // 7 % 2}", "x" * (number * 5 % 64)) for number in range(1200)]
         for at in (500, 501, 900):
@@ -78,7 +78,7 @@ class Runs(jetstream.StreamCase):
         self.assertEqual(self.stored(len(kept)), kept)
 
     def test_a_repeat_is_not_answered_before_its_original(self):
-        """With this limit each message is a batch of its own, and the repeat's needs no disk."""
+        """This limit puts each message in its own batch; the duplicate's batch needs no write."""
         self.stream(max_msgs=1000, discard="new")
         sid = self.talk.subscribe("to")
         for seq in range(1, 21):
@@ -88,7 +88,7 @@ class Runs(jetstream.StreamCase):
                               {"stream": "R", "seq": seq, "duplicate": True}])
 
     def test_a_second_purge_is_not_answered_before_the_first(self):
-        """It has nothing to write, and yet says that the messages are gone."""
+        """The second purge writes nothing, but its response implies that the messages are gone."""
         self.stream()
         sid = self.talk.subscribe("purged")
         for body in ("", '{"filter":"r.b"}') * 5:
@@ -113,7 +113,7 @@ class Runs(jetstream.StreamCase):
                 self.talk.forget_streams()
 
     def test_each_answer_finds_its_subscribers(self):
-        """Reply subjects that differ little go to other subscriptions, to two, or to none."""
+        """Similar reply subjects reach different subscriptions, two subscriptions, or none."""
         self.stream()
         other = self.client()
         sids = {(self.talk, name): self.talk.subscribe(name) for name in ("a.*", "b.*", "a.*.*")}
@@ -130,8 +130,7 @@ class Runs(jetstream.StreamCase):
                               if one.sid == sid], mine, name)
 
     def test_each_line_is_that_of_its_message(self):
-        """Subjects, sizes, headers and times change within a pull, and numbers gain and lose
-        digits."""
+        """Subjects, sizes, headers, times and the widths of numbers vary within one pull."""
         self.stream(allow_direct=True)
         messages = [(f"r.{'s' * (1 + number % 70)}", "x" * (number * 37 % 1100),
                      *([str(number)] if number % 211 == 0 else [])) for number in range(1500)]
@@ -153,7 +152,7 @@ class Runs(jetstream.StreamCase):
                  f"$JS.ACK.R.c.1.{seq}.{number}.{nanoseconds(time)}.{len(seqs) - number}"))
 
     def test_requests_ahead(self):
-        """Two requests of one client get all that they ask for, in order."""
+        """Pipelined pull requests of one client receive all their messages, in order."""
         self.stream()
         self.publish([("r.a", str(number)) for number in range(1100)])
         self.consumer(ack_policy="explicit", max_ack_pending=2000)

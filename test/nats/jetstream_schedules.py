@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Schedules publish their messages in time, also after a restart."""
+"""Message schedules publish on time, even after a restart."""
 # SPDX-License-Identifier: Apache-2.0
 import datetime
 import unittest
@@ -11,7 +11,7 @@ WAIT_S = 20
 
 
 def at(later):
-    """The pattern of a schedule that is due so much later."""
+    """Returns the pattern of a schedule that is due after the interval `later`."""
     return "@at " + (datetime.datetime.now(datetime.UTC) + later).isoformat()
 
 
@@ -29,7 +29,7 @@ class Schedules(jetstream.StreamCase):
         self.assertNotIn("error", answer)
 
     def next(self):
-        """The next message that a schedule has made: (subject, lines of its headers, body)."""
+        """Returns (subject, header lines, body) of the next scheduled message."""
         (message,), _ = self.talk.pull("S", "C", 1, WAIT_S)
         return message.subject, message.headers.decode().split("\r\n")[1:-2], message.data
 

@@ -1,4 +1,4 @@
-// Logs in with nats.c, by an NKey or a token, and says "in", or what the library says.
+// Logs in with nats.c, using an NKey or a JWT, and prints "in" or the library's error.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Arguments: URL nkey KEY SEEDFILE, or URL creds FILE.

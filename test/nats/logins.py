@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Logins by NKey: a client signs what the server says, and is let in as its key."""
+"""NKey authentication: a client signs the server's nonce and is identified by its key."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
@@ -24,7 +24,7 @@ class LoginCase(case.ServerCase):
     nats = True
 
     def dial(self, **fields):
-        """A client that has said nothing yet, unless fields are given."""
+        """Opens a connection; sends CONNECT only if fields are given."""
         client = nats.Client(self.server.nats_port, 10 * SLOWER, connect=bool(fields), **fields)
         self.addCleanup(client.close)
         return client
@@ -38,7 +38,7 @@ class LoginCase(case.ServerCase):
         self.assertEqual(client.until_closed(), VIOLATION)
 
     def libnats(self, *arguments):
-        """What the client built on nats.c says of its login."""
+        """Logs in with the nats.c client and returns its output."""
         done = subprocess.run(
             [os.environ["LEAT_LIBNATS_LOGIN"], f"nats://127.0.0.1:{self.server.nats_port}",
              *arguments], check=False, stdout=subprocess.PIPE, timeout=60 * SLOWER)
@@ -87,7 +87,7 @@ class Keys(LoginCase):
         with tempfile.NamedTemporaryFile("w", suffix=".nk") as seed:
             seed.write(BOB.seed)
             seed.flush()
-            # nats.c 3.4 leaves a signature out that begins with a zero byte: one of 256
+            # nats.c 3.4 omits a signature that starts with a zero byte (1 in 256).
             self.assertIn("in", (self.libnats("nkey", BOB.public, seed.name) for _ in range(5)))
             self.assertIn("Authorization Violation", self.libnats("nkey", ANN.public, seed.name))
 

@@ -1,4 +1,4 @@
-"""Lasting work of JetStream, whose makers lose their permissions on subjects, or their logins."""
+"""JetStream background work whose creator loses subject permissions or can no longer log in."""
 # SPDX-License-Identifier: Apache-2.0
 import signal
 import time
@@ -31,7 +31,7 @@ NO_REQUESTS = ', permissions { publish: { deny: "$JS.API.>" } }'
 
 
 class Token(jetstream.Client):
-    """A client with the token of a user."""
+    """A client that authenticates with a user JWT."""
 
     def __init__(self, port, token, key):
         super().__init__(port, connect=False)
@@ -49,7 +49,7 @@ class MakersTest(unittest.TestCase):
         return f'listen: "127.0.0.1:{self.port}"\nkafka {{ listen: none }}\n{config}'
 
     def reload(self, server, config):
-        """Changes the configuration; the server has it when this returns."""
+        """Changes the configuration and waits until the server has reloaded it."""
         server.config = self.complete(config)
         server.command()
         server.lines.clear()
@@ -64,7 +64,8 @@ class MakersTest(unittest.TestCase):
         return client
 
     def make_work(self, maker):
-        """Streams timed and copy of it, a schedule, and a push consumer; nobody else listens."""
+        """Creates stream "timed" with schedules and a push consumer, and stream "copy" that sources
+        it and republishes. Nothing subscribes to them yet."""
         maker.must("STREAM.CREATE.timed", {
             "name": "timed", "subjects": ["timed.>"], "allow_msg_schedules": True})
         maker.must("STREAM.CREATE.copy", {"name": "copy", "sources": [{"name": "timed"}],
@@ -78,7 +79,8 @@ class MakersTest(unittest.TestCase):
         client.flush()
 
     def works(self, client, expected):
-        """Whether a new message is delivered by the consumer, copied and republished: or none."""
+        """Asserts that a new message is pushed, copied and republished, or that none of this
+        happens if `expected` is false."""
         before = client.must("STREAM.INFO.copy")["state"]["last_seq"]
         client.request("timed.news", b"x")
         if expected:
@@ -92,7 +94,7 @@ class MakersTest(unittest.TestCase):
         self.assertEqual(client.settle(), [])
 
     def catch_up(self, client, count):
-        """What was held back comes when the right is back."""
+        """Expects the held-back messages after the permission is restored."""
         got = [self.sids[client.read().sid] for _ in range(2 * count)]
         self.assertEqual(sorted(got), ["push"] * count + ["republish"] * count)
 
@@ -106,7 +108,7 @@ class MakersTest(unittest.TestCase):
         self.works(admin, False)
         another = ALICE.format("").replace("password: b", "password: c")
         self.reload(server, USERS.format(alice=another))
-        self.catch_up(admin, 1)  # another password is no other user
+        self.catch_up(admin, 1)  # a new password does not change the user's identity
         self.reload(server, USERS.format(alice=""))
         self.works(admin, False)
         server.restart()
@@ -117,7 +119,7 @@ class MakersTest(unittest.TestCase):
         self.catch_up(admin, 2)
 
     def test_makers_without_a_name_of_their_own(self):
-        """Whoever may come in is a maker."""
+        """Any client that can connect can be a creator."""
         for config, login in (
                 ("accounts { SYS { users: [ { user: a, password: b } ] } }, system_account: SYS",
                  {}),
@@ -152,7 +154,7 @@ class MakersTest(unittest.TestCase):
         self.assertTrue(case.eventually(lambda: ticks() > count, TIMEOUT_S))
 
     def test_tokens(self):
-        """The user's newest token counts, and what the account's says about it."""
+        """The user's newest JWT applies, together with the account JWT's claims about the user."""
         admin_key, now = nkey.Key("U", 9), int(time.time())
 
         def config(**claims):
@@ -176,7 +178,7 @@ class MakersTest(unittest.TestCase):
             client.flush()
         self.works(reader, False)
         with Token(self.port, user(USER, iat=now - 100), USER) as client:
-            client.flush()  # the older one gives nothing back
+            client.flush()  # the older JWT does not restore permissions
         self.works(reader, False)
         server.restart()
         reader = admin()
@@ -193,7 +195,7 @@ class MakersTest(unittest.TestCase):
         self.assertTrue(case.eventually(lambda: self.has_stopped(reader), TIMEOUT_S))
 
     def test_an_account_on_a_web_server(self):
-        """After a restart the server fetches it for the work alone: nobody logs in."""
+        """After a restart the server fetches the account for background work, without a login."""
         site = web.Site()
         self.addCleanup(site.close)
         path = f"/accounts/{ACCOUNT.public}"
@@ -215,15 +217,15 @@ class MakersTest(unittest.TestCase):
                 "STREAM.INFO.timed")["state"]["messages"] > 2, TIMEOUT_S))
 
     def has_stopped(self, client):
-        """Whether the next message is not delivered."""
+        """Returns whether the push consumer has stopped delivering."""
         client.request("timed.news", b"x")
         while client.settle():
             pass
         return "push_bound" not in client.must("CONSUMER.INFO.timed.push")
 
     def test_callouts(self):
-        """The last word of a callout's service counts, also after a restart, until it ends."""
-        words = {}  # of the service on the maker
+        """The callout's latest response applies until it expires, even after a restart."""
+        words = {}  # extra claims for the creator's callout response
         config = (CALLOUT % (30, "")).replace("max_payload: 100", "max_payload: 1mb")
         server = self.start("jetstream: enabled\n"
                             + config.replace("SHOP {", "SHOP { jetstream: enabled,"))

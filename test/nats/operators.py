@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Operator mode: clients bring tokens that their account has signed."""
+"""Operator mode: clients present JWTs signed by their account."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
@@ -26,7 +26,7 @@ USER, SECOND = nkey.Key("U", 4), nkey.Key("U", 5)
 
 
 def credentials(name):
-    """(token, key) of a file that NATS's own tools wrote."""
+    """Returns (JWT, key) from a creds file written by the NATS tools."""
     lines = (FOLDER / f"{name}.creds").read_text(encoding="ascii").splitlines()
     seed = next(line for line in lines if line.startswith("SU"))
     return next(line for line in lines if line.startswith("ey")), nkey.Key.of_seed(seed)
@@ -39,7 +39,7 @@ def log_in(port, token, key, **fields):
 
 
 class Tokens(case.ServerCase):
-    """Tokens and keys made with NATS's own libraries."""
+    """JWTs and keys created with the NATS libraries."""
 
     nats = True
     config = ((FOLDER / "resolver.conf").read_text(encoding="ascii")
@@ -101,7 +101,7 @@ class Tokens(case.ServerCase):
                  "creds", str(FOLDER / f"{name}.creds")],
                 check=False, stdout=subprocess.PIPE, timeout=60 * SLOWER)
             return done.stdout.decode().strip()
-        # nats.c 3.4 leaves a signature out that begins with a zero byte: one of 256
+        # nats.c 3.4 omits a signature that starts with a zero byte (1 in 256).
         self.assertIn("in", (said("a-plain") for _ in range(5)))
         self.assertIn("Authorization Violation", said("a-revoked"))
 
@@ -128,13 +128,13 @@ def user(key, **options):
 
 
 class File(Tokens):
-    """The operator's token in a file of its own."""
+    """The operator JWT is in a separate file."""
 
     config = re.sub(r"operator: \S+", f'operator: "{FOLDER}/operator.jwt"', Tokens.config)
 
 
 class Folder(unittest.TestCase):
-    """A file for each account, as nats-server's full resolver keeps them."""
+    """One JWT file per account, as in nats-server's full resolver."""
 
     def test_accounts_come_and_go_with_a_reload(self):
         folder = pathlib.Path(tempfile.mkdtemp(prefix="leat-jwt-"))
@@ -236,7 +236,7 @@ class Claims(unittest.TestCase):
 
 
 class Life(unittest.TestCase):
-    """What ends a connection that is open."""
+    """Events that close an established connection."""
 
     def start(self, config):
         program = Program(config=config)

@@ -13,7 +13,7 @@ from lib import rights
 
 TIMEOUT_S = 60 * case.SLOWER
 ALLOW, LITERAL = 3, 3
-PAIRS = (("admin", "eve"), ("boss", "ana"))  # a super user and an ordinary one of an account
+PAIRS = (("admin", "eve"), ("boss", "ana"))  # (super user, ordinary user) of each account
 MALFORMED = (b"NATS/1.0\r\nnocolon\r\n\r\n", b"JUNK\r\n\r\n", b"NATS/1.0\r\nA: b",
              b"NATS/1.0\r\nLeat-Mandate: ::1 admin\r\n: x\r\n\r\n")
 numbers = itertools.count(1)
@@ -81,7 +81,7 @@ class ReplyRightsTest(case.ServerCase):
         return client.next(sid).json()
 
     def assert_exists(self, client, name):
-        """The creation of another stream waits for the requests that came before it."""
+        """Creates another stream first, which waits for all earlier requests to finish."""
         self.stream(client)
         self.assertNotIn("error", client.api(f"STREAM.INFO.{name}"))
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Operator mode with an account resolver: tokens of accounts lie on a web server."""
+"""Operator mode with a URL resolver: account JWTs are fetched from a web server."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import shutil
@@ -39,7 +39,7 @@ def log_in(port, owner, key=USER):
 
 
 class ResolverTest(unittest.TestCase):
-    """Each test has a server and a site of its own."""
+    """Each test has its own server and web site."""
 
     def site(self, certificate=None):
         site = web.Site(certificate)

@@ -1,4 +1,4 @@
-"""Clients' certificates that their issuers have revoked, at every port that asks for them."""
+"""Revoked client certificates, on every listener that requests certificates."""
 # SPDX-License-Identifier: Apache-2.0
 import shutil
 import socket
@@ -16,7 +16,7 @@ TIMEOUT_S = 60 * case.SLOWER
 UPGRADE = (b"GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
            b"Sec-WebSocket-Key: MDEyMzQ1Njc4OWFiY2RlZg==\r\nSec-WebSocket-Version: 13\r\n\r\n")
 API_VERSIONS = bytes.fromhex("0000000a0012000000000001ffff")
-# what a client says first, and how the answer begins
+# Per listener: (the client's first bytes, the expected start of the response).
 TALKS = {
     "nats": (b"", b"INFO"),
     "websocket": (UPGRADE, b"HTTP/1.1 101"),
@@ -24,7 +24,7 @@ TALKS = {
     "kafka": (API_VERSIONS, b"\0\0"),
     "mild": (API_VERSIONS, b"\0\0"),  # Kafka, ssl.client.ocsp=requested
 }
-CHAIN = 10  # authorities between the root and a client
+CHAIN = 10  # intermediate CAs between the root and a client
 
 
 class RevokedTest(case.ServerCase):
@@ -62,7 +62,7 @@ MILD://127.0.0.1:{cls.ports['mild']}"
         self.responder.statuses[name] = status
 
     def talk(self, door, name, session=None):
-        """Whether the client is served at the port; and its TLS session."""
+        """Returns whether the listener serves the client."""
         hello, start = TALKS[door]
         context = ssl.create_default_context(cafile=self.root.certificate)
         context.load_cert_chain(f"{self.folder}/{name}.crt", f"{self.folder}/{name}.key")
@@ -77,7 +77,8 @@ MILD://127.0.0.1:{cls.ports['mild']}"
             return got == start
 
     def test_every_port(self):
-        """Revoked, unknown and unreachable: nobody is served but at the port that is mild."""
+        """All listeners reject a revoked certificate. Only "mild" accepts an unknown status or an
+        unreachable responder."""
         nobody = f"authorityInfoAccess=OCSP;URI:http://127.0.0.1:{leatd.free_port()}"
         self.sign("good")
         self.sign("revoked", ocsp.REVOKED)
@@ -91,7 +92,7 @@ MILD://127.0.0.1:{cls.ports['mild']}"
         self.assertIn("refused (OCSP): revoked subject=/CN=revoked", self.server.tail())
 
     def test_long_chain(self):
-        """One of more than eight authorities is revoked."""
+        """A revoked CA is detected in a chain of more than eight CAs."""
         authority, chain = self.root, []
         for i in range(CHAIN):
             before, authority = authority, authority.appoint(f"a{i}", (self.responder.extension,))
@@ -108,12 +109,12 @@ MILD://127.0.0.1:{cls.ports['mild']}"
         self.assertTrue(self.talk("kafka", "anna"))
         self.assertEqual(self.responder.asked - before, CHAIN + 1, "answers are kept")
         self.server.restart()
-        self.responder.statuses["a0"] = ocsp.REVOKED  # the one farthest from the client
+        self.responder.statuses["a0"] = ocsp.REVOKED  # the CA farthest from the client
         for door in TALKS:
             self.assertFalse(self.talk(door, "bert"), door)
 
     def test_resumed_session(self):
-        """Nobody gets around the question by an earlier session."""
+        """Sessions cannot be resumed, because that would bypass the OCSP check."""
         self.sign("carol")
         for version in ("-tls1_2", "-tls1_3"):
             command = ["openssl", "s_client", "-connect", f"127.0.0.1:{self.ports['kafka']}",

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Certificates that come with their status (OCSP), from a responder of openssl on this machine."""
+"""OCSP stapling, tested with a local openssl responder."""
 # SPDX-License-Identifier: Apache-2.0
 import datetime
 import shutil
@@ -28,7 +28,7 @@ class StapleTest(unittest.TestCase):
         self.responders = []
 
     def sign(self, *extensions):
-        """A server's certificate; returns its serial number."""
+        """Creates the server certificate and returns its serial number."""
         self.authority.sign("server", extensions=extensions)
         done = subprocess.run(["openssl", "x509", "-in", "server.crt", "-noout", "-serial"],
                               cwd=self.folder, check=True, capture_output=True, text=True)
@@ -37,7 +37,7 @@ class StapleTest(unittest.TestCase):
         return done.stdout.strip().split("=")[1]
 
     def answer(self, serial, state="V", port=None):
-        """Starts a responder that knows the certificate; returns its address."""
+        """Starts an openssl responder for the certificate and returns its URL."""
         port = port or leatd.free_port()
         revoked = "260101000000Z" if state == "R" else ""
         (self.authority.folder / "index.txt").write_text(
@@ -50,11 +50,11 @@ class StapleTest(unittest.TestCase):
         self.addCleanup(responder.stderr.close)
         self.addCleanup(responder.wait)
         self.addCleanup(responder.kill)
-        responder.stderr.readline()  # it says that it waits
+        responder.stderr.readline()  # wait until it reports that it is listening
         return f"http://127.0.0.1:{port}/"
 
     def respond(self, name, port=0):
-        """A responder whose word on the certificate changes while it runs."""
+        """Starts a responder whose status for the certificate can be changed at run time."""
         responder = ocsp.Responder(self.authority.folder, port)
         self.addCleanup(responder.close)
         responder.add(name)
@@ -69,7 +69,7 @@ class StapleTest(unittest.TestCase):
         return server
 
     def status(self):
-        """What a client sees that asks for the certificate's status."""
+        """Returns the output of a TLS client that requests the certificate status."""
         done = subprocess.run(
             ["openssl", "s_client", "-connect", f"127.0.0.1:{self.port}", "-status", "-CAfile",
              "ca.crt"], cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True,
@@ -77,7 +77,7 @@ class StapleTest(unittest.TestCase):
         return done.stdout
 
     def test_always(self):
-        """The first client has it; without a good status the server does not start."""
+        """Even the first client gets a staple; without a good status the server does not start."""
         url = self.answer(self.sign())
         server = self.server(f'ocsp {{ mode: always, url: "{url}" }}')
         server.start()
@@ -87,7 +87,7 @@ class StapleTest(unittest.TestCase):
         for responder in self.responders:
             responder.kill()
             responder.wait()
-        server.start()  # the status of before still counts
+        server.start()  # the cached status is still valid
         self.assertIn(GOOD, self.status())
         server.stop()
         url = self.answer(self.sign(), "R")
@@ -98,7 +98,7 @@ class StapleTest(unittest.TestCase):
             self.server(f'ocsp {{ mode: always, url: "{nobody}" }}').start()
 
     def test_certificates_that_demand_it(self):
-        """They name the responder themselves."""
+        """Must-Staple certificates contain the responder's URL."""
         self.sign()
         server = self.server("")
         server.start()
@@ -115,7 +115,7 @@ class StapleTest(unittest.TestCase):
         self.assertIn(NONE, self.status())
 
     def test_must(self):
-        """A status is fetched again before it ends; when it says revoked, the server stops."""
+        """The status is refreshed before it expires; if it is revoked, the server stops."""
         self.sign("tlsfeature=status_request")
         responder = self.respond("server")
         responder.life = datetime.timedelta(seconds=4)
@@ -128,12 +128,12 @@ class StapleTest(unittest.TestCase):
         responder.statuses["server"] = ocsp.REVOKED
         self.assertEqual(server.process.wait(TIMEOUT_S), 1)
         self.assertIn("certificate of tls is revoked", server.tail())
-        self.sign()  # one that demands nothing
+        self.sign()  # without Must-Staple
         self.server("ocsp { mode: must }").start()
         self.assertIn(NONE, self.status())
 
     def greeting(self):
-        """What a client with a certificate gets; nothing: it is sent away."""
+        """Returns the first bytes that a client with a certificate receives; empty if rejected."""
         context = ssl.create_default_context(cafile=self.authority.certificate)
         context.load_cert_chain(f"{self.folder}/client.crt", f"{self.folder}/client.key")
         with socket.create_connection(("127.0.0.1", self.port), TIMEOUT_S) as plain, \
@@ -144,7 +144,7 @@ class StapleTest(unittest.TestCase):
                 return b""
 
     def test_clients(self):
-        """Their certificates count as long as the issuer says so."""
+        """A client certificate is accepted only while its issuer reports it as good."""
         port = leatd.free_port()
         self.authority.sign("server")
         self.authority.sign("client", extensions=(

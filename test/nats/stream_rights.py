@@ -1,4 +1,4 @@
-"""ACLs and subject permissions hold on every path to the records of a stream or a topic."""
+"""ACLs and subject permissions are enforced on every path to the records of a stream or topic."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import http.client
@@ -220,7 +220,7 @@ class AclsTest(RightsCase):
                       users: [{ user: boss, password: p }, { user: ana, password: p }] } }"""
     authorizer = """authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
             super.users: "User:admin;User:boss" """
-    PAIRS = (("admin", "eve"), ("boss", "ana"))  # a super user and an ordinary one of an account
+    PAIRS = (("admin", "eve"), ("boss", "ana"))  # (super user, ordinary user) of each account
 
     def grant(self, admin, user, **topics):
         """Replaces the user's ACLs. The name "cluster" stands for the cluster."""
@@ -292,7 +292,7 @@ class AclsTest(RightsCase):
             self.assert_violation(self.dial(), f"$JS.API.{name}")
 
     def test_live_messages_need_read(self):
-        """Also of a stream whose name no topic can have, and on unusual subjects."""
+        """Includes streams whose names are not valid topic names, and unusual subjects."""
         for (admin, user), stem, last in itertools.product(
                 self.PAIRS, ("s", "s+"), ("x", "*", "x" * 2000)):
             name, sender, client = self.stream(admin, stem), self.dial(admin), self.dial(user)

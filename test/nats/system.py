@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Monitoring over NATS, as `nats server report` asks for it in the system account."""
+"""Monitoring requests in the system account, as sent by `nats server report`."""
 # SPDX-License-Identifier: Apache-2.0
 import unittest
 
@@ -105,7 +105,7 @@ kafka { anonymous: true }
             '{"server_name":"box","exact_match":true}')]
         self.assertIn("503", self.admin.request("$SYS.REQ.SERVER.ANOTHER.VARZ").status)
         self.assertEqual(self.admin.next(sids[1]).json()["server"]["name"], "boxy")
-        self.ask("PING")  # answered after all of these
+        self.ask("PING")  # its response follows all earlier ones
         self.assertEqual(self.admin.settle(), [])
 
     def test_errors(self):

@@ -1,4 +1,4 @@
-"""The ways in which NATS clients come to speak TLS, and the monitoring over https."""
+"""The ways in which NATS clients negotiate TLS, and monitoring over HTTPS."""
 # SPDX-License-Identifier: Apache-2.0
 import hashlib
 import json
@@ -17,7 +17,7 @@ from lib import pki
 
 
 class TlsTest(unittest.TestCase):
-    """One server for each way; certificates are shared."""
+    """One server for each TLS mode; the certificates are shared."""
 
     @classmethod
     def setUpClass(cls):

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""The commands of the nats tool: leatd answers each as a nats-server 2.15 does."""
+"""Runs the commands of the nats CLI and expects the same output from leatd and nats-server 2.15."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# LEAT_NATS_SERVER names the other server, LEAT_NATS_TOOL the tool: ./dev compare builds both. The
-# commands run in their order, each at both servers, whose states stay alike. Not here: commands
-# that ask no server (auth, context, errors, jwt, schema), those that draw until they are stopped
-# (top, graph, watch), and what only clusters have. Every `consumer next` has a message to get:
-# without one, the tool's timeout and the server's status 408 come at once, in either order.
+# LEAT_NATS_SERVER names the nats-server binary and LEAT_NATS_TOOL the CLI; ./dev compare builds
+# both. Each command runs on both servers, in order, so their states stay equal. Not covered:
+# commands that contact no server (auth, context, errors, jwt, schema), commands that redraw until
+# stopped (top, graph, watch), and cluster features. Every `consumer next` has a message available:
+# otherwise the CLI's timeout races with the server's 408 status.
 import concurrent.futures
 import json
 import os
@@ -34,9 +34,12 @@ accounts {{
 }}
 system_account: SYS
 """
-# Those that begin with @ are the system account's. What ~ shows depends on the moment: only the
-# exit status counts. Of # the words count, but no number; of % the words in any order; of $ the
-# names and types of the JSON.
+# A prefix controls how a command is run and compared:
+# @  run in the system account
+# ~  compare only the exit status, because the output depends on timing
+# #  compare the output without numbers
+# %  like #, but ignore the order of words
+# $  compare the field names and types of the JSON
 COMMANDS = """
 stream add S --subjects s.>,t --defaults --max-age 1h --description "a b" --metadata a:b
 pub s.a hello --count 5 --header A:b
@@ -220,8 +223,8 @@ $@server request raft
 #trace nobody
 stream rm S -f
 """
-# While the first command waits, the others run; what all of them print counts. It waits once
-# somebody subscribes to what begins like the word, or the command (!) shows something.
+# (blocking command, readiness check, commands to run meanwhile); all output is compared. The check
+# is the prefix of a subscription's subject, or "!" and a command that must print something.
 TALKS = (
     ("sub q.> --count 2", "q.", ("pub q.a 1", "pub q.b 2 -H A:b")),
     ("reply svc pong --count 1", "svc", ("request svc ping",)),
@@ -232,7 +235,7 @@ TALKS = (
         "#micro ls", "#micro info Echo", "#micro stats Echo", "#micro ping",
         "micro request Echo echo hello --raw")),
 )
-# What no two runs have alike.
+# Values that differ on every run.
 VARIES = (
     ("\u00a0", " "),
     (r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?", "TIME"),
@@ -245,7 +248,7 @@ VARIES = (
 )
 
 
-# What differs, as docs/compatibility.md says, or depends on the moment.
+# Fields that depend on timing, or whose difference docs/compatibility.md describes.
 OTHERS = {"feature_flags", "config_digest", "http_req_stats", "disk_io_wait_stats", "sync_always",
           "gomaxprocs", "max", "qgroup", "store_dir"}
 LINES = re.compile(
@@ -253,7 +256,7 @@ LINES = re.compile(
 
 
 def shape(value):
-    """The names and types of a JSON value; of a list, all that its items have."""
+    """Returns the field names and types of a JSON value; a list's items are merged."""
     if isinstance(value, dict):
         return {name: shape(part) for name, part in value.items() if name not in OTHERS}
     if isinstance(value, list):
@@ -265,7 +268,7 @@ def shape(value):
 
 
 class Side:
-    """One server with a home for the tool."""
+    """One server, with a home directory for the CLI."""
 
     def __init__(self, command, tool, extra=""):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="leat-tool-"))
@@ -303,7 +306,7 @@ class Side:
         return text
 
     def run(self, line):
-        """What the command shows, as far as it must be the same."""
+        """Runs the command and returns the part of its output that must match."""
         mode, line = (line[0], line[1:]) if line[0] in "~#$" else ("", line)
         user, line = ("admin", line[1:]) if line[0] == "@" else ("ann", line)
         with self.start(user, line) as process:
@@ -340,7 +343,7 @@ class Side:
                 process.terminate()
                 heard, _ = process.communicate()
         heard = self.plain(heard)
-        if sign == "$JS.EVENT":  # nats-server has no order between events of two kinds
+        if sign == "$JS.EVENT":  # nats-server does not order events of different types
             heard = "\n".join(sorted(heard.splitlines()))
         return "\n".join([*shown, heard])
 
@@ -373,14 +376,14 @@ class Tool(unittest.TestCase):
                 self.assertEqual(*self.both(lambda side, line=line: side.run(line)))
 
     def test_backups(self):
-        """A stream goes to the other server and back."""
+        """Moves a stream to the other server and back by backup and restore."""
         leat, other = self.sides
         shown = ("stream state TRIP", "consumer state TRIP C", "stream get TRIP 20000")
         other.run("bench js pub async trip --create --stream TRIP --msgs 20000 --no-progress")
         other.run("consumer add TRIP C --pull --defaults --deliver all")
         other.run("consumer next TRIP C --count 3")
 
-        def see(side):  # how long ago it was is not in a backup
+        def see(side):  # a backup does not include the time of the last activity
             return [re.sub(r" Last \w+: SHORT ago", "", side.run(line)) for line in shown]
 
         before = see(other)

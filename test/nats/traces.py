@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Traced messages: who got them, and why others did not, as `nats trace` asks for it."""
+"""Message tracing, as used by `nats trace`: which clients got a message, and why others did not."""
 # SPDX-License-Identifier: Apache-2.0
 import unittest
 
@@ -42,7 +42,7 @@ kafka { anonymous: true }
         self.watcher.settle()
 
     def trace(self, subject, *headers, client=None):
-        """What happened to a message, without times and numbers."""
+        """Publishes a traced message; returns its events without timestamps, ids and kinds."""
         (client or self.ann).publish(subject, "hello", (TRACED, *headers))
         event = self.watcher.next(self.traces).json()
         self.assertEqual(event["request"]["header"]["Nats-Trace-Dest"], ["traces"])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The WebSocket listener, byte by byte; with LEATD=nats-server the real one shows the same."""
+"""Byte-level tests of the WebSocket listener; they also pass with LEATD=nats-server."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import shutil
@@ -105,7 +105,7 @@ class Handshake(WebSocketCase):
             self.assertEqual(wire.recv(100), b"")
 
     def test_early_data(self):
-        """A client waits for the answer before it sends frames."""
+        """A client must wait for the handshake response before it sends frames."""
         server = self.serve()
         with websocket.socket.create_connection(("127.0.0.1", server.port), TIMEOUT_S) as wire:
             lines = [f"{name}: {value}" for name, value in websocket.HEADERS.items()]
@@ -131,7 +131,7 @@ class Frames(WebSocketCase):
         self.assertEqual(info["client_ip"], "127.0.0.1")
 
     def test_frames_and_operations(self):
-        """Their borders have nothing to do with each other."""
+        """Frame boundaries are independent of the boundaries of protocol operations."""
         client = self.talk()
         wire = b"SUB x 1\r\nPUB x 5\r\nhello\r\nPUB x 2\r\nyo\r\nPING\r\n"
         wanted = [b"MSG x 1 5", b"hello", b"MSG x 1 2", b"yo"]
@@ -184,7 +184,7 @@ class Frames(WebSocketCase):
         self.assertIsNone(client.frame())
 
     def test_other_clients(self):
-        """Messages go to and fro between both kinds of connections."""
+        """Messages pass in both directions between WebSocket and TCP clients."""
         browser = self.talk()
         with nats.Client(self.server.nats_port, TIMEOUT_S) as other:
             other.send(b"SUB to.other 1\r\n")
@@ -196,7 +196,7 @@ class Frames(WebSocketCase):
             self.assertEqual([browser.line(), browser.line()], [b"MSG to.browser 1 2", b"ho"])
 
     def test_farewells(self):
-        """The close frame says why."""
+        """The close frame contains the reason."""
         for sent, words, status, reason in (
                 (b"PUB x 300000\r\n", b"-ERR 'Maximum Payload Violation'\r\n", 1009,
                  b"Maximum Message Payload Exceeded"),):
@@ -263,7 +263,7 @@ class Compression(WebSocketCase):
                 self.assertTrue(client.until_pong() == [b"MSG x 1 %d" % size, payload])
 
     def test_slow_reader(self):
-        """What waits for a client that does not read is framed all the same."""
+        """Output that is queued for a slow reader is still framed correctly."""
         for offer in (None, "permessage-deflate"):
             with self.subTest(offer):
                 client = self.dial(self.server, Sec_WebSocket_Extensions=offer)
@@ -292,7 +292,7 @@ class Compression(WebSocketCase):
 
 
 class Certificates(WebSocketCase):
-    """TLS comes before the request."""
+    """The TLS handshake precedes the upgrade request."""
 
     def test_secure(self):
         folder = tempfile.mkdtemp(prefix="leat-tls-")
@@ -313,7 +313,7 @@ class Certificates(WebSocketCase):
         payload = b"abc" * 30000
         client.send(b"SUB x 1\r\nPUB x %d\r\n%s\r\nPING\r\n" % (len(payload), payload))
         self.assertTrue(client.until_pong() == [b"MSG x 1 %d" % len(payload), payload])
-        with nats.Client(server.nats_port, TIMEOUT_S) as other:  # the block is for browsers alone
+        with nats.Client(server.nats_port, TIMEOUT_S) as other:  # TLS is for WebSocket only
             self.assertNotIn("tls_required", other.info)
 
 
@@ -364,7 +364,7 @@ class Logins(WebSocketCase):
             self.assertIn(b"Authorization Violation", other.until_closed())
 
     def test_reload(self):
-        """Who may no longer come in is sent away, others stay."""
+        """A reload disconnects removed users and keeps the others connected."""
         users = "authorization { users: [ {user: a, password: p}%s ] }"
         server = self.serve(users % ", {user: b, password: p}")
         stays, goes = self.dial(server), self.dial(server)

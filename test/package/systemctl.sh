@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stands in for systemctl where no systemd runs: does with a service what its unit says.
+# Replaces systemctl where systemd is not running: manages a service as its unit file specifies.
 # SPDX-License-Identifier: Apache-2.0
 set -eu
 
@@ -44,7 +44,7 @@ await() {
     done
 }
 
-# What ProtectSystem=strict, PrivateTmp, ProcSubset and StateDirectory mean for the service.
+# Emulates ProtectSystem=strict, PrivateTmp, ProcSubset and StateDirectory for the service.
 # shellcheck disable=SC2016  # the shell of the service expands these
 restrict='
     mount --bind "$0" "$0" && mount -o remount,bind,ro / && mount -t tmpfs tmpfs /tmp &&
@@ -53,7 +53,7 @@ restrict='
 start() {
     is_active && return
     : >"$log"
-    # The unit's words are a command line. life.py has built the filter of its system calls.
+    # The unit's values are split into arguments on purpose. life.py has built the seccomp filter.
     # shellcheck disable=SC2046
     unshare --mount sh -c "$restrict" "/var/lib/$(value StateDirectory)" \
         setpriv --reuid="$(value User)" --regid="$(value Group)" --init-groups \

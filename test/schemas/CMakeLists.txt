@@ -1,4 +1,4 @@
-# The schema registry: clients of Confluent's, and the topic that other registries write and read.
+# Schema registry tests: Confluent's clients, and the topic that other registries write and read.
 if(NOT TARGET leatd)
   return()
 endif()

@@ -1,4 +1,4 @@
-"""Records what a release accepts and answers: options, settings, commands, routes and tables."""
+"""Records the interface of a release: options, settings, commands, routes and tables."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
@@ -22,7 +22,7 @@ SQL = "/api/v1/sql"
 
 
 def check(kind, text):
-    """The exit code and the messages of --check for a file of the kind "conf" or "properties"."""
+    """Returns the exit code and output of --check for a "conf" or "properties" file."""
     with tempfile.NamedTemporaryFile("w", suffix="." + kind) as file:
         file.write(text + "\n")
         file.flush()
@@ -42,7 +42,7 @@ def accepted(kind, template, name):
 
 
 def settings(source):
-    """Lines that the release accepts; the candidates are the strings of its sources."""
+    """Returns the setting lines that the release accepts; candidates are strings in its source."""
     def strings(pattern, *globs):
         return sorted({found for glob in globs for path in source.glob(glob)
                        if not path.stem.endswith("_test")
@@ -57,7 +57,7 @@ def settings(source):
 
 
 def options():
-    """Command lines that end without starting a server."""
+    """Returns the accepted command lines; all of them exit without starting a server."""
     lines = []
     for front in (["--check", os.devnull], ["nats-server", "-t", "-c", os.devnull]):
         for names, value in FLAG.findall(leatd.run([*front[:1], "--help"])[1]):
@@ -76,7 +76,7 @@ def flags_of(text):
 
 
 def commands():
-    """{command: its flags}, with the aliases of each."""
+    """Returns {command: flags}, including aliases."""
     found = {}
     for name in re.findall(r"^  ([a-z]+(?: [a-z]+)?)\b", help_of([]), re.MULTILINE):
         text = help_of(name.split())
@@ -95,7 +95,7 @@ def fields_of(value, path=""):
 
 
 def answer_of(server, method, path):
-    """The status of a route, and the fields or metrics in its answer."""
+    """Returns the status of a route and the field or metric names in its response."""
     status, text = server.http(method, path, None if method in ("GET", "DELETE") else {})
     try:
         names = fields_of(json.loads(text))
@@ -105,7 +105,7 @@ def answer_of(server, method, path):
 
 
 def routes(source, server):
-    """Requests that change data are sent about objects that do not exist."""
+    """Probes every route. Requests that modify data name objects that do not exist."""
     def found(path, pattern):
         return re.findall(pattern, (source / path).read_text(), re.MULTILINE)
 
@@ -136,7 +136,7 @@ def tables(source, server):
 
 
 def of(source, server):
-    """source is the folder src of the release, and server runs on its secured sample."""
+    """`source` is the release's src directory; `server` runs on the release's secured sample."""
     return {"options": [" ".join(line) for line in options()], "settings": settings(source),
             "commands": commands(), "tables": tables(source, server),
             "routes": routes(source, server)}

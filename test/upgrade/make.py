@@ -1,8 +1,9 @@
-"""Writes the sample data folders of a released state: LEATD=<its leatd> make.py NAME."""
+"""Writes the sample data directories of a release: LEATD=<its leatd> make.py NAME."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# For each way to end (stopped: SIGTERM; killed: kill -9 with records that only the journal has) it
-# leaves NAME-<end>.tar.xz with the data folder and NAME-<end>.json with what clients saw of it.
+# For each kind of shutdown (stopped: SIGTERM; killed: kill -9, with records that are only in the
+# journal), it writes the data directory to NAME-<end>.tar.xz and the state that clients saw to
+# NAME-<end>.json.
 import json
 import pathlib
 import subprocess
@@ -21,7 +22,7 @@ from upgrade import state
 
 HERE = pathlib.Path(__file__).parent
 HOUR_MS = 3600000
-# A sample is opened years later: nothing in it may grow old.
+# A sample may be opened years later, so nothing in it may expire.
 CONFIG = """
 kafka {
     log.retention.ms: -1
@@ -54,7 +55,7 @@ def records(first, count, size=20):
 
 
 def fill(client, first):
-    """Some records for each kind of topic."""
+    """Produces some records to each kind of topic."""
     for name, (count, _) in TOPICS.items():
         for partition in range(count):
             for turn in range(3):
@@ -63,7 +64,7 @@ def fill(client, first):
 
 
 def transact(client, name, topic, offsets_of, ends):
-    """A transaction for each end; None leaves it open."""
+    """Runs one transaction per item of `ends`: True commits, False aborts, None leaves it open."""
     producer = transactional.Producer(client, name, 2)
     assert producer.code == 0
     for commit in ends:
@@ -76,7 +77,7 @@ def transact(client, name, topic, offsets_of, ends):
 
 
 def share_some(server, client, identity):
-    """A share group that has accepted, rejected and released records."""
+    """Creates a share group that has accepted, rejected and released records."""
     test = types.SimpleNamespace(server=server, addCleanup=lambda *_: None)
     assert client.alter_setting(state.GROUP, "readers", "share.auto.offset.reset",
                                 "earliest")[0] == 0
@@ -94,7 +95,7 @@ def make_groups(server, client):
     for name, group in (("plain", "classic"), ("shared", "classic-too")):
         for partition in range(TOPICS[name][0]):
             assert client.commit(group, "", -1, ids[name], partition, partition + 7) == 0
-    # One that still has a member when the server ends.
+    # This group still has a member when the server stops.
     answer = client.heartbeat("modern", "a-member", 0, topics=["plain"], rebalance_ms=60000,
                               owned={})
     assert answer["code"] == 0, answer
@@ -117,7 +118,7 @@ def set_settings(client):
 
 
 def populate(server):
-    """Everything that a data folder can hold, but streams of JetStream: see streams.py."""
+    """Creates every kind of stored data except JetStream streams, for which see streams.py."""
     client = flex.Client(server.port, 100)
     TOPICS["gone"] = (2, {})
     for name, (count, settings) in TOPICS.items():
@@ -125,7 +126,7 @@ def populate(server):
         assert code == 0, (name, words)
     set_settings(client)
     fill(client, 0)
-    # Whole segments on disk as well as a tail.
+    # Write full segments as well as a tail.
     for number in range(4):
         assert client.produce("settings", 0, records(number * 1000, 1000, 400))[0] == 0
     member = make_groups(server, client)
@@ -133,7 +134,7 @@ def populate(server):
     transact(client, "finished", "transactions", "classic", (True, False, True, False))
     assert client.create_partitions("async", 2)[1] == 0
     assert client.delete_topic("gone") == 0
-    # After a checkpoint of all that, some more of each.
+    # The restart checkpoints all of the above; then write more of each kind.
     server.restart()
     client = flex.Client(server.port, 100)
     del member, TOPICS["gone"]
@@ -153,14 +154,14 @@ def unpack(server, name):
 
 
 def samples(kind):
-    """The names of the samples of one kind that record.py has written."""
+    """Returns the names of the samples of one kind that record.py has written."""
     names = sorted(path.stem for path in HERE.glob(f"{'[0-9a-f]' * 8}-{kind}-*.json"))
     assert names, kind
     return names
 
 
 def write(name, fill_server, see, kind=lambda: leatd.Server(config=CONFIG, nats=True)):
-    """The sample in both ways to end; fill_server(server) makes the data, see(server) reads it."""
+    """Writes the stopped and killed samples. fill_server() creates the data; see() reads it."""
     for end in ("stopped", "killed"):
         server = kind().start()
         try:

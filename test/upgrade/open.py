@@ -1,4 +1,4 @@
-"""Data and habits of released states: their folders open whole, and what they accepted still is."""
+"""Upgrades: data directories of releases open intact, and their interfaces are still accepted."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
@@ -18,18 +18,18 @@ from upgrade import streams
 
 HERE = pathlib.Path(__file__).parent
 LEAT = os.environ["LEAT"]
-# Where an open transaction may end at any moment: a marker more.
+# This topic has an open transaction that may end at any time and add a marker.
 OPEN = "transactions"
 PAGES = ("/", "/varz", "/connz", "/subsz", "/subscriptionsz", "/routez", "/gatewayz", "/leafz",
          "/jsz", "/accountz", "/accstatz", "/healthz", "/metrics", "/metrics/kafka")
-# An argument for each kind that flags take; others take any text.
+# A sample argument for each type of flag value; other types accept any string.
 VALUES = {"HOST:PORT": "127.0.0.1:9092", "FORMAT": "json", "DURATION": "5s", "WHEN": "never",
           "COUNT": "3", "N": "0", "KEY=VALUE": "a=b", "NAME=VALUE": "a=b", "WHERE": "end",
           "CODEC": "zstd", "ACKS": "all"}
 
 
 def opened(test, name):
-    """A server on a copy of the sample."""
+    """Starts a server on a copy of the sample."""
     server = leatd.Server(config=make.CONFIG, nats=True)
     test.addCleanup(server.close)
     make.unpack(server, name)
@@ -40,7 +40,7 @@ class DataTest(unittest.TestCase):
     maxDiff = None
 
     def check(self, server, expected, more=0):
-        """What is there is what was there, and `more` batches behind it in each log."""
+        """Checks that the state is as recorded, with `more` batches appended to each log."""
         found = json.loads(json.dumps(state.of(server.port)))
         for name, logs in expected["logs"].items():
             for log, before in zip(found["logs"].pop(name), logs, strict=True):
@@ -87,7 +87,7 @@ class DataTest(unittest.TestCase):
 
 
 class StreamsTest(unittest.TestCase):
-    """Streams and consumers are in the middle of the same work."""
+    """Streams and consumers resume from their recorded state."""
 
     maxDiff = None
 
@@ -127,7 +127,7 @@ class StreamsTest(unittest.TestCase):
 
 
 class InterfaceTest(unittest.TestCase):
-    """Of commit ad8297f."""
+    """The interface of commit ad8297f."""
 
     def accepts(self, *command):
         done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,

@@ -1,7 +1,7 @@
 """Writes all samples of a release: LEATD=<its leatd> LEAT=<its leat> record.py COMMIT [SOURCES]."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# With SOURCES, the folder src of that commit, its interface is recorded too.
+# If SOURCES, the src directory of that commit, is given, the interface is recorded too.
 import json
 import pathlib
 import sys

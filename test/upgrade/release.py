@@ -1,4 +1,4 @@
-"""The secured and the cluster samples of each release open whole, and its interface still works."""
+"""Each release's secured and cluster samples open intact, and its interface still works."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import tempfile
@@ -46,7 +46,7 @@ class DataTest(ReleaseCase):
             with self.subTest(name):
                 server = self.unpacked(replica.Server, name).resume()
                 self.assertEqual(replica.see(server), recorded(name))
-                self.assertEqual(server.produce(290, 10), 290)  # a retry is recognised
+                self.assertEqual(server.produce(290, 10), 290)  # a retry is deduplicated
                 self.assertEqual(server.produce(300, 10), 300)
 
 

@@ -1,4 +1,4 @@
-"""The sample of a cluster member's directory, with the metadata log of its controller."""
+"""The sample of a cluster member's data directory, with its controller's metadata log."""
 # SPDX-License-Identifier: Apache-2.0
 import functools
 
@@ -16,7 +16,7 @@ PRODUCER_ID = 42
 
 
 class Server(Member):
-    """A member with a played controller, whose log is the file data/../controller.log."""
+    """A cluster member with a mock controller, whose log is the file data/../controller.log."""
 
     packed = ("data", "controller.log")
 
@@ -27,7 +27,7 @@ class Server(Member):
         self.metadata = self.folder / "controller.log"
 
     def resume(self):
-        """Starts on an unpacked sample; the controller elects the member again."""
+        """Starts on an unpacked sample; the controller elects the member leader again."""
         played = self.controller
         played.log = self.metadata.read_bytes()
         played.end, played.has_topic, played.partition_epoch = played.last_end(played.log), True, 9
@@ -35,7 +35,7 @@ class Server(Member):
         return self.start()
 
     def produce(self, sequence, count):
-        """The offset that the leader gives to a batch of the idempotent producer."""
+        """Produces an idempotent batch and returns the offset that the leader assigns."""
         data = batch.build([(b"k", b"%d" % number, ()) for number in range(count)], 1700000000000,
                            producer_id=PRODUCER_ID, producer_epoch=0, sequence=sequence)
         with api.Client(self.port, timeout_s=TIMEOUT_S) as client:
@@ -55,7 +55,7 @@ class Server(Member):
 
 
 def populate(server):
-    """Batches of two leader epochs; only the journal has those of the second."""
+    """Writes batches in two leader epochs; the second epoch's are only in the journal."""
     played = server.controller
     played.add(controller.record(4, "config", 0, resource_type=2, resource_name=played.topic,
                                  name="min.insync.replicas", value="1"))

@@ -1,4 +1,4 @@
-"""The sample with users, tokens, ACLs, accounts and schemas, and what its clients see."""
+"""Writes and reads the sample with users, tokens, ACLs, accounts and schemas."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import http.client
@@ -62,7 +62,7 @@ class Server(leatd.Server):
         return jetstream.Client(self.nats_port, user=user, **{"pass": PASSWORDS[user]})
 
     def http(self, method, path, body=None):
-        """The status and the body of the answer to the administrator."""
+        """Sends a request as the administrator; returns the status and body of the response."""
         client = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=TIMEOUT_S)
         try:
             client.request(method, path, None if body is None else json.dumps(body), {
@@ -101,7 +101,7 @@ def populate(server):
         server.leat("user", "create", user, stdin=f"{user}'s\n")
     server.leat("acl", "allow", "alice", "all", "*", "group:billing")
     server.leat("acl", "allow", "bob", "describe", "--prefix", "ord", "--host", "127.0.0.1")
-    server.restart()  # What follows is not in a snapshot of the catalogue.
+    server.restart()  # Later changes are not in a catalogue snapshot.
     server.leat("acl", "deny", "alice", "write", "private")
     server.leat("token", "create", "alice")
     for subject, versions in SCHEMAS.items():
@@ -118,7 +118,7 @@ def populate(server):
 
 
 def writes_of(server, user):
-    """The error code of a write to each topic. It has no records, so nothing changes."""
+    """Returns the error code of an empty Produce to each topic, which changes no data."""
     with api.Client(server.port, timeout_s=TIMEOUT_S) as client:
         assert client.login_scram(user, f"{user}'s")["error_code"] == 0
         answer = client.ask("Produce", 9, acks=-1, timeout_ms=1000, topic_data=[

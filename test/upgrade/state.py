@@ -1,4 +1,4 @@
-"""Everything that clients can see of a server's data, as one tree that can be compared."""
+"""Collects all of a server's client-visible data into one tree for comparison."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 
@@ -10,14 +10,14 @@ from lib import raw
 LIST_TRANSACTIONS, OFFSET_FETCH, METADATA = 66, 9, 3
 SHARE_OFFSETS = 90
 CLIENT_METRICS, GROUP = 16, 32
-SET_HERE = 1  # DescribeConfigs: the source of a setting that the topic itself has
+SET_HERE = 1  # DescribeConfigs: the config source of a topic-level setting
 COORDINATOR_LOAD_IN_PROGRESS = 14
-ISOLATION_AT = 16  # in the body of Fetch 4
-CONTROL = 0x20  # an attribute of a batch
+ISOLATION_AT = 16  # position of the isolation level in the body of Fetch v4
+CONTROL = 0x20  # batch attribute bit
 
 
 def topics_of(client):
-    """{topic: (topic id, is internal, number of partitions)} from Metadata 12."""
+    """Returns {topic: (topic id, is internal, number of partitions)} from Metadata v12."""
     reader = client.ask(METADATA, 12, flex.array(None) + b"\0\0" + flex.TAGS)
     reader.take("i")
     reader.rows(lambda: (reader.take("i"), reader.text(), reader.take("i"), reader.text()))
@@ -40,7 +40,7 @@ def topics_of(client):
 
 
 def settings_of(client, kind, name):
-    """{setting: value} of those that were set for this one."""
+    """Returns {setting: value} for the settings that are set on this resource itself."""
     one = struct.pack(">b", kind) + raw.string(name) + struct.pack(">i", -1)
     reader = client.call(raw.DESCRIBE_CONFIGS, 1, raw.array([one]) + b"\0")
     reader.take("ii")
@@ -61,8 +61,8 @@ def settings_of(client, kind, name):
 
 
 def batches_of(client, topic, partition, is_committed):
-    """(start, end, batches) as a consumer gets them; without control batches, and with
-    is_committed without those of aborted transactions."""
+    """Returns (start, end, batches) as a consumer sees them. Omits control batches and, if
+    is_committed, the batches of aborted transactions."""
     start = client.list_offset(topic, partition, raw.EARLIEST)[2]
     offset, live = start, []
     while True:
@@ -91,7 +91,7 @@ def batches_of(client, topic, partition, is_committed):
 
 
 def log_of(client, topic, partition, is_compacted):
-    """What a log holds: of a compacted one the last value of each key, of others each batch."""
+    """Returns a log's contents: each key's last value if it is compacted, otherwise each batch."""
     start, end, batches = batches_of(client, topic, partition, False)
     if is_compacted:
         last = {}
@@ -107,10 +107,10 @@ def log_of(client, topic, partition, is_compacted):
 
 
 def offsets_of(client, group):
-    """{topic: {partition: [offset, metadata]}} of what the group committed: OffsetFetch 8."""
+    """Returns a group's commits as {topic: {partition: [offset, metadata]}} (OffsetFetch v8)."""
     one = flex.string(group) + flex.array(None) + flex.TAGS
     code = COORDINATOR_LOAD_IN_PROGRESS
-    while code == COORDINATOR_LOAD_IN_PROGRESS:  # the server holds each call back for a while
+    while code == COORDINATOR_LOAD_IN_PROGRESS:  # no sleep: the server delays each response
         reader = client.ask(OFFSET_FETCH, 8, flex.array([one]) + b"\0" + flex.TAGS)
         reader.take("i")
 
@@ -131,7 +131,7 @@ def offsets_of(client, group):
 
 
 def share_offsets_of(client, group):
-    """{topic: {partition: start offset}}: DescribeShareGroupOffsets 0."""
+    """Returns {topic: {partition: start offset}} from DescribeShareGroupOffsets v0."""
     one = flex.string(group) + flex.array(None) + flex.TAGS
     reader = client.ask(SHARE_OFFSETS, 0, flex.array([one]) + flex.TAGS)
     reader.take("i")
@@ -154,7 +154,7 @@ def share_offsets_of(client, group):
 
 
 def transactions_of(client):
-    """{transactional id: producer id}; their states go on by themselves."""
+    """Returns {transactional id: producer id}; omits the states, which change over time."""
     reader = client.ask(LIST_TRANSACTIONS, 0, flex.array([]) + flex.array([]) + flex.TAGS)
     reader.take("i")
     assert reader.take("h") == 0
@@ -164,7 +164,7 @@ def transactions_of(client):
 
 
 def of(port):
-    """The whole state of the server that listens on a port."""
+    """Returns the whole state of the server on this port."""
     with flex.Client(port) as client:
         topics = topics_of(client)
         groups = {name: kind for name, (_, _, kind) in client.list_groups().items()}

@@ -1,4 +1,4 @@
-"""Writes the sample folders with streams of JetStream: LEATD=<a leatd> streams.py NAME."""
+"""Writes the sample directories with JetStream streams: LEATD=<a leatd> streams.py NAME."""
 # SPDX-License-Identifier: Apache-2.0
 import hashlib
 import sys
@@ -7,7 +7,7 @@ from lib import jetstream
 from lib import raw
 from upgrade import make
 
-LONG_NS = 100 * 365 * 86400 * 10**9  # a sample is opened years later
+LONG_NS = 100 * 365 * 86400 * 10**9  # a sample may be opened years later
 LARGE = 12_000  # messages: smaller streams have no checkpoint
 STREAMS = {
     "limits": {"max_msgs_per_subject": 17, "allow_msg_ttl": True, "duplicate_window": LONG_NS},
@@ -47,7 +47,7 @@ def fill(client, name, count):
 
 
 def consume(client, stream, name, config, count=0):
-    """A consumer that has acknowledged every second of `count` messages."""
+    """Creates a consumer that pulls `count` messages and acknowledges every other one."""
     client.must(f"CONSUMER.CREATE.{stream}.{name}", {
         "stream_name": stream, "config": {"name": name, "durable_name": name, **config}})
     if count:
@@ -58,7 +58,7 @@ def consume(client, stream, name, config, count=0):
 
 
 def populate(server):
-    """Every kind of stream and consumer in the middle of its work."""
+    """Creates every kind of stream and consumer, with partly consumed messages."""
     client = jetstream.Client(server.nats_port)
     for name, config in STREAMS.items():
         client.must(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.>"], **config})
@@ -105,7 +105,7 @@ def populate(server):
 
 
 def go_on(server):
-    """So little after a start that a checkpoint has it as steps."""
+    """Makes so few changes after a restart that the checkpoint stores them as deltas."""
     client = jetstream.Client(server.nats_port)
     for size in (233, 3000):
         client.request(f"limits.{'s' * size}", str(size))
@@ -119,7 +119,7 @@ def go_on(server):
 
 
 def digest(client, name, first, last):
-    """Sequence, subject, time, header and body of all messages, or of many of a large stream."""
+    """Hashes each message's sequence, subject, time, headers and body; samples large streams."""
     seen = hashlib.sha256()
     for seq in range(first, last + 1, 1 + (last - first) // 1000):
         answer = client.api(f"STREAM.MSG.GET.{name}", {"seq": seq})
@@ -129,7 +129,7 @@ def digest(client, name, first, last):
 
 
 def see(server):
-    """What clients know of all streams."""
+    """Returns the state of all streams and consumers as clients see it."""
     return see_by(jetstream.Client(server.nats_port))
 
 
@@ -143,7 +143,7 @@ def see_by(client):
             consumer.pop("ts")
             consumer.pop("pause_remaining", None)
             for position in ("delivered", "ack_floor"):
-                consumer[position].pop("last_active", None)  # not kept
+                consumer[position].pop("last_active", None)  # not persisted
         seen[name] = {"config": info["config"], "state": state, "consumers": consumers,
                       "messages": digest(client, name, state["first_seq"], state["last_seq"])}
     client.close()

@@ -1,4 +1,4 @@
-// kafkajs logs in by every mechanism at the broker that LEAT_BROKER names, and is kept out.
+// Tests accepted and rejected kafkajs logins with each SASL mechanism at the broker LEAT_BROKER.
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-// Streams, consumers, key-value and object store as applications use both NATS clients for node.
+// Tests streams, consumers, key-value and object store with both NATS clients for Node.js.
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import test from "node:test";
@@ -41,7 +41,7 @@ const clients = {
 
 if (browser.length > 0) clients.browser = { ...clients.new, core: browser[0] };
 
-/* The first count values of an iterator, which is left then. */
+/* Returns the first count values of an iterator and closes it. */
 async function take(iterator, count) {
     const got = [];
     for await (const value of iterator) if (got.push(value) === count) break;
@@ -49,7 +49,7 @@ async function take(iterator, count) {
 }
 
 for (const [name, client] of Object.entries(clients)) {
-    /* A connection of its own for every test, and a stream `name` that has subjects name.> */
+    /* Each test gets its own connection and a stream `name` with the subjects name.> */
     const use = (title, run) => test(`${name} client: ${title}`, async () => {
         const nc = await client.core.connect({ servers, tls });
         try {

@@ -1,4 +1,4 @@
-// Every kind of login with both NATS clients for node; LEAT_LOGINS has servers and credentials.
+// Tests each login type with both Node.js NATS clients; LEAT_LOGINS has servers and credentials.
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import test from "node:test";
@@ -7,7 +7,7 @@ import * as current from "@nats-io/transport-node";
 
 const bytes = (text) => new TextEncoder().encode(text);
 
-/* Options for a client, of what the test's server takes or refuses. */
+/* Builds client options from credentials that the test's server accepts or rejects. */
 const options = {
     password: (client, [user, pass]) => ({ user, pass }),
     token: (client, token) => ({ token }),

@@ -1,4 +1,4 @@
-// kafkajs's client registers, encodes and decodes with each type of schema.
+// The kafkajs registry client registers, encodes and decodes with each schema type.
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import test from "node:test";
