@@ -8,7 +8,6 @@
 
 #include "broker/account.h"
 #include "jetstream/acks.h"
-#include "jetstream/api.h"
 #include "jetstream/stream.h"
 
 #define GLOBAL    "$G"
@@ -55,12 +54,12 @@ static struct jetstream_account *account_new(struct jetstream *js, struct slice 
 
 static enum err serve(struct jetstream_account *account)
 {
-    static const struct {
+    const struct {
         const char *filter;
         size_t offset;
         bool (*receive)(struct exchange_service *, struct exchange_message *);
     } services[] = {
-        {"$JS.API.>", offsetof(struct jetstream_account, api), jetstream_api_receive},
+        {"$JS.API.>", offsetof(struct jetstream_account, api), account->js->upcalls->api_receive},
         {"$JS.ACK.>", offsetof(struct jetstream_account, acks), jetstream_acks_receive},
         {"$JS.FC.>", offsetof(struct jetstream_account, flow), jetstream_acks_receive_flow},
     };

@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api.h"
 
-#include "jetstream/damage.h"
 #include "jetstream/listing.h"
 #include "jetstream/restore.h"
 
@@ -257,10 +256,4 @@ void jetstream_api_run(struct core *core, struct core_task *task)
             return;
         }
     }
-}
-
-void jetstream_api_again(struct jetstream_request *request)
-{
-    list_push_back(&request->js->requests, &request->node);
-    core_task_post(request->js->core, &request->js->request_task);
 }

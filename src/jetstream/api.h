@@ -15,8 +15,6 @@ void jetstream_api_restored(struct jetstream_account *account,
                             const struct exchange_message *message);
 /* Task that handles the queued requests. */
 void jetstream_api_run(struct core *core, struct core_task *task);
-/* Requeues the request; its handler runs again from the start. */
-void jetstream_api_again(struct jetstream_request *request);
 
 /* Starts the response with {"type":"io.nats.jetstream.api.v1.<type>" */
 void jetstream_api_begin(struct jetstream_request *request);
@@ -54,6 +52,7 @@ void jetstream_api_stream_list(struct jetstream_request *request, struct slice r
 void jetstream_api_stream_info(struct jetstream_request *request, struct slice rest);
 void jetstream_api_stream_delete(struct jetstream_request *request, struct slice rest);
 void jetstream_api_stream_purge(struct jetstream_request *request, struct slice rest);
+void jetstream_api_confirm(struct jetstream_request *request, struct slice rest);
 void jetstream_api_message_get(struct jetstream_request *request, struct slice rest);
 void jetstream_api_message_delete(struct jetstream_request *request, struct slice rest);
 void jetstream_api_direct_get(struct jetstream_request *request, struct slice rest);

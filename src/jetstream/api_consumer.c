@@ -51,7 +51,7 @@ static void answer_made(struct jetstream_request *request, struct jetstream_outl
         if (!slice_equal(request->made, outlet->name))
             request->made = arena_copy(&request->arena, outlet->name);
         if (request->made.data) {
-            jetstream_api_again(request);
+            jetstream_stream_request_retry(request);
             return;
         }
     }
@@ -298,7 +298,7 @@ static void add_page(struct jetstream_request *request, struct slice rest, size_
     for (uint64_t at = 0; at < offset; at++)
         outlet = jetstream_outlet_next(outlet);
     if (add == add_info && !are_counted(outlet, max)) {
-        jetstream_api_again(request);
+        jetstream_stream_request_retry(request);
         return;
     }
     jetstream_api_begin(request);
@@ -345,7 +345,7 @@ void jetstream_api_consumer_info(struct jetstream_request *request, struct slice
     if (outlet && jetstream_outlet_is_counted(outlet))
         answer_info(request, outlet, JETSTREAM_INFO_ASKED);
     else if (outlet)
-        jetstream_api_again(request);
+        jetstream_stream_request_retry(request);
 }
 
 /* A Leat extension: explains what the consumer is waiting for. */

@@ -140,7 +140,7 @@ static void making_done(struct making *making, const struct broker_call *call,
         request->is_done = true;
         request->is_settled = false; /* new limits may have removed more messages */
         making_free(making);
-        jetstream_api_again(request);
+        jetstream_stream_request_retry(request);
         jetstream_drain_release(js);
         return;
     }
@@ -208,7 +208,7 @@ static void adoption_checked(void *arg, const struct jetstream_fault *fault)
         else if (topic) /* another request adopted the topic in the meantime */
             jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NAME_EXIST);
         else
-            jetstream_api_again(request);
+            jetstream_stream_request_retry(request);
     }
     jetstream_drain_release(js);
 }
@@ -562,7 +562,7 @@ void jetstream_api_stream_info(struct jetstream_request *request, struct slice r
     bool lists = asked.subjects_filter.size > 0;
     enum err err = lists ? jetstream_listing_find(stream, request, &asked) : ERR_OK;
     if (err == ERR_AGAIN) {
-        jetstream_api_again(request);
+        jetstream_stream_request_retry(request);
         return;
     }
     if (err) {
@@ -662,7 +662,7 @@ void jetstream_api_stream_purge(struct jetstream_request *request, struct slice 
     }
     enum err err = jetstream_purge(stream, request, &asked, &count);
     if (err == ERR_AGAIN) {
-        jetstream_api_again(request);
+        jetstream_stream_request_retry(request);
         return;
     }
     if (err) {

@@ -4,10 +4,6 @@
 
 #include "base/endian.h"
 #include "base/hash.h"
-#include "jetstream/api.h"
-#include "jetstream/memo.h"
-#include "jetstream/release.h"
-#include "jetstream/stream.h"
 
 static uint64_t fingerprint_of(const struct jetstream_stream *stream)
 {
@@ -28,7 +24,7 @@ void jetstream_damage_add(struct jetstream_stream *stream, struct slice consumer
     stream->damage += hash_siphash(key, consumer);
 }
 
-static void store(struct jetstream_stream *stream, jetstream_memo_done_fn done, void *arg)
+void jetstream_damage_store(struct jetstream_stream *stream, jetstream_memo_done_fn done, void *arg)
 {
     uint8_t state[sizeof(uint64_t)];
     be64_put(state, fingerprint_of(stream));
@@ -50,7 +46,7 @@ void jetstream_damage_check(struct jetstream_stream *stream)
         return;
     if ((stream->is_new && !stream->damage) ||
         stream->config->retention == JETSTREAM_RETENTION_LIMITS) {
-        store(stream, stored, NULL);
+        jetstream_damage_store(stream, stored, NULL);
         return;
     }
     stream->is_suspended = true;
@@ -61,37 +57,4 @@ void jetstream_damage_check(struct jetstream_stream *stream)
               (int)stream->name.size, (const char *)stream->name.data,
               (int)stream->account->name.size, (const char *)stream->account->name.data,
               (int)stream->name.size, (const char *)stream->name.data);
-}
-
-static void confirmed(void *arg, enum err err)
-{
-    struct jetstream_request *request = arg;
-    struct jetstream_fault fault;
-    if (err) {
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_GENERAL_ERROR, "%s", err_text(err));
-        jetstream_api_refuse(request, &fault);
-        return;
-    }
-    request->is_done = true;
-    jetstream_api_again(request);
-}
-
-void jetstream_damage_confirm(struct jetstream_request *request, struct slice rest)
-{
-    struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
-    if (!stream)
-        return;
-    if (stream->is_suspended && !request->is_done) {
-        store(stream, confirmed, request);
-        return;
-    }
-    if (stream->is_suspended) {
-        log_info(core_logger(request->js->core), "jetstream",
-                 "consumers are confirmed, retention resumes account=%.*s stream=%.*s",
-                 (int)stream->account->name.size, (const char *)stream->account->name.data,
-                 (int)stream->name.size, (const char *)stream->name.data);
-        stream->is_suspended = false;
-        jetstream_release_start(stream);
-    }
-    jetstream_api_succeed(request);
 }

@@ -7,7 +7,7 @@
 // damage needs a new one.
 #pragma once
 
-#include "jetstream/state.h"
+#include "jetstream/memo.h"
 
 #define JETSTREAM_DAMAGE_RECORD "*confirmed" /* not a valid consumer name */
 
@@ -18,5 +18,6 @@ void jetstream_damage_add(struct jetstream_stream *stream, struct slice consumer
 /* Sets stream->is_suspended. Call it after the consumers are restored and before retention removes
  * anything. */
 void jetstream_damage_check(struct jetstream_stream *stream);
-/* Handles STREAM.CONFIRM. */
-void jetstream_damage_confirm(struct jetstream_request *request, struct slice rest);
+/* Stores the confirmation of the current damage. done is called when it is durable. */
+void jetstream_damage_store(struct jetstream_stream *stream, jetstream_memo_done_fn done,
+                            void *arg);

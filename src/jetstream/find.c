@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "base/subject.h"
-#include "jetstream/api.h"
 #include "jetstream/filter.h"
 #include "jetstream/limits.h"
+#include "jetstream/stream.h"
 #include "jetstream/time.h"
 
 #define SUBJECTS_FEW 1000
@@ -23,7 +23,7 @@ static void getting_ready(struct jetstream_wait *wait)
     struct getting *getting = CONTAINER_OF(wait, struct getting, wait);
     struct jetstream_request *request = getting->request;
     free(getting);
-    jetstream_api_again(request);
+    jetstream_stream_request_retry(request);
 }
 
 struct jetstream_wait *jetstream_find_wait(struct jetstream_request *request)

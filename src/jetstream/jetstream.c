@@ -140,7 +140,7 @@ static void load_again(struct core *core, struct core_timer *timer)
         jetstream_memo_load(js);
 }
 
-void jetstream_memo_loaded(struct jetstream *js, enum err err)
+static void state_loaded(struct jetstream *js, enum err err)
 {
     struct core *core = js->core;
     if (err == ERR_NO_FILES || err == ERR_NO_MEMORY || err == ERR_BUSY) {
@@ -161,6 +161,15 @@ void jetstream_memo_loaded(struct jetstream *js, enum err err)
     begin_end(js);
 }
 
+static const struct jetstream_upcall_ops upcalls = {
+    .api_receive = jetstream_api_receive,
+    .api_refuse = jetstream_api_refuse,
+    .restore_take = jetstream_restore_take,
+    .restore_start = jetstream_restore_start,
+    .restore_forget = jetstream_restore_forget,
+    .state_loaded = state_loaded,
+};
+
 enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out)
 {
     struct core *core = reactor_core(options->reactor, 0);
@@ -168,6 +177,7 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     if (!js)
         return ERR_NO_MEMORY;
     js->options = *options;
+    js->upcalls = &upcalls;
     js->core = core;
     js->exchange = options->exchange;
     js->budget = reactor_budget(options->reactor);

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "jetstream/api.h"
 #include "jetstream/asked.h"
 #include "jetstream/bookmark.h"
 #include "jetstream/checkpoint.h"
@@ -553,7 +552,7 @@ static void request_settled(void *arg, enum err err)
     struct jetstream_request *request = arg;
     request->is_settled = true;
     request->settle_err = err;
-    jetstream_api_again(request);
+    jetstream_stream_request_retry(request);
 }
 
 bool jetstream_limits_settle(struct jetstream_stream *stream, struct jetstream_request *request,
@@ -564,7 +563,7 @@ bool jetstream_limits_settle(struct jetstream_stream *stream, struct jetstream_r
     struct jetstream_fault fault;
     if (request->settle_err) {
         jetstream_fault_format(&fault, error, "%s", err_text(request->settle_err));
-        jetstream_api_refuse(request, &fault);
+        request->js->upcalls->api_refuse(request, &fault);
         return false;
     }
     jetstream_index_state(stream->index, &state);

@@ -393,7 +393,7 @@ static void partition_loaded(struct statelog_partition *partition, enum err err)
 
 static void all_loaded(struct statelog *log, enum err err)
 {
-    jetstream_memo_loaded(js_of(log), err);
+    js_of(log)->upcalls->state_loaded(js_of(log), err);
 }
 
 static const struct statelog_ops log_ops = {

@@ -27,10 +27,8 @@ void jetstream_memo_acked(struct jetstream_outlet *outlet, struct slice reply);
 void jetstream_memo_erase(struct jetstream_outlet *outlet);
 
 void jetstream_memo_open(struct jetstream *js);
-/* Reads all records, then calls jetstream_memo_loaded(). */
+/* Reads all records, then calls upcalls->state_loaded. */
 void jetstream_memo_load(struct jetstream *js);
-/* Implemented in jetstream.c. */
-void jetstream_memo_loaded(struct jetstream *js, enum err err);
 /* Saves the consumer in memory, to be restored when its stream reopens. Returns false if out of
  * memory. */
 NODISCARD bool jetstream_memo_keep(const struct jetstream_outlet *outlet);

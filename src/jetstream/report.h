@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/text.h"
+#include "jetstream/jetstream.h"
 
 struct jetstream;
 

@@ -9,7 +9,7 @@
 #include "interest/exchange.h"
 #include "jetstream/ack_text.h"
 #include "jetstream/consumer.h"
-#include "jetstream/jetstream.h"
+#include "jetstream/options.h"
 #include "jetstream/record.h"
 #include "jetstream/repeats.h"
 #include "jetstream/ttl.h"
@@ -46,8 +46,25 @@ struct jetstream_maker {
     bool counts;
 };
 
+struct jetstream_request;
+struct jetstream_stream;
+
+/* The calls from streams up to the API and to restores. jetstream_open() sets them. */
+struct jetstream_upcall_ops {
+    bool (*api_receive)(struct exchange_service *service, struct exchange_message *message);
+    /* Sends an error response and frees the request. */
+    void (*api_refuse)(struct jetstream_request *request, const struct jetstream_fault *fault);
+    /* These three are described in jetstream/restore.h. */
+    bool (*restore_take)(struct jetstream_stream *stream);
+    int64_t (*restore_start)(const struct jetstream_stream *stream);
+    void (*restore_forget)(struct jetstream_stream *stream);
+    /* Reading the stored state of consumers has finished with this result. */
+    void (*state_loaded)(struct jetstream *js, enum err err);
+};
+
 struct jetstream {
     struct jetstream_options options;
+    const struct jetstream_upcall_ops *upcalls;
     struct core *core;
     struct exchange *exchange;
     struct budget *budget;

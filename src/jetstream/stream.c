@@ -11,7 +11,6 @@
 #include "interest/interest.h"
 #include "jetstream/account.h"
 #include "jetstream/admit.h"
-#include "jetstream/api.h"
 #include "jetstream/atomic.h"
 #include "jetstream/batch.h"
 #include "jetstream/bookmark.h"
@@ -31,7 +30,6 @@
 #include "jetstream/reopen.h"
 #include "jetstream/republish.h"
 #include "jetstream/reserved.h"
-#include "jetstream/restore.h"
 #include "jetstream/schedules.h"
 
 #define KEEP_RETRY_NS UINT64_C(50000000)
@@ -365,7 +363,7 @@ void jetstream_stream_read(struct jetstream_stream *stream)
 void jetstream_stream_load(struct jetstream_stream *stream)
 {
     stream->next_seq = (uint64_t)stream->keeping.start + 1;
-    if (jetstream_restore_take(stream))
+    if (stream->js->upcalls->restore_take(stream))
         return;
     jetstream_bookmark_load(stream);
     if (!jetstream_checkpoint_load(stream))
@@ -395,7 +393,7 @@ static void keep(struct jetstream_stream *stream)
     jetstream_stream_ref(stream);
     jetstream_drain_hold(stream->js);
     int64_t begin = MAX((int64_t)stream->config->first_seq, INT64_C(1)) - 1;
-    begin = MAX(begin, jetstream_restore_start(stream));
+    begin = MAX(begin, stream->js->upcalls->restore_start(stream));
     stream->keeping =
         (struct broker_keeper_set){.call.done = kept, .keeper = &stream->keeper, .begin = begin};
     broker_keeper_set(stream->js->core, broker_partition_at(stream->topic, 0), &stream->keeping);
@@ -444,7 +442,7 @@ bool jetstream_stream_enter(struct jetstream_stream *stream, struct jetstream_re
     if (stream->stage == JETSTREAM_STAGE_BROKEN) {
         struct jetstream_fault fault;
         jetstream_fault_set(&fault, JETSTREAM_ERROR_STREAM_OFFLINE);
-        jetstream_api_refuse(request, &fault);
+        request->js->upcalls->api_refuse(request, &fault);
         return false;
     }
     jetstream_stream_want(stream);
@@ -648,7 +646,7 @@ void jetstream_stream_close(struct jetstream_stream *stream)
     jetstream_inlet_stop(stream);
     jetstream_bookmark_close(stream);
     jetstream_load_stop(stream);
-    jetstream_restore_forget(stream);
+    stream->js->upcalls->restore_forget(stream);
     jetstream_read_forget(stream);
     jetstream_release_stop(stream);
     jetstream_prune_stop(stream);
@@ -662,4 +660,10 @@ void jetstream_stream_close(struct jetstream_stream *stream)
     if (stream->is_kept)
         broker_keeper_unset(js->core, broker_partition_at(stream->topic, 0));
     jetstream_stream_unref(stream);
+}
+
+void jetstream_stream_request_retry(struct jetstream_request *request)
+{
+    list_push_back(&request->js->requests, &request->node);
+    core_task_post(request->js->core, &request->js->request_task);
 }

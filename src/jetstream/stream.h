@@ -38,6 +38,8 @@ void jetstream_stream_want(struct jetstream_stream *stream);
 void jetstream_stream_load_next(struct jetstream *js);
 /* Whether the stream is usable. If not, the request has been queued or rejected. */
 bool jetstream_stream_enter(struct jetstream_stream *stream, struct jetstream_request *request);
+/* Requeues the request; its handler runs again from the start. */
+void jetstream_stream_request_retry(struct jetstream_request *request);
 
 /* Called by load.c: _take for each record of the log, and _opened when loading ends. */
 NODISCARD enum err jetstream_stream_take(struct jetstream_stream *stream,

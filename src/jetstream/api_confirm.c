@@ -1,0 +1,39 @@
+// Serves STREAM.CONFIRM, with which an operator resumes retention after damage.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/api.h"
+#include "jetstream/damage.h"
+#include "jetstream/release.h"
+#include "jetstream/stream.h"
+
+static void confirmed(void *arg, enum err err)
+{
+    struct jetstream_request *request = arg;
+    struct jetstream_fault fault;
+    if (err) {
+        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_GENERAL_ERROR, "%s", err_text(err));
+        jetstream_api_refuse(request, &fault);
+        return;
+    }
+    request->is_done = true;
+    jetstream_stream_request_retry(request);
+}
+
+void jetstream_api_confirm(struct jetstream_request *request, struct slice rest)
+{
+    struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
+    if (!stream)
+        return;
+    if (stream->is_suspended && !request->is_done) {
+        jetstream_damage_store(stream, confirmed, request);
+        return;
+    }
+    if (stream->is_suspended) {
+        log_info(core_logger(request->js->core), "jetstream",
+                 "consumers are confirmed, retention resumes account=%.*s stream=%.*s",
+                 (int)stream->account->name.size, (const char *)stream->account->name.data,
+                 (int)stream->name.size, (const char *)stream->name.data);
+        stream->is_suspended = false;
+        jetstream_release_start(stream);
+    }
+    jetstream_api_succeed(request);
+}
