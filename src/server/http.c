@@ -194,7 +194,8 @@ enum err server_http_listen(struct server_http *http, struct server_pages_option
     if (err)
         return err;
     pages->http_port = port_of(http->listener);
-    pages->registry = &http->registry;
+    pages->schemas = http->registry.schemas;
+    pages->registry_metrics = &http->registry.metrics;
     pages->asks_login = settings->monitoring_asks_login;
     server_pages_init(&http->pages, pages);
     err = server_registry_listen(&http->registry, http->admin, settings, diag);

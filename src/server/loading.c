@@ -19,21 +19,21 @@ static void load_done(struct core *core, struct core_work *work)
     if (settings)
         loading->options->loaded(loading->options->arg, settings);
     if (loading->is_wanted) {
-        server_loading_begin(loading, core, loading->options, NULL);
+        server_loading_begin(loading, NULL);
         return;
     }
-    struct server_loading_wait *wait = loading->waits;
+    struct monitor_reload_waiter *wait = loading->waits;
     loading->waits = NULL;
     while (wait) {
-        struct server_loading_wait *next = wait->next;
+        struct monitor_reload_waiter *next = wait->next;
         wait->done(wait, settings != NULL);
         wait = next;
     }
 }
 
-void server_loading_begin(struct server_loading *loading, struct core *core,
-                          const struct server_options *options, struct server_loading_wait *wait)
+void server_loading_begin(void *arg, struct monitor_reload_waiter *wait)
 {
+    struct server_loading *loading = arg;
     if (wait) {
         wait->next = loading->waits;
         loading->waits = wait;
@@ -42,9 +42,8 @@ void server_loading_begin(struct server_loading *loading, struct core *core,
     if (loading->is_working)
         return;
     loading->is_working = true;
-    loading->options = options;
     loading->work = (struct core_work){.run = load_run, .done = load_done};
-    core_work_submit(core, CORE_LANE_BULK, &loading->work);
+    core_work_submit(loading->core, CORE_LANE_BULK, &loading->work);
 }
 
 void server_loading_close(struct server_loading *loading)

@@ -326,25 +326,25 @@ static void add_redpanda_machine(const struct metrics *metrics, struct text *out
                        metrics->process.writes);
 }
 
-static void add_registry(const struct server_registry *registry, struct text *out)
+static void add_registry(const struct server_pages_options *options, struct text *out)
 {
     static const char *const statuses[] = {"3xx", "4xx", "5xx"};
-    if (!registry || !registry->schemas)
+    if (!options->schemas)
         return;
     exposition_family(out, "redpanda_schema_registry_request_latency_seconds", "histogram",
                       "Latency of schema registry requests.");
     add_times(out, "redpanda_schema_registry_request_latency_seconds", "",
-              &registry->metrics.times);
+              &options->registry_metrics->times);
     exposition_family(out, "redpanda_schema_registry_request_errors_total", "counter",
                       "Error responses of the schema registry, by status class.");
     for (size_t i = 0; i < COUNT_OF(statuses); i++)
         text_add_format(
             out,
             "redpanda_schema_registry_request_errors_total{redpanda_status=\"%s\"} %" PRIu64 "\n",
-            statuses[i], metric_get(&registry->metrics.errors[i]));
+            statuses[i], metric_get(&options->registry_metrics->errors[i]));
     exposition_gauge(out, "redpanda_schema_registry_cache_schema_count",
                      "Schemas of the registry, all of which are in memory.",
-                     schemas_count(registry->schemas));
+                     schemas_count(options->schemas));
 }
 
 static void add_redpanda(const struct metrics *metrics, struct text *out)
@@ -362,7 +362,7 @@ static void add_redpanda(const struct metrics *metrics, struct text *out)
                     (double)metrics->process.cpu_ns / 1e9);
     add_redpanda_machine(metrics, out);
     add_latencies(pages, out);
-    add_registry(pages->options.registry, out);
+    add_registry(&pages->options, out);
     exposition_family(out, "redpanda_rpc_active_connections", "gauge",
                       "Connections of Kafka clients.");
     text_add_format(out, "redpanda_rpc_active_connections{redpanda_server=\"kafka\"} %" PRIu64 "\n",

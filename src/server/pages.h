@@ -8,8 +8,9 @@
 #include "jetstream/jetstream.h"
 #include "kafka/kafka.h"
 #include "nats/nats.h"
-#include "server/loading.h"
-#include "server/registry.h"
+#include "schemas/schemas.h"
+#include "server/recent.h"
+#include "server/sources.h"
 #include "server/usage.h"
 
 #define SERVER_PAGES_COUNT 16
@@ -25,14 +26,16 @@ struct server_pages_options {
     struct nats *nats;
     struct jetstream *jetstream; /* NULL: off */
     struct cluster *cluster;     /* NULL: this node is in none */
-    const struct server_registry *registry;
+    struct schemas *schemas;     /* NULL: there is no schema registry */
+    const struct monitor_registry_metrics *registry_metrics;
     const bool *draining; /* clients are being sent away; core 0's */
     const bool *starting; /* clients are not let in yet; core 0's */
     uint16_t http_port;
-    uint64_t started_ns;            /* when the process began */
-    unsigned open_files_max;        /* descriptors that it may have */
-    struct server_loading *loading; /* reads the configuration again, with server_options */
-    const struct server_options *server_options;
+    uint64_t started_ns; /* when the process began */
+    unsigned
+        open_files_max; /* Reads the configuration again and then notifies the waiter, on core 0. */
+    void (*reload_fn)(void *arg, struct monitor_reload_waiter *waiter);
+    void *reload_arg;
     bool asks_login; /* else the pages are for everybody who reaches the port */
 };
 

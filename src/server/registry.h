@@ -7,6 +7,7 @@
 #include "schemas/schemas.h"
 #include "server/login.h"
 #include "server/settings.h"
+#include "server/sources.h"
 
 #define SERVER_REGISTRY_PAGES 8
 
@@ -17,12 +18,6 @@ struct server_registry_page {
     bool is_read_only;
 };
 
-/* Written by core 0. */
-struct server_registry_metrics {
-    struct histogram times;          /* request latency in nanoseconds */
-    struct metric_counter errors[3]; /* responses with status 3xx, 4xx, 5xx */
-};
-
 /* The registry of an account other than $G, created on first use. */
 struct server_registry_tenant;
 
@@ -30,7 +25,7 @@ struct server_registry {
     struct schemas *schemas; /* NULL if the registry is disabled */
     struct server_registry_tenant *tenants;
     bool is_refusing;
-    struct server_registry_metrics metrics;
+    struct monitor_registry_metrics metrics;
     struct reactor *reactor;
     const struct server_login *login;
     struct admin *admin; /* the dedicated port, or NULL */

@@ -201,7 +201,7 @@ static void server_signal(struct core *core, struct core_watch *watch, uint32_t 
     int number;
     while ((number = os->ops->signal_read(os, watch->fd)) > 0) {
         if (number == SIGHUP)
-            server_loading_begin(&server->loading, core, &server->options, NULL);
+            server_loading_begin(&server->loading, NULL);
         else if (number == SIGUSR2)
             server_go_lame(server);
         else if (number == SIGUSR1)
@@ -222,6 +222,8 @@ static enum err open_signals(struct server *server, struct diag *diag)
         diag_set(diag, "cannot watch for signals: %s", err_text(err_from_errno(-fd)));
         return err_from_errno(-fd);
     }
+    server->loading.core = reactor_core(server->reactor, 0);
+    server->loading.options = &server->options;
     server->signals = (struct core_watch){.run = server_signal, .fd = fd};
     enum err err = core_watch_add(reactor_core(server->reactor, 0), &server->signals, EPOLLIN);
     server->watching = err == ERR_OK;
@@ -541,8 +543,8 @@ static enum err open_pages(struct server *server, struct diag *diag)
         .starting = &server->is_waiting,
         .started_ns = server->options.started_ns,
         .open_files_max = server->options.open_files_max,
-        .loading = &server->loading,
-        .server_options = &server->options,
+        .reload_fn = server_loading_begin,
+        .reload_arg = &server->loading,
     };
     struct server_places places = places_of(server);
     enum err err = server_http_listen(&server->http, &pages, &places, settings, diag);

@@ -92,7 +92,7 @@ struct question {
     struct slice body;
     struct slice account; /* the account in question; null for all */
     const struct page *page;
-    struct server_loading_wait wait; /* waits for a reload */
+    struct monitor_reload_waiter wait; /* waits for a reload */
     struct arena arena;
 };
 
@@ -486,7 +486,7 @@ static void send_away(struct question *question)
         question_free(question);
 }
 
-static void is_loaded(struct server_loading_wait *wait, bool is_good)
+static void is_loaded(struct monitor_reload_waiter *wait, bool is_good)
 {
     is_told(CONTAINER_OF(wait, struct question, wait),
             is_good ? NULL : "the configuration is not valid: see the server's log");
@@ -496,8 +496,7 @@ static void reload(struct question *question)
 {
     const struct server_pages_options *options = &question->system->pages->options;
     question->wait.done = is_loaded;
-    server_loading_begin(options->loading, question->system->core, options->server_options,
-                         &question->wait);
+    options->reload_fn(options->reload_arg, &question->wait);
 }
 
 static void ask(struct question *question)
