@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/appends.h"
 
+#include "cluster/routing.h"
 #include "cluster/state.h"
 #include "wire/kafka_produce.h"
 
@@ -138,7 +139,7 @@ const struct cluster_mail_ops cluster_appends_ops = {
 
 void cluster_appends_send(struct cluster *cluster, struct cluster_append *append)
 {
-    int32_t leader = cluster_brokers_leader(cluster, &append->topic, append->partition);
+    int32_t leader = cluster_routing_leader(cluster, &append->topic, append->partition);
     append->cluster = cluster;
     append->base_offset = -1;
     append->words.text[0] = 0;

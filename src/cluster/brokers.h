@@ -4,8 +4,6 @@
 
 #include "cluster/observer.h"
 
-struct cluster;
-
 struct cluster_between {
     const struct cluster_observer *observer;
     const char *listener; /* name of the inter-broker listener */
@@ -19,10 +17,3 @@ NODISCARD bool cluster_brokers_find(const struct cluster_between *between, int32
  * lost power neither responds nor closes the connection. Returns true if it aborted. */
 bool cluster_brokers_renew(const struct cluster_between *between, int32_t id,
                            struct cluster_channel *channel);
-/* Returns the partition's leader according to this node's metadata, or -1 if there is none. */
-int32_t cluster_brokers_leader(const struct cluster *cluster, const struct uuid *topic,
-                               int32_t partition);
-/* Returns the coordinator of a group or transactional id, which is the leader of its partition of
- * the given internal topic, or -1 if there is none. */
-int32_t cluster_brokers_coordinator(const struct cluster *cluster, struct slice topic,
-                                    struct slice id);

@@ -460,6 +460,18 @@ static bool followers_open(struct cluster *cluster, const struct cluster_between
     return cluster->followers && cluster->repairs;
 }
 
+static int64_t epoch_load(void *replicas)
+{
+    return cluster_replicas_epoch(replicas);
+}
+
+static bool epoch_store(void *replicas, int64_t epoch)
+{
+    return cluster_replicas_epoch_keep(replicas, epoch);
+}
+
+static const struct cluster_membership_epoch_ops epoch_ops = {epoch_load, epoch_store};
+
 static bool parts_open(struct cluster *cluster)
 {
     const struct cluster_options *options = &cluster->options;
@@ -486,7 +498,8 @@ static bool parts_open(struct cluster *cluster)
         .endpoint_count = options->endpoint_count,
         .session_ms = options->session_ms,
         .heartbeat_ms = options->heartbeat_ms,
-        .replicas = options->leads ? options->replicas : NULL,
+        .epoch_ops = options->leads ? &epoch_ops : NULL,
+        .epoch_arg = options->replicas,
         .stays_fenced = options->stays_fenced,
         .is_cordoned = options->is_cordoned,
     };

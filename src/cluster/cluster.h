@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "cluster/membership.h"
+#include "cluster/replicas.h"
 
 struct cluster; /* lives on core 0 */
 struct cluster_image;

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/commits.h"
 
+#include "cluster/routing.h"
 #include "cluster/state.h"
 #include "wire/kafka_offset_commit.h"
 
@@ -74,7 +75,7 @@ static struct kafka_offset_commit_request *request_make(struct cluster_commit *c
 void cluster_commits_send(struct cluster *cluster, struct cluster_commit *commit)
 {
     int32_t broker =
-        cluster_brokers_coordinator(cluster, SLICE_LITERAL("__consumer_offsets"), commit->group);
+        cluster_routing_coordinator(cluster, SLICE_LITERAL("__consumer_offsets"), commit->group);
     arena_init(&commit->arena, 0);
     const void *request = request_make(commit);
     if (!request || broker < 0 || !cluster->inquiries) {

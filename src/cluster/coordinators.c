@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/coordinators.h"
 
+#include "cluster/routing.h"
 #include "cluster/state.h"
 #include "wire/kafka_add_partitions_to_txn.h"
 
@@ -123,7 +124,7 @@ static void join_arrive(struct core *core, struct core_message *message)
         return;
     }
     cluster_mails_add(cluster->coordinators,
-                      cluster_brokers_coordinator(cluster, SLICE_LITERAL("__transaction_state"),
+                      cluster_routing_coordinator(cluster, SLICE_LITERAL("__transaction_state"),
                                                   join->transactional_id),
                       &join->node);
 }

@@ -4,6 +4,7 @@
 
 #include "cluster/errands.h"
 #include "cluster/membership.h"
+#include "cluster/replicas.h"
 
 struct cluster_folders; /* on core 0 */
 

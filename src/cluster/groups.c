@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/routing.h"
 #include "cluster/state.h"
 #include "wire/kafka_consumer.h"
 #include "wire/kafka_consumer_group_describe.h"
@@ -426,7 +427,7 @@ static void coordinators_find(struct cluster_groups *groups, const struct cluste
     groups->visits = calloc(count + 1, sizeof(*groups->visits));
     groups->fault.failed |= !groups->visits;
     for (size_t i = 0; groups->visits && i < count; i++) {
-        int32_t leader = cluster_brokers_leader(groups->cluster, &topic, (int32_t)i);
+        int32_t leader = cluster_routing_leader(groups->cluster, &topic, (int32_t)i);
         lost += leader < 0;
         if (leader < 0 || is_visited(groups, leader))
             continue;

@@ -173,8 +173,9 @@ static void registered(void *arg, const void *message, const char *why)
         membership->epoch = response->broker_epoch;
         membership->refusal = CLUSTER_CODE_NONE;
         membership->why.text[0] = 0;
-        if (membership->options.replicas)
-            (void)cluster_replicas_epoch_keep(membership->options.replicas, membership->epoch);
+        if (membership->options.epoch_ops)
+            (void)membership->options.epoch_ops->store(membership->options.epoch_arg,
+                                                       membership->epoch);
         state_set(membership, CLUSTER_STATE_STARTING);
         ask_in(membership, 0);
     }
@@ -237,8 +238,9 @@ static void registration_send(struct cluster_membership *membership)
     request->rack = slice_text(membership->options.rack);
     request->log_dirs = &membership->options.folder_id;
     request->log_dirs_count = 1;
-    if (membership->options.replicas)
-        request->previous_broker_epoch = cluster_replicas_epoch(membership->options.replicas);
+    if (membership->options.epoch_ops)
+        request->previous_broker_epoch =
+            membership->options.epoch_ops->load(membership->options.epoch_arg);
     ask(membership, registration_ask, request);
 }
 
@@ -265,8 +267,8 @@ static void epoch_lost(struct cluster_membership *membership)
 /* Whether the current broker epoch is not yet durable. */
 static bool is_forgetful(const struct cluster_membership *membership)
 {
-    const struct cluster_replicas *replicas = membership->options.replicas;
-    return replicas && cluster_replicas_epoch(replicas) != membership->epoch;
+    const struct cluster_membership_epoch_ops *ops = membership->options.epoch_ops;
+    return ops && ops->load(membership->options.epoch_arg) != membership->epoch;
 }
 
 static bool wants_fence(const struct cluster_membership *membership)
@@ -291,8 +293,9 @@ static void heartbeat_take(struct cluster_membership *membership,
     }
     if (membership->is_caught_up)
         state_set(membership, response->is_fenced ? CLUSTER_STATE_FENCED : CLUSTER_STATE_RUNNING);
-    bool is_keeping = is_forgetful(membership) &&
-                      cluster_replicas_epoch_keep(membership->options.replicas, membership->epoch);
+    bool is_keeping =
+        is_forgetful(membership) &&
+        membership->options.epoch_ops->store(membership->options.epoch_arg, membership->epoch);
     bool is_changing = !membership->is_caught_up || is_keeping ||
                        (response->is_fenced && !wants_fence(membership));
     ask_in(membership, is_changing ? START_MS : membership->options.heartbeat_ms);

@@ -4,7 +4,6 @@
 
 #include "cluster/lease.h"
 #include "cluster/observer.h"
-#include "cluster/replicas.h"
 
 struct cluster_membership; /* belongs to one core */
 
@@ -26,6 +25,14 @@ struct cluster_endpoint {
     int16_t protocol; /* 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL */
 };
 
+/* Stores the broker epoch with the replicas on disk. A restarted broker presents it to the
+ * controller as proof that it has lost no acknowledged record. */
+struct cluster_membership_epoch_ops {
+    int64_t (*load)(void *arg); /* the durable epoch; -1 if there is none */
+    /* Has the contract of cluster_replicas_epoch_keep(). */
+    bool (*store)(void *arg, int64_t epoch);
+};
+
 struct cluster_membership_options {
     struct core *core;
     const struct cluster_quorum *quorum;
@@ -36,9 +43,10 @@ struct cluster_membership_options {
     const char *rack; /* may be NULL */
     const struct cluster_endpoint *endpoints;
     size_t endpoint_count;
-    uint64_t session_ms;               /* broker.session.timeout.ms of the controllers */
-    unsigned heartbeat_ms;             /* broker.heartbeat.interval.ms; 0 for Kafka's default */
-    struct cluster_replicas *replicas; /* NULL if no other broker relies on these replicas */
+    uint64_t session_ms; /* broker.session.timeout.ms of the controllers */
+    unsigned heartbeat_ms;
+    const struct cluster_membership_epoch_ops *epoch_ops; /* NULL: the epoch is not stored */
+    void *epoch_arg;
     bool stays_fenced;
     bool is_cordoned; /* the controllers place no replicas here automatically */
 };

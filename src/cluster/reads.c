@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/routing.h"
 #include "cluster/state.h"
 #include "wire/kafka_fetch.h"
 #include "wire/kafka_list_offsets.h"
@@ -375,7 +376,7 @@ void cluster_reads_ask(struct cluster *cluster, struct cluster_read *read)
     read->aborted = NULL;
     read->aborted_count = 0;
     list_init(&read->node);
-    int32_t leader = cluster_brokers_leader(cluster, &read->topic, read->partition);
+    int32_t leader = cluster_routing_leader(cluster, &read->topic, read->partition);
     bool is_here = leader == cluster->options.node_id; /* about to take over as leader */
     if (!cluster->reads || !image || is_here || !name_take(read, image)) {
         read_finish(read, ERR_MOVED);

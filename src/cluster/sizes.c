@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/sizes.h"
 
+#include "cluster/routing.h"
 #include "cluster/state.h"
 #include "wire/kafka_describe_log_dirs.h"
 
@@ -101,7 +102,7 @@ void cluster_sizes_ask(struct cluster *cluster, struct cluster_size *size)
 {
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
-    int32_t leader = cluster_brokers_leader(cluster, &size->topic, size->partition);
+    int32_t leader = cluster_routing_leader(cluster, &size->topic, size->partition);
     size->cluster = cluster;
     list_init(&size->node);
     if (!cluster->sizes || !image || leader == cluster->options.node_id ||

@@ -1,0 +1,36 @@
+// Finds the leader of a partition and the coordinator of an id in the metadata.
+// SPDX-License-Identifier: Apache-2.0
+#include "cluster/routing.h"
+
+#include "base/hash.h"
+#include "cluster/state.h"
+
+int32_t cluster_routing_leader(const struct cluster *cluster, const struct uuid *topic,
+                               int32_t partition)
+{
+    const struct cluster_image *image =
+        cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
+    struct kafka_partition_record found = {.leader = -1};
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_there = image && cluster_image_partition(image, topic, partition, &arena, &found);
+    arena_deinit(&arena);
+    return is_there ? found.leader : -1;
+}
+
+int32_t cluster_routing_coordinator(const struct cluster *cluster, struct slice topic,
+                                    struct slice id)
+{
+    const struct cluster_image *image =
+        cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
+    struct uuid topic_id;
+    uint32_t count = 0;
+    if (!image || !cluster_image_topic(image, topic, &topic_id))
+        return -1;
+    for (const struct cluster_entry *each = cluster_image_partition_first(image, &topic_id); each;
+         each = cluster_image_partition_next(each))
+        count++;
+    return count > 0 ? cluster_routing_leader(cluster, &topic_id,
+                                              (int32_t)(hash_java_magnitude(id) % count))
+                     : -1;
+}
