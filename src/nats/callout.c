@@ -60,41 +60,6 @@ struct nats_callouts {
     struct list desks;
 };
 
-/* --- selecting the callout -------------------------------------------------------------------- */
-
-static bool has(const struct slice *names, size_t count, struct slice name)
-{
-    for (size_t i = 0; i < count; i++)
-        if (slice_equal(names[i], name))
-            return true;
-    return false;
-}
-
-const struct nats_callout *nats_callout_of(const struct nats_config *config,
-                                           const struct security_principal *principal,
-                                           struct slice name)
-{
-    const struct nats_callout *callout = config->callout;
-    if (config->has_operator) {
-        const struct nats_account *account =
-            principal ? nats_config_account(config, principal->account) : NULL;
-        callout = account ? account->claims->callout : NULL;
-    } else if (callout && callout->account_count > 0 && principal &&
-               !slice_equal_text(principal->account, SECURITY_ACCOUNT_GLOBAL) &&
-               !has(callout->accounts, callout->account_count, principal->account)) {
-        return NULL;
-    }
-    return callout && !has(callout->users, callout->user_count, name) ? callout : NULL;
-}
-
-const struct security_permissions *nats_callout_guard(const struct nats_callout *callout,
-                                                      const struct security_permissions *from,
-                                                      struct slice name, struct arena *arena)
-{
-    return security_permissions_without(from, SLICE_LITERAL(NATS_CALLOUT_SUBJECT),
-                                        has(callout->users, callout->user_count, name), arena);
-}
-
 /* --- completion ------------------------------------------------------------------------------- */
 
 static void asking_free(struct asking *asking)

@@ -220,8 +220,8 @@ static bool add_rules(struct admission *admission)
         admission->permissions = account->default_permissions;
     if (!slice_equal(callout->account, admission->user.audience))
         return true;
-    admission->permissions =
-        nats_callout_guard(callout, admission->permissions, SLICE_NULL, &admission->owner->arena);
+    admission->permissions = nats_callout_policy_permissions(callout, admission->permissions,
+                                                             SLICE_NULL, &admission->owner->arena);
     return admission->permissions != NULL;
 }
 

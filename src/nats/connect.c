@@ -176,7 +176,8 @@ static void connect_decide(struct nats_conn *conn, const struct security_princip
     struct slice name = take_principal           ? take_principal->name
                         : connect->nkey.size > 0 ? connect->nkey
                                                  : connect->user;
-    const struct nats_callout *callout = nats_callout_of(conn->config, take_principal, name);
+    const struct nats_callout *callout =
+        nats_callout_policy_select(conn->config, take_principal, name);
     if (callout) {
         nats_callout_ask(conn, callout, name, false);
         security_principal_unref(take_principal);
@@ -364,7 +365,8 @@ bool nats_connect_without(struct nats_conn *conn)
         conn->config->tls.maps ? NULL : nats_login_silent(conn->config);
     if (!principal)
         return false;
-    const struct nats_callout *callout = nats_callout_of(conn->config, principal, principal->name);
+    const struct nats_callout *callout =
+        nats_callout_policy_select(conn->config, principal, principal->name);
     if (callout) {
         nats_callout_ask(conn, callout, principal->name, true);
         security_principal_unref(principal);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/login.h"
 
-#include "nats/callout.h"
+#include "nats/callout_policy.h"
 #include "nats/operator.h"
 #include "security/password.h"
 
@@ -163,7 +163,7 @@ bool nats_login_has_moved(const struct security_principal *principal,
 {
     if (principal->login == SECURITY_LOGIN_CALLOUT)
         return false;
-    if (!config->has_operator && nats_callout_of(config, principal, principal->name))
+    if (!config->has_operator && nats_callout_policy_select(config, principal, principal->name))
         return true;
     const struct nats_user *user = nats_config_user(config, principal->name);
     struct slice account =

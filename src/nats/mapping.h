@@ -3,23 +3,9 @@
 #pragma once
 
 #include "nats/conn.h"
+#include "nats/mapping_table.h"
 
-struct nats_mapping_target {
-    struct slice subject; /* in the syntax of subject_transform_make() */
-    int64_t weight;       /* percent of the messages */
-};
-
-/* Appends a mapping that sends each message to one of the targets. If the weights add up to less
- * than 100, the remainder keeps its subject, or is dropped if the source itself is a target.
- * Strings must live as long as the configuration. Returns ERR_INVALID with a message in diag. */
-NODISCARD enum err nats_mapping_add(struct nats_config *config, struct nats_mapping **list,
-                                    struct slice source, const struct nats_mapping_target *targets,
-                                    struct diag *diag);
-/* Appends the mapped subject, or nothing if the message is to be dropped. Returns false if no
- * mapping matches. */
-bool nats_mapping_apply(const struct nats_mapping *list, struct slice subject, uint64_t random,
-                        struct text *out);
-/* Like nats_mapping_apply(), but includes the mapping that a JetStream domain adds to every
+/* Like nats_mapping_table_apply(), but includes the mapping that a JetStream domain adds to every
  * account: "$JS.<domain>.API.x" becomes "$JS.API.x", or "x" for KV and object store subjects. */
 bool nats_mapping_find(struct nats_core *home, const struct nats_mapping *list,
                        struct slice subject, struct text *out);

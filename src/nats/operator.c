@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "nats/account.h"
-#include "nats/callout.h"
-#include "nats/mapping.h"
+#include "nats/callout_policy.h"
+#include "nats/mapping_table.h"
 #include "security/jwt.h"
 #include "security/nkey.h"
 
@@ -102,7 +102,7 @@ static enum err add_mappings(struct nats_config *config, struct nats_account *ac
             targets[count++] = (struct nats_mapping_target){
                 .subject = security_jwt_text(to, "subject"), .weight = weight ? weight : 100};
         }
-        enum err err = nats_mapping_add(config, &account->mappings, at->key, targets, &why);
+        enum err err = nats_mapping_table_add(config, &account->mappings, at->key, targets, &why);
         if (err)
             return err == ERR_INVALID ? nats_claims_complain(diag, jwt, why.text) : err;
     }
@@ -458,8 +458,8 @@ static const char *admit(struct judging *judging, const struct security_principa
     const struct security_permissions *permissions =
         judging->permissions ? judging->permissions : account->default_permissions;
     if (callout)
-        permissions =
-            nats_callout_guard(callout, permissions, user->subject, &judging->owner->arena);
+        permissions = nats_callout_policy_permissions(callout, permissions, user->subject,
+                                                      &judging->owner->arena);
     bool has_name = judging->trusts & NATS_OPERATOR_VOUCHED && user->name.size > 0;
     const char *why = NULL;
     if (callout && !permissions)

@@ -145,7 +145,7 @@ static enum err guard_users(const struct reading *reading)
         if (!slice_equal(account, callout->account))
             continue;
         user->permissions =
-            nats_callout_guard(callout, user->permissions, user->name, &config->arena);
+            nats_callout_policy_permissions(callout, user->permissions, user->name, &config->arena);
         if (!user->permissions)
             return ERR_NO_MEMORY;
     }

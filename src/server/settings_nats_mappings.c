@@ -86,7 +86,7 @@ static enum err read_mapping(struct reading *reading, const struct server_conf_p
     if (err)
         return err;
     reading->targets[reading->count] = (struct nats_mapping_target){0};
-    err = nats_mapping_add(reading->config, list, source, reading->targets, &why);
+    err = nats_mapping_table_add(reading->config, list, source, reading->targets, &why);
     return err == ERR_INVALID ? server_conf_complain(reading->diag, &pair->place, "%s", why.text)
                               : err;
 }
