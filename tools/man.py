@@ -132,12 +132,12 @@ def page_leat(version: str, program: str) -> Page:
     commands = json.loads(output(program, "help", "--format", "json"))
     shared = [flag for flag in commands[0]["flags"]
               if all(flag in command["flags"] for command in commands)]
-    page = Page("leat", 1, version, "command line of Leat and of other Kafka servers")
+    page = Page("leat", 1, version, "command-line client for Leat and other Kafka servers")
     page.section("SYNOPSIS")
     page.literal("leat COMMAND [ARGUMENTS] [FLAGS]")
     page.section("DESCRIPTION")
     page.text("leat writes and reads records, and administers topics, groups, transactions and "
-              "settings of a Kafka server. Data goes to stdout, every other word to stderr.")
+              "settings of a Kafka server. Data goes to stdout, everything else to stderr.")
     page.section("COMMANDS")
     for command in commands:
         page.part(f"{command['command']} {command['arguments']}".strip())
@@ -147,16 +147,16 @@ def page_leat(version: str, program: str) -> Page:
         for flag in command["flags"]:
             if flag not in shared:
                 page.term(flag_tag(flag), flag["text"])
-    page.section("FLAGS OF EVERY COMMAND")
+    page.section("GLOBAL FLAGS")
     for flag in shared:
         page.term(flag_tag(flag), flag["text"])
     page.section("ENVIRONMENT")
-    page.term("LEAT_BOOTSTRAP", "HOST:PORT of the server to ask first; --bootstrap overrides it.")
+    page.term("LEAT_BOOTSTRAP", "HOST:PORT of the bootstrap server; --bootstrap overrides it.")
     page.term("NO_COLOR", "Any value turns colour off.")
     page.section("EXIT STATUS")
-    for code, text in (("0", "Done."), ("1", "Failed."), ("2", "Wrong usage."),
+    for code, text in (("0", "Success."), ("1", "Failure."), ("2", "Wrong usage."),
                        ("3", "Topic, group, partition or file not found."), ("4", "Denied."),
-                       ("5", "Server unreachable, or no answer in time."), ("8", "Done in part.")):
+                       ("5", "Server unreachable, or timed out."), ("8", "Partial success.")):
         page.term(code, text)
     page.section("SEE ALSO")
     page.text("leatd(8)")

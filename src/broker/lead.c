@@ -46,7 +46,7 @@ static void timer_set(struct broker_lead *lead, uint64_t deadline_ns)
 static enum err append_verdict(const struct broker_lead *lead, struct broker_append *append,
                                enum err err)
 {
-    if (!cluster_lead_lacks_replicas(lead->replica->lead) || (append->internal && !err))
+    if (!cluster_lead_lacks_replicas(lead->replica->isr) || (append->internal && !err))
         return err;
     append->lacks_replicas = true;
     return ERR_LIMIT;
@@ -125,7 +125,7 @@ static enum err keeper_admit(struct broker_keeper *keeper, struct broker_append 
     const struct cluster_replica *replica = of(keeper)->replica;
     if (!append->wants_all)
         return cluster_leads_is_sure(replica) ? ERR_OK : ERR_MOVED;
-    if (!cluster_lead_lacks_replicas(replica->lead))
+    if (!cluster_lead_lacks_replicas(replica->isr))
         return ERR_OK;
     append->lacks_replicas = true;
     diag_set(&append->call.diag, "fewer replicas are in sync than min.insync.replicas");
@@ -182,7 +182,7 @@ static void keeper_hold_trim(struct broker_keeper *keeper, struct broker_trim *t
 static enum err keeper_fetched(struct broker_keeper *keeper, struct broker_read *read)
 {
     struct broker_lead *lead = of(keeper);
-    const struct cluster_lead *state = lead->replica->lead;
+    const struct cluster_lead *state = lead->replica->isr;
     struct cluster_span has = {read->replica_start, read->offset};
     enum err err =
         cluster_leads_fetched(lead->replica, read->replica->id, read->replica->epoch, has);
@@ -246,8 +246,8 @@ static void *lead_begin(void *arg, struct cluster_replica *replica)
     list_push_back(&broker->leads, &lead->node);
     lead->partition->lead = lead;
     lead->partition->keeper = &lead->keeper;
-    lead->partition->high = replica->lead->high;
-    atomic_store_explicit(&lead->partition->epoch, replica->lead->epoch, memory_order_relaxed);
+    lead->partition->high = replica->isr->high;
+    atomic_store_explicit(&lead->partition->epoch, replica->isr->epoch, memory_order_relaxed);
     broker_cluster_led(broker, &replica->key.topic);
     return lead;
 }
@@ -263,11 +263,11 @@ static void lead_moved(void *arg, void *holder)
 {
     struct broker_lead *lead = holder;
     struct broker_partition *partition = lead->partition;
-    partition->high = lead->replica->lead->high;
-    atomic_store_explicit(&partition->epoch, lead->replica->lead->epoch, memory_order_relaxed);
+    partition->high = lead->replica->isr->high;
+    atomic_store_explicit(&partition->epoch, lead->replica->isr->epoch, memory_order_relaxed);
     /* The partition epoch grows with each change of the leader or of the replicas. */
-    lead->keeper.version += lead->partition_epoch != lead->replica->lead->partition_epoch;
-    lead->partition_epoch = lead->replica->lead->partition_epoch;
+    lead->keeper.version += lead->partition_epoch != lead->replica->isr->partition_epoch;
+    lead->partition_epoch = lead->replica->isr->partition_epoch;
     broker_watch_wake(core_of(lead), partition);
     waiting_look(lead);
 }
@@ -279,7 +279,7 @@ bool broker_lead_is_sure(const struct broker_lead *lead)
 
 bool broker_lead_is_behind(const struct broker_lead *lead)
 {
-    const struct cluster_lead *state = lead->replica->lead;
+    const struct cluster_lead *state = lead->replica->isr;
     return state->high < state->epoch_start;
 }
 

@@ -562,7 +562,7 @@ static struct slice stream_subject(struct query_cursor *cursor, const struct rec
     const struct jetstream_place place = {
         .topic = topic,
         .view_prefix = cursor->topic->engine->options->view_prefix,
-        .key_prefix = topic->binding || topic->note
+        .key_prefix = topic->binding || topic->stream_config
                           ? jetstream_record_prefix(query_source_name(source), memory)
                           : SLICE_NULL,
     };

@@ -192,7 +192,7 @@ static void test_refused(void **state)
          "duplicate user"},
         {"sasl.enabled.mechanisms=PLAIN\nlistener.name.sasl_plaintext.plain.sasl.jaas.config="
          "" PLAIN_CLASS " required user_*=\"s3cret\";",
-         "there is no =\"value\" behind the option user_"},
+         "=\"value\" is missing after the option user_"},
         {"sasl.enabled.mechanisms=PLAIN\nlistener.name.sasl_plaintext.plain.sasl.jaas.config="
          "" PLAIN_CLASS " required user_ANONYMOUS=\"s3cret\";",
          "not a valid user name"},

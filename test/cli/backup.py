@@ -333,7 +333,7 @@ class CommandTest(BackupCase):
         self.assertNotEqual(done.returncode, 0)
         self.assertEqual(os.listdir(target), ["incomplete-backup"])
         self.assertIn("incomplete backup", self.backup(target, command.USAGE).err)
-        with self.assertRaisesRegex(leatd.ServerError, "was broken off"):
+        with self.assertRaisesRegex(leatd.ServerError, "interrupted backup"):
             self.restored("broken")
         self.backup(self.folder / "again")
         self.assertTrue(case.eventually(

@@ -31,7 +31,7 @@ class WhyTest(command.CommandCase):
             "name": "mail", "ack_policy": "explicit", "max_ack_pending": 1}})
         for _ in range(3):
             client.request("orders", "x")
-        self.assertRegex(self.ask(), "^ORDERS > mail: no client asks for messages; 3 are not "
+        self.assertRegex(self.ask(), "^ORDERS > mail: no pull request is waiting; 3 are not "
                          "delivered yet\nNext: start a client")
         client.pull("ORDERS", "mail", 1)
         client.ask("$JS.API.CONSUMER.MSG.NEXT.ORDERS.mail", '{"expires":60000000000}')

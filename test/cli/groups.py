@@ -163,7 +163,7 @@ class GroupsTest(command.CommandCase):
                 case.eventually(commit_on, DEADLINE_S, 0.05)
                 words = watcher.stdout.read().decode()
                 self.assertEqual(watcher.wait(DEADLINE_S), command.OK, words)
-        self.assertTrue("It moves" in words or "Nothing is wrong" in words, words)
+        self.assertTrue("is making progress" in words or "Nothing is wrong" in words, words)
 
 
 class ShareGroupsTest(command.CommandCase):

@@ -201,7 +201,7 @@ class LeadsTest(unittest.TestCase):
         self.assertEqual((stop()["safe"], stop()["why"]), (True, ""))
         self.controller.assign(7, 1, isr=[7])
         self.assertTrue(case.eventually(lambda: not stop()["safe"], 10))
-        self.assertEqual(stop()["why"], "no other broker has all of assigned-0 yet")
+        self.assertEqual(stop()["why"], "no other broker has all records of assigned-0 yet")
         self.controller.assign(7, 1, isr=[7, 1], epoch=1)
         self.assertTrue(case.eventually(lambda: stop()["safe"], 10), stop())
         self.set_in_sync_min(2)

@@ -237,7 +237,7 @@ class MemberTest(unittest.TestCase):
         self.assertEqual(member.stop(), 0, member.tail())
         member.write(address, extra=trust)  # without a certificate
         member.start()
-        self.assertTrue(case.eventually(lambda: "no active controller answers" in member.tail(),
+        self.assertTrue(case.eventually(lambda: "no active controller responds" in member.tail(),
                                         20 * leatd.SLOWER), member.tail())
         self.assertEqual(len(secure.registrations), 1)
 
@@ -319,7 +319,7 @@ class MemberTest(unittest.TestCase):
         member = self.member()
         self.wait_state(member, "fenced")
         self.controller.close()
-        self.assertTrue(case.eventually(lambda: "no active controller answers" in member.tail(),
+        self.assertTrue(case.eventually(lambda: "no active controller responds" in member.tail(),
                                         20 * leatd.SLOWER), member.tail())
         self.controller = controller.Controller(self.controller.port)
         self.addCleanup(self.controller.close)
@@ -337,9 +337,9 @@ class MemberTest(unittest.TestCase):
         facts = (pathlib.Path(member.data) / "cluster.properties").read_text(encoding="ascii")
         self.assertIn(f"cluster.id={controller.CLUSTER_ID}\nnode.id=7\n", facts)
         self.assertEqual(member.stop(), 0)
-        for change, words in (({"node": 8}, "the data folder belongs to the node 7"),
+        for change, words in (({"node": 8}, "the data directory belongs to the node 7"),
                               ({"extra": "leat.cluster.id=other"},
-                               f"the data folder belongs to the cluster {controller.CLUSTER_ID}")):
+                               f"the data directory belongs to the cluster {controller.CLUSTER_ID}")):
             member.write(f"127.0.0.1:{self.controller.port}", **change)
             with self.assertRaisesRegex(leatd.ServerError, words):
                 member.start()

@@ -86,14 +86,14 @@ class MovesTest(unittest.TestCase):
         self.assertEqual(self.asked(), {0: [7, 11]})
 
     def test_brokers_and_topics_that_are_not_there(self):
-        self.run_fails("move", "13", "9", words="there is no broker 9")
+        self.run_fails("move", "13", "9", words="broker 9 was not found")
         self.run_fails("move", "13", "7", "nothing", words="nothing")
         self.assertEqual(self.run_moves("leave", "8", "--yes"), {})
         done = command.run(self.member.address, "cluster", "leave", "8")
         self.assertIn("Broker 8 has no replicas.", done.out)
         done = command.run(self.member.address, "cluster", "move", "13", "13", "--yes")
         self.assertEqual(done.code, command.USAGE, done)
-        self.assertIn("broker 13 cannot take over from itself", done.err)
+        self.assertIn("broker 13 is both the source and the target", done.err)
 
     def run_fails(self, *args, words):
         done = command.run(self.member.address, "cluster", *args, "--yes")

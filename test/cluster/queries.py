@@ -207,7 +207,7 @@ class TwoNodesTest(Case):
                                         "WHERE name = 'made'"), [(2, 1)])
         status, answer = self.here.post("/api/v1/topics/create", "", topic="made")
         self.assertEqual((status, answer[0]["error"]["message"]),
-                         (409, "There is a topic of this name."))
+                         (409, "A topic with this name already exists."))
         self.assertEqual(self.here.post("/api/v1/topics/delete", "", topic="made"), (200, [{}]))
         self.assertEqual(self.here.rows("SELECT name FROM sys.topics WHERE name = 'made'"), [])
         self.assertEqual([name for name, _, _ in self.controller.envelopes],
@@ -251,7 +251,7 @@ class TwoNodesTest(Case):
             self.assertEqual(self.there.rows(query), self.here.rows(query))
         why = self.here.why("g")
         self.assertEqual((why["reason"], why["lag"]), ("no-members", 3), why)
-        self.assertIn("This node does not coordinate", self.there.why("g")["what"])
+        self.assertIn("This node is not the coordinator", self.there.why("g")["what"])
         self.assertEqual(self.here.post("/api/v1/groups/offsets", b"1 2", group="g",
                                         topic="orders")[0], 200)
         self.assertEqual(self.here.rows("SELECT lag FROM sys.lag"), [(2,), (0,)])
@@ -276,8 +276,8 @@ class TwoNodesTest(Case):
         self.write(1, b"b")
         self.assertEqual(self.here.rows("SELECT _value FROM orders"), [("a",), ("b",)])
         self.there.kill()
-        self.assertIn("Partition 1 of the topic cannot be read: broker 8 leads it and does not "
-                      "answer.", self.here.error("SELECT _value FROM orders"))
+        self.assertIn("Partition 1 of the topic cannot be read: its leader, broker 8, does not "
+                      "respond.", self.here.error("SELECT _value FROM orders"))
         self.assertEqual(self.here.rows("SELECT records, size FROM sys.topics "
                                         "WHERE name = 'orders'"), [(None, None)])
 
@@ -360,8 +360,8 @@ class PlayedLeaderTest(Case):
             "SELECT leader, end_offset FROM sys.partitions WHERE topic = 'assigned'") ==
             [(7, -1)], 10))
         self.assertEqual(self.member.error("SELECT count(*) FROM assigned"),
-                         "Partition 0 of the topic cannot be read: this node leads it and does not "
-                         "know yet which records are committed.")
+                         "Partition 0 of the topic cannot be read: this node is its leader but does "
+                         "not yet know which records are committed.")
 
     def test_leaders_change(self):
         self.leader.write(b"a")
@@ -373,7 +373,7 @@ class PlayedLeaderTest(Case):
             "SELECT leader FROM sys.partitions WHERE topic = 'assigned'") == [(-1,)], 10))
         began = time.monotonic()
         self.assertEqual(self.member.error("SELECT * FROM assigned"),
-                         "Partition 0 of the topic cannot be read: no broker leads it now.")
+                         "Partition 0 of the topic cannot be read: it has no leader.")
         self.assertLess(time.monotonic() - began, 10 * leatd.SLOWER)
 
     def test_a_query_without_an_answer_is_cancelled(self):
@@ -418,7 +418,7 @@ class PlayedLeaderTest(Case):
         self.start()
         _, lines = self.member.post("/api/v1/sql", json.dumps(
             {"sql": "SELECT name FROM sys.groups", "stats": True}))
-        self.assertIn("it has started anew", lines[-1]["@end"]["note"])
+        self.assertIn("it has restarted", lines[-1]["@end"]["note"])
 
     def test_the_clusters_acls_hold(self):
         self.member.write(f"127.0.0.1:{self.controller.port}", "broker", 7, "authorizer.class.name="

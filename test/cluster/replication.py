@@ -470,7 +470,7 @@ class FollowerTest(Case):
         self.leader.fetch_errors = [109] * 1000
         self.controller.assign(1, 7)
         self.until(lambda: self.copy().get("fetch_error") == 109)
-        self.wait_logged("ERROR.*assigned-0 cannot be copied.*tiered storage")
+        self.wait_logged("ERROR.*cannot replicate assigned-0 .*tiered storage")
         self.until(lambda: "are in tiered storage" in command.run(
             self.member.address, "cluster", "status", "--format", "json").out)
 

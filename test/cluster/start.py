@@ -41,7 +41,7 @@ class StartTest(unittest.TestCase):
         member = self.member(f"127.0.0.1:{leatd.free_port()}", member=None, extra=ONE_COPY)
         self.assertRegex(self.check(member)[1], r"leat.cluster.member +broker")
         member.start()
-        self.wait_line(member, "leat.cluster.member=no gives a standalone server")
+        self.wait_line(member, "leat.cluster.member=no for a standalone server")
         member.kill()  # the folder is not empty now, but no standalone server's either
         member.write(self.address, member=None)
         member.start()
@@ -90,7 +90,7 @@ class StartTest(unittest.TestCase):
         self.controller.add(controller.record(12, "feature_level", 0, name="metadata.version",
                                               feature_level=29))
         member = self.member(member="broker", extra="cordoned.log.dirs=*").start()
-        self.wait_line(member, "ignore cordoned folders below metadata.version 4.3")
+        self.wait_line(member, "ignore cordoned log directories below metadata.version 4.3")
 
     def secure(self):
         """An authority, and the context of a server whose certificate names another host."""

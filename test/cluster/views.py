@@ -98,12 +98,12 @@ class ViewsTest(unittest.TestCase):
         self.leader.produce_errors = [(NOT_ENOUGH_REPLICAS, False), (TOO_LARGE, False)]
         error = self.ask(client, b"a")["error"]
         self.assertEqual((error["code"], error["description"]), (
-            503, "fewer replicas are in sync than min.insync.replicas; nothing is written"))
+            503, "fewer replicas are in sync than min.insync.replicas; nothing was written"))
         self.assertEqual(self.ask(client, b"b")["error"]["err_code"], 10054)
         self.controller.assign(-1, 1, 2, epoch=1)
         self.assertTrue(case.eventually(lambda: "error" in self.ask(client, b"c"), 10))
         self.assertEqual(self.ask(client, b"d")["error"]["description"],
-                         "no replica of the partition leads now; nothing is written")
+                         "the partition has no leader; nothing was written")
 
     def test_many_publishers_share_batches(self):
         self.controller.assign(1, 2)

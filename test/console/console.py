@@ -298,7 +298,7 @@ class Console(unittest.TestCase):
         for user, subject in ((b"cat", "kafka.O.*"), (b"dan", "o.>")):
             code, words = ask(user, read)
             self.assertEqual(code, 403)
-            self.assertIn(f"the permission to subscribe to {subject}.", words)
+            self.assertIn(f"requires permission to subscribe to {subject}.", words)
             self.assertEqual(ask(user, names), (200, ""))
             self.assertEqual(ask(user, "SELECT * FROM sys.users"), (200, ""))
 

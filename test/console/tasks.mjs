@@ -47,8 +47,8 @@ async function overview() {
   await go('')
   const parts = (await (await first).text()).match(/(?<="part":)\d/g)
   assert.ok(new Set(parts).size >= 3, 'topics, groups and metrics come in one answer')
-  await see('One thing needs you.')
-  await see('Nobody reads for billing')
+  await see('One issue needs attention.')
+  await see('Group billing has no active consumers')
   await page.getByRole('link', { name: 'orders', exact: true }).waitFor()
 }
 
@@ -59,7 +59,7 @@ async function messages() {
   await see(/^\d+ records$/)
   await page.getByRole('combobox', { name: 'Where' }).fill("total > 3000 and status = 'paid'")
   await page.keyboard.press('Enter')
-  await see('4 match')
+  await see('4 matches')
   await page.keyboard.press('Escape')
   await page.locator('tbody a').first().click()
   await see('"o-297"')
@@ -101,7 +101,7 @@ async function follow() {
 async function groups() {
   await go('#/groups')
   await page.getByRole('link', { name: 'billing' }).click()
-  await see(/^The group has no members: no consumer is running, and \d+ records wait\.$/)
+  await see(/^The group has no members: no consumer is running, and \d+ records are pending\.$/)
   await see(/^Next: start a consumer with group\.id=billing/)
   await page.getByRole('img', { name: /^Lag in the last half hour, now \d+ records$/ }).waitFor()
   await look('group')
@@ -135,7 +135,7 @@ async function connections() {
   for (const name of ['shop', 'till']) {
     await button(`Disconnect ${name}…`).click()
     await page.getByRole('dialog').getByRole('button', { name: 'Disconnect' }).click()
-    await see(`${name} is disconnected`)
+    await see(`Disconnected ${name}`)
   }
   await page.getByRole('cell', { name: 'till', exact: true }).waitFor({ state: 'detached' })
 }
@@ -151,10 +151,10 @@ async function topics() {
   await page.getByRole('link', { name: 'Settings' }).click()
   await button('Delete topic…').click()
   assert.ok(await dialog.getByRole('button', { name: 'Delete audit' }).isDisabled())
-  await dialog.getByLabel('Type audit').fill('audit')
+  await dialog.getByLabel('Type audit to confirm').fill('audit')
   await look('delete')
   await dialog.getByRole('button', { name: 'Delete audit' }).click()
-  await see('audit is deleted')
+  await see('Deleted audit')
   await page.getByRole('link', { name: 'audit' }).waitFor({ state: 'detached' })
 }
 
@@ -218,7 +218,7 @@ async function buckets() {
   await go('#/buckets')
   await button('New bucket…').click()
   await dialog.getByLabel('Name').fill('offers')
-  await dialog.getByLabel('Values kept of each key').fill('5')
+  await dialog.getByLabel('History per key').fill('5')
   await dialog.getByRole('button', { name: 'Create' }).click()
   await see('The bucket is empty')
 }
@@ -257,7 +257,7 @@ async function keyboard() {
   await page.keyboard.press(' ')
   await button('Follow').waitFor()
   await page.keyboard.press('?')
-  await page.getByRole('dialog', { name: 'Keys' }).waitFor()
+  await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).waitFor()
   await page.keyboard.press('Escape')
 }
 
@@ -280,8 +280,8 @@ async function users() {
   await page.getByRole('textbox', { name: 'User' }).fill('viewer')
   await page.getByRole('combobox', { name: 'may' }).selectOption('write')
   await page.getByRole('textbox', { name: 'named' }).fill('orders')
-  await button('Ask').click()
-  await see('No: no ACL allows it: only super users may.')
+  await button('Check').click()
+  await see('No: no ACL allows it: only super users have access.')
   await look('users')
 }
 
@@ -313,7 +313,7 @@ async function history() {
   await page.reload()
   const curve = await page.locator('.figure path.kafka').first().getAttribute('d')
   assert.ok(curve.split('L').length > 2, curve)
-  await see('Nobody reads for')
+  await see('has no active consumers')
   await look('overview')
   await button('1 day').click()
   await page.getByRole('img', { name: /^Written in the last day/ }).waitFor()
@@ -372,7 +372,7 @@ async function largeIntegers() {
   for (const digits of ['9007199254740993', '18446744073709551615']) {
     await go('#/topics/odd?record=1/0')
     await button(digits).click()
-    await page.getByText('1 matches').waitFor()
+    await page.getByText('1 match', { exact: true }).waitFor()
     await page.locator('tbody').getByText(digits).waitFor()
     await go('#/topics')
   }
@@ -396,7 +396,7 @@ async function dates() {
   await page.locator('tbody').getByText('at 1970-01-01T00:00:07.000Z').waitFor()
   await record.getByText('1970-01-01T00:00:00.003Z').waitFor()
   await record.getByRole('button', { name: '2026-12-26' }).click()
-  await page.getByText('1 matches').waitFor()
+  await page.getByText('1 match', { exact: true }).waitFor()
   assert.match(page.url(), /20813/)
 }
 

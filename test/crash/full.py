@@ -241,7 +241,7 @@ class FullTest(unittest.TestCase):
         self.assertEqual(client.must("STREAM.INFO.S")["state"]["last_seq"], lost - 1)
         for _ in range(100):
             self.assertIn("error", publish(lost))
-        self.assertLess(sum("read from its log again" in line for line in self.server.lines), 50)
+        self.assertLess(sum("log is read again" in line for line in self.server.lines), 50)
         disk.free(self.folder)
         answer = case.eventually(lambda: "error" not in (got := publish(lost)) and got, DEADLINE_S)
         self.assertEqual(answer, {"stream": "S", "seq": lost})
@@ -262,7 +262,7 @@ class FullTest(unittest.TestCase):
             client.must(f"STREAM.CREATE.{name}", {"name": name, **config})
 
         def complaints():
-            return [line for line in self.server.lines if "messages of an origin" in line]
+            return [line for line in self.server.lines if "messages from an origin" in line]
 
         def are_complete():
             return all(client.must(f"STREAM.INFO.{name}")["state"]["messages"] == 20_000

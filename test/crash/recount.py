@@ -111,7 +111,7 @@ class Recount(unittest.TestCase):
             wanted = self.recount()
             self.server.start()
             self.assertEqual(see(self.server), wanted, f"LEAT_SEED={SEED} kill {number}")
-            self.assertNotIn("is of no use", "".join(self.server.lines))
+            self.assertNotIn("checkpoint is unusable", "".join(self.server.lines))
         self.assertGreater(used, 0, "no checkpoint was written")
 
 

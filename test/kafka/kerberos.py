@@ -63,7 +63,7 @@ keyTab="{cls.keytabs["kafka/localhost"]}" principal="kafka/localhost@{kerberos.R
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(b"invalid credentials with SASL mechanism GSSAPI", done.stderr)
         self.assertIsNotNone(case.eventually(
-            lambda: "eve/x/y@LEAT.TEST is not like name@REALM" in self.server.tail(), 10))
+            lambda: "eve/x/y@LEAT.TEST is not of the form name@REALM" in self.server.tail(), 10))
 
     def test_a_ticket_for_another_service(self):
         self.realm.keytab("other/localhost")
@@ -87,7 +87,7 @@ keyTab="{cls.keytabs["kafka/localhost"]}" principal="kafka/localhost@{kerberos.R
         with mock.patch.dict(os.environ, self.realm.environment), \
                 self.assertRaises(leatd.ServerError):
             server.start()
-        self.assertIn("no key of missing/localhost@LEAT.TEST in", server.tail())
+        self.assertIn("no key for missing/localhost@LEAT.TEST in", server.tail())
 
 
 if __name__ == "__main__":

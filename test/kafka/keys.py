@@ -28,12 +28,12 @@ NOT_AUTHENTICATED = 58
 BAD = {
     "NAME": "hostname mismatch",
     "STRANGER": "unable to get local issuer certificate",
-    "SLOW": "the answer is not there after 10000 ms",
-    "LARGE": "the answer is larger than 1048576 bytes",
-    "DOWN": "it redirects from https to http",
-    "LOOP": "it redirects too often",
+    "SLOW": "no complete response within 10000 ms",
+    "LARGE": "the response is larger than 1048576 bytes",
+    "DOWN": "refusing a redirect from https to http",
+    "LOOP": "too many redirects",
     "BROKEN": "it is not a key set",
-    "ABSENT": "the server answers with status 404",
+    "ABSENT": "the server responded with status 404",
 }
 GOOD = ("SECURE", "PLAIN", "MOVED", "PLAINLY", "KINDS", "OTHER", "HELD", "BUSY", "CHANGED")
 
@@ -187,7 +187,8 @@ class KeysTest(case.ServerCase):
         for name, words in BAD.items():
             with self.subTest(name):
                 self.assertEqual(answers[name]["error_code"], NOT_AUTHENTICATED)
-                self.assertIn("has not got the keys", answers[name]["error_message"])
+                self.assertIn("has not fetched the token signing keys",
+                              answers[name]["error_message"])
                 self.assertTrue(case.eventually(lambda: self.said(name, words), 30 * case.SLOWER))
                 self.assertEqual(self.said(name, words), 1)
 
@@ -198,7 +199,7 @@ class KeysTest(case.ServerCase):
     def test_a_failed_refresh_changes_nothing(self):
         self.assert_in("BUSY")
         self.secure.pages["/busy"] = 500
-        words = "those fetched before stay in use"
+        words = "the previous keys stay in use"
         self.assertTrue(case.eventually(lambda: self.said("BUSY", words), 30 * case.SLOWER))
         self.secure.wait_for("/busy", self.secure.asked.count("/busy") + 3, 30 * case.SLOWER)
         self.assert_in("BUSY")

@@ -270,10 +270,10 @@ CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
                 ({place: "/nowhere/a.pem"}, "/nowhere/a.pem"),
                 ({place: str(self.authority.certificate)}, "ca.crt"),
                 ({"ssl.keystore.location": pem}, "single listeners only"),
-                ({place.replace("open", "plain"): pem}, "no listener with TLS"),
-                ({place.replace("open", "none"): pem}, "no listener with TLS"),
-                ({"listener.name.closed.ssl.client.auth": "none"}, "while the server runs"),
-                ({place: pem, "num.partitions": "3"}, "one after the other")):
+                ({place.replace("open", "plain"): pem}, "not name a TLS listener"),
+                ({place.replace("open", "none"): pem}, "not name a TLS listener"),
+                ({"listener.name.closed.ssl.client.auth": "none"}, "while the server is running"),
+                ({place: pem, "num.partitions": "3"}, "in separate requests")):
             with self.subTest(words=words):
                 code, said = self.alter(settings)
                 self.assertEqual(code, 42)

@@ -77,7 +77,7 @@ class UsersTest(case.ServerCase):
         for client in clients["bob"]:
             self.assert_ends(client)
         self.assertTrue(case.eventually(
-            lambda: "changed the password" in self.server.tail(), 60 * case.SLOWER))
+            lambda: "its password changed" in self.server.tail(), 60 * case.SLOWER))
         self.reload('bob: "b"')
         for client in clients["alice"]:
             self.assert_ends(client)

@@ -190,19 +190,19 @@ class Callout(CalloutCase):
         stranger = nkey.Key("U", 3).public
         old = int(time.time()) - 10
         answers = {
-            "the callout's service says: not today": lambda r: answer(r, error="not today"),
-            "not signed by its issuer": lambda r: admit(r, signer=STRANGER),
-            "is for another user": lambda r: answer(r, user=stranger, error="x"),
-            "has made another user": lambda r: admit(r, user=stranger),
+            "service returned an error: not today": lambda r: answer(r, error="not today"),
+            "not signed by the configured issuer": lambda r: admit(r, signer=STRANGER),
+            "response is for another user": lambda r: answer(r, user=stranger, error="x"),
+            "user JWT is for another user": lambda r: admit(r, user=stranger),
             "is for another server": lambda r: answer(r, audience=nkey.Key("N", 3).public),
             "not valid at this time": lambda r: admit(r, exp=old),
-            "names in the audience is not there": lambda r: admit(r, account="NONE"),
+            "callout's user JWT does not exist": lambda r: admit(r, account="NONE"),
             "neither a user nor an error": answer,
             "connection type is not allowed":
                 lambda r: admit(r, claims={"allowed_connection_types": ["MQTT"]}),
             "address is not allowed": lambda r: admit(r, claims={"src": ["192.0.2.0/24"]}),
             "requires a proxy": lambda r: admit(r, claims={"proxy_required": True}),
-            "which needs an operator":
+            "which requires operator mode":
                 lambda r: admit(r, claims={"issuer_account": ISSUER.public}),
             "a permission is not a valid subject":
                 lambda r: admit(r, claims={"pub": {"allow": ["a..b"]}}),
@@ -251,10 +251,10 @@ class Callout(CalloutCase):
         program, _ = self.begin(timeout_s=0.2)
         client = self.client(program)
         self.assertEqual(client.until_closed(), VIOLATION)
-        program.until("no callout service has come within 200 ms")
+        program.until("no callout service subscribed within 200 ms")
         service = self.listen(program, lambda request: None)
         self.assertEqual(self.client(program).until_closed(), VIOLATION)
-        program.until("the callout's service has not answered within 200 ms")
+        program.until("the callout service did not respond within 200 ms")
         self.assertEqual(len(service.requests), 1)
 
     def test_a_service_that_comes_later(self):
@@ -338,7 +338,7 @@ class Callout(CalloutCase):
         service.serve = lambda reply, token: service.client.send(
             b"PUB %s %d\r\n%s\r\n" % (reply, len(token), token))
         self.assertEqual(self.client(program).until_closed(), VIOLATION)
-        program.until("is not sealed with its xkey")
+        program.until("is not encrypted with the configured xkey")
 
     def test_tls(self):
         folder = tempfile.mkdtemp(prefix="leat-callout-")
@@ -416,7 +416,7 @@ class Operator(CalloutCase):
             self.assertEqual((me["user"], me["account"]), ("zoe", account.public))
         self.assertEqual(service.requests[0]["nats"]["client_info"]["user"], SENTINEL.public)
         self.assertEqual(self.guest(program, "bank").until_closed(), VIOLATION)
-        program.until("the callout may not let users into that account")
+        program.until("not among the callout's allowed accounts")
         program.signal(signal.SIGHUP)
         program.until("Reloaded server configuration")
         self.assertEqual(self.guest(program, "shop").flush(), b"")
@@ -424,7 +424,7 @@ class Operator(CalloutCase):
     def test_strangers(self):
         program, _ = self.begin(lambda request: answer(request, SHOP, error="no"))
         self.assertEqual(self.guest(program).until_closed(), VIOLATION)
-        program.until("signed with a key that is not its account's")
+        program.until("not signed by a key of the service's account")
 
     def test_sealed(self):
         program, _ = self.begin(self.decide, nkey.Curve(5))

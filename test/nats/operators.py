@@ -153,7 +153,7 @@ resolver {{ type: full, dir: "{folder}", allow_delete: false, interval: "2m" }}
 resolver_preload {{ {ACCOUNT.public}: {old} }}
 """)
         self.addCleanup(program.close)
-        self.assertIn("it lies in the file of another account", program.said)
+        self.assertIn("subject does not match its file name", program.said)
         other = OTHER.token(USER, "user", {"subs": -1, "payload": -1})
         client = log_in(program.port, user(USER), USER)
         self.addCleanup(client.close)

@@ -114,7 +114,7 @@ class ResolverTest(unittest.TestCase):
         exporter = self.enter(program, BANK)
         exporter.send(b"PUB ticks.one 1\r\nt\r\n")
         self.assertEqual(importer.message(), (b"MSG ticks.one 1 1", b"t"))
-        program.until("parts of accounts are left out")
+        program.until("ignoring parts of accounts")
 
     def test_an_expired_account_is_fetched_again(self):
         site = self.site()
@@ -155,7 +155,7 @@ class ResolverTest(unittest.TestCase):
             self.assertEqual(client.flush(), b"")
         site.pages[PATH + BANK.public] = lambda: threading.Event().wait(5 * SLOWER) or b""
         self.assert_out(program, BANK)
-        program.until("the account resolver does not answer: the answer is not there after 2000")
+        program.until("the account resolver is unreachable: no complete response within 2000")
 
     def test_the_end_while_a_login_waits(self):
         site = self.site()
@@ -178,7 +178,7 @@ class ResolverTest(unittest.TestCase):
         with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=str(authority.certificate)):
             self.enter(self.start(site), SHOP)
         program = self.start(site)
-        program.until("does not answer: TLS handshake error: unable to get local issuer")
+        program.until("is unreachable: TLS handshake error: unable to get local issuer")
         self.assert_out(program, SHOP)
 
     def test_the_operator_names_the_server(self):

@@ -171,7 +171,7 @@ class PermissionsTest(RightsCase):
         for topic, key in (("KV_vault", "k"), ("KV_half", "no"), ("KV_vault", "a b"), ("SEC", "")):
             with self.subTest(topic=topic, key=key):
                 answer = eve.request(f"kafka.{topic}", "x", [("Leat-Key", key)] if key else ())
-                self.assert_refused(answer.json(), "may not be published")
+                self.assert_refused(answer.json(), "subject is not allowed")
         self.assertEqual(eve.request("kafka.KV_half", "x", [("Leat-Key", "yes")]).json()["seq"], 1)
         sid = eve.subscribe("kafka.KV_half.0")
         eve.settle()

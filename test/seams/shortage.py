@@ -48,7 +48,7 @@ class ShortageTest(contexts.ContextCase):
         backup = (server.address, "backup", restored.data, "--data", server.data)
         done = command.run(*backup)
         self.assertNotEqual(done.code, 0)
-        self.assertRegex(done.err, "has room for 0 B")
+        self.assertRegex(done.err, "not enough space in .*: 0 B free")
         disk.free(folder)
         self.assertEqual(command.run(*backup).code, 0)
         self.each(restored.start(), "check", of=capabilities.ALL[:1])

@@ -78,7 +78,7 @@ class HttpAccessTest(unittest.TestCase):
 
     def test_a_wrong_network_is_refused(self):
         for value in ("true", '"10.0.0.1"', '["10.0.0.0/33"]', '"host/8"'):
-            with self.assertRaisesRegex(leatd.ServerError, "takes networks such as"):
+            with self.assertRaisesRegex(leatd.ServerError, "must list networks such as"):
                 self.serve(f"console {{ trusted_networks: {value} }}")
 
     def test_a_read_only_console_changes_no_schemas(self):

@@ -256,7 +256,7 @@ class MissingTest(unittest.TestCase):
                 server.lines.clear()
                 server.start()
                 self.assertEqual(self.records(server), COUNT)
-                self.assertEqual("folder was missing; no record is lost" in server.tail(),
+                self.assertEqual("directory was missing; no record is lost" in server.tail(),
                                  damage is gone, server.tail())
 
     def test_no_journal_after_a_kill(self):
@@ -299,7 +299,7 @@ class MissingTest(unittest.TestCase):
                 before = tree(server.data)
                 with self.assertRaises(leatd.ServerError):
                     server.start()
-                self.assertIn("data folder of an Apache Kafka broker", server.tail())
+                self.assertIn("data directory of an Apache Kafka broker", server.tail())
                 self.assertIn("leatd import", server.tail())
                 self.assertEqual(tree(server.data), before)
 

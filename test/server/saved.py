@@ -65,7 +65,7 @@ CAUSES = {
     "typographic quotes": (lambda text: re.sub(r"([:=] ?)\"?(/srv|Büro)([^\"\n]*)\"?",
                                                "\\1“\\2\\3”", text).encode(), "typographic quote"),
     "cut off in the middle of a character": (
-        lambda text: text.encode("utf-16")[:-1], "half of a character"),
+        lambda text: text.encode("utf-16")[:-1], "an incomplete character"),
 }
 
 

@@ -59,7 +59,7 @@ class QueriesTest(sql.SqlCase):
         fault(400, "SELECT * FROM order_s", "There is no topic order_s. Did you mean orders?")
         fault(400, "SELECT :a", "The parameter :a has no value.")
         fault(400, "DROP TABLE orders",
-              "Queries only read: they begin with SELECT, WITH or VALUES.")
+              "Queries are read-only: they must begin with SELECT, WITH or VALUES.")
         for body in ("", "[]", '{"sql": 5}', '{"sql": "SELECT 1"', '{"SQL": "SELECT 1"}'):
             self.assertEqual(self.post(body).status, 400, body)
         foreign = self.post('{"sql": "SELECT 1"}', {"Origin": "https://example.org"})
@@ -84,7 +84,7 @@ class QueriesTest(sql.SqlCase):
         self.assertIn(f"limit of 50 bytes; the topic orders has {size}.", fault(query, bytes=50))
         self.assertEqual(self.sql(query, limits={"rows": 1, "bytes": size}).rows, [{"sum": 4950}])
         for wrong in ({"rows": 0}, {"bytes": "5"}, {"time": 1}, {"rows": 1.5}):
-            self.assertIn("limits is an object", fault("SELECT 1", **wrong))
+            self.assertIn("limits must be an object", fault("SELECT 1", **wrong))
 
     def test_the_newest_records_come_without_the_others(self):
         topic = self.topic_name("times")

@@ -193,7 +193,7 @@ class NatsToKafka(ViewsCase):
         client.send(b"PUB kafka.a.0 1\r\nx\r\n")
         self.assertEqual(client.flush(),
                          b"-ERR 'Permissions Violation for Publish to \"kafka.a.0\": "
-                         b"records are published to the subject of their topic'\r\n")
+                         b"records must be published to the subject of their topic'\r\n")
 
     def test_one_bad_time_fails_alone(self):
         topic = self.topic_name()

@@ -244,7 +244,7 @@ kafka { anonymous: true }
         for name, lines in (("topic", ["Leat-Key: names.a"]),
                             ("topic", ["Leat-Subject: names.b"]), ("bare", None)):
             answer = user[name].ask("kafka.named", b"", lines)
-            self.assertIn("may not be published", answer["error"]["description"])
+            self.assertIn("subject is not allowed", answer["error"]["description"])
         self.assertEqual(user["all"].ask("kafka.named", b"2", ["Leat-Key: names.a"])["offset"], 2)
 
     def test_denied_on_one_name_is_denied(self):
