@@ -85,7 +85,7 @@ static int find_fault(const struct admin_call *call, const char **out_words)
     if (!(methods & call->method))
         return 405;
     *out_words = "cross-origin requests may not make changes\n";
-    if (call->method != ADMIN_GET && !admin_origin_is_own(&call->request))
+    if (call->method != ADMIN_GET && !admin_origin_is_same(&call->request))
         return 403;
     *out_words = BODY_TOO_LARGE;
     return call->request.body_size > page->body_size_max ? 413 : 0;
@@ -95,9 +95,9 @@ static int find_fault(const struct admin_call *call, const char **out_words)
 static void promise(struct admin_conn *conn, const struct admin_http_request *request)
 {
     struct slice expect = admin_http_field(request, "expect");
-    if (!expect.data || conn->has_promised)
+    if (!expect.data || conn->sent_continue)
         return;
-    conn->has_promised = true;
+    conn->sent_continue = true;
     (void)conn_write(conn->conn, SLICE_LITERAL("HTTP/1.1 100 Continue\r\n\r\n"));
 }
 
@@ -144,7 +144,7 @@ static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
                                      : slice_make(input.data, request->body_size);
     call->bytes = buf_ref(range.buf);
     conn->call = call;
-    conn->has_promised = false;
+    conn->sent_continue = false;
     conn_hold(conn->conn);
     conn_pause(conn->conn);
     admin_call_start(call);
@@ -198,7 +198,7 @@ static void admin_conn_closed(struct conn *conn, enum conn_close_reason reason)
 {
     struct admin_conn *state = conn_state(conn);
     if (state && state->call)
-        admin_call_gone(state->call);
+        admin_call_disconnected(state->call);
     if (!state)
         return;
     list_remove(&state->node);

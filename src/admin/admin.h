@@ -113,13 +113,13 @@ const struct security_principal *admin_principal(const struct admin_call *call);
 const struct sockaddr_storage *admin_peer(const struct admin_call *call);
 
 /* The TLS session, if the client has shown a verified certificate; else NULL. */
-const struct ssl_st *admin_certified(const struct admin_call *call);
+const struct ssl_st *admin_verified_tls(const struct admin_call *call);
 /* security_tls_user() of that session. */
-NODISCARD enum err admin_certified_user(const struct admin_call *call, struct text *out);
+NODISCARD enum err admin_certificate_user(const struct admin_call *call, struct text *out);
 
 /* What this request does, where that is not the same for all of the page's; valid until the answer.
  */
-void admin_tell(struct admin_call *call, const struct admin_act *act);
+void admin_set_audit_action(struct admin_call *call, const struct admin_act *act);
 
 /* body is copied. */
 void admin_answer(struct admin_call *call, int status, struct slice body);

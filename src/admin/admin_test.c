@@ -128,7 +128,7 @@ static int teardown(void **state)
 }
 
 /* Sends the request and runs the reactor until the client's input ends with end. */
-static const char *ask(struct world *world, const char *request, const char *end)
+static const char *send_request(struct world *world, const char *request, const char *end)
 {
     size_t size = 0, end_size = strlen(end);
     assert_int_equal(send(world->client, request, strlen(request), 0), strlen(request));
@@ -149,12 +149,12 @@ static const char *ask(struct world *world, const char *request, const char *end
 static void test_bodies(void **state)
 {
     struct world *world = *state;
-    ask(world, "POST /echo/a/b?c HTTP/1.1\r\nContent-Length: 5\r\n" HEAD "hello",
-        "\r\n\r\nPOST /a/b hello ANONYMOUS");
-    ask(world, "POST /echo HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n" HEAD,
-        "HTTP/1.1 100 Continue\r\n\r\n");
-    ask(world, "hi", "POST  hi ANONYMOUS");
-    ask(world, "GET /echo HTTP/1.1\r\nAuthorization: Basic right\r\n" HEAD, "GET   ann");
+    send_request(world, "POST /echo/a/b?c HTTP/1.1\r\nContent-Length: 5\r\n" HEAD "hello",
+                 "\r\n\r\nPOST /a/b hello ANONYMOUS");
+    send_request(world, "POST /echo HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n" HEAD,
+                 "HTTP/1.1 100 Continue\r\n\r\n");
+    send_request(world, "hi", "POST  hi ANONYMOUS");
+    send_request(world, "GET /echo HTTP/1.1\r\nAuthorization: Basic right\r\n" HEAD, "GET   ann");
 }
 
 #define CHUNKED "POST /echo HTTP/1.1\r\nTransfer-Encoding: chunked\r\n"
@@ -162,39 +162,42 @@ static void test_bodies(void **state)
 static void test_chunked_bodies(void **state)
 {
     struct world *world = *state;
-    ask(world, CHUNKED HEAD "2\r\nhe\r\n3;a=b\r\nllo\r\n0\r\nA: b\r\n\r\n",
-        "POST  hello ANONYMOUS");
-    ask(world, CHUNKED HEAD "1\t;a\r\nb\r\n0\r\n\r\n", "POST  b ANONYMOUS");
-    ask(world, CHUNKED "Expect: 100-continue\r\n" HEAD "3\r\na", "HTTP/1.1 100 Continue\r\n\r\n");
-    ask(world, "bc\r\n0\r\n\r\n", "POST  abc ANONYMOUS");
-    ask(world, CHUNKED HEAD "0\r\n\r\nGET /echo/next HTTP/1.1\r\n" HEAD, "GET /next  ANONYMOUS");
+    send_request(world, CHUNKED HEAD "2\r\nhe\r\n3;a=b\r\nllo\r\n0\r\nA: b\r\n\r\n",
+                 "POST  hello ANONYMOUS");
+    send_request(world, CHUNKED HEAD "1\t;a\r\nb\r\n0\r\n\r\n", "POST  b ANONYMOUS");
+    send_request(world, CHUNKED "Expect: 100-continue\r\n" HEAD "3\r\na",
+                 "HTTP/1.1 100 Continue\r\n\r\n");
+    send_request(world, "bc\r\n0\r\n\r\n", "POST  abc ANONYMOUS");
+    send_request(world, CHUNKED HEAD "0\r\n\r\nGET /echo/next HTTP/1.1\r\n" HEAD,
+                 "GET /next  ANONYMOUS");
 }
 
 static void test_absolute_targets(void **state)
 {
-    ask(*state, "GET HTTP://localhost:1/echo/a?b HTTP/1.1\r\nHost: example.com\r\n\r\n",
-        "GET /a  ANONYMOUS");
+    send_request(*state, "GET HTTP://localhost:1/echo/a?b HTTP/1.1\r\nHost: example.com\r\n\r\n",
+                 "GET /a  ANONYMOUS");
 }
 
 static void test_pieces(void **state)
 {
     struct world *world = *state;
-    ask(world, "GET /pieces HTTP/1.1\r\n" HEAD, "\r\n\r\n4\r\na,b\n\r\n4\r\n1,2\n\r\n0\r\n\r\n");
-    ask(world, "GET /echo/deep HTTP/1.1\r\n" HEAD, "\r\n0\r\n\r\n");
-    ask(world, "HEAD /pieces HTTP/1.1\r\n" HEAD, "no-store\r\n\r\n");
+    send_request(world, "GET /pieces HTTP/1.1\r\n" HEAD,
+                 "\r\n\r\n4\r\na,b\n\r\n4\r\n1,2\n\r\n0\r\n\r\n");
+    send_request(world, "GET /echo/deep HTTP/1.1\r\n" HEAD, "\r\n0\r\n\r\n");
+    send_request(world, "HEAD /pieces HTTP/1.1\r\n" HEAD, "no-store\r\n\r\n");
     /* the final chunk is missing */
-    ask(world, "GET /pieces?broken HTTP/1.1\r\n" HEAD, "1,2\n\r\n");
+    send_request(world, "GET /pieces?broken HTTP/1.1\r\n" HEAD, "1,2\n\r\n");
 }
 
 static void test_a_page_without_a_rule_is_refused(void **state)
 {
-    const char *got = ask(*state, "GET /unruled HTTP/1.1\r\n" HEAD, "no access rule\n");
+    const char *got = send_request(*state, "GET /unruled HTTP/1.1\r\n" HEAD, "no access rule\n");
     assert_non_null(strstr(got, " 403 "));
 }
 
 static void test_old_clients(void **state)
 {
-    ask(*state, "GET /pieces HTTP/1.0\r\n" HEAD, "\r\n\r\na,b\n1,2\n");
+    send_request(*state, "GET /pieces HTTP/1.0\r\n" HEAD, "\r\n\r\na,b\n1,2\n");
 }
 
 struct refusal {
@@ -240,7 +243,7 @@ static void test_refused(void **state)
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         struct world *world;
         assert_int_equal(setup((void **)&world), 0);
-        ask(world, all[i].request, "\n");
+        send_request(world, all[i].request, "\n");
         assert_memory_equal(world->got + 9, all[i].status, 3);
         assert_int_equal(teardown((void **)&world), 0);
     }
@@ -249,9 +252,10 @@ static void test_refused(void **state)
 static void test_own_pages_may_change(void **state)
 {
     struct world *world = *state;
-    ask(world, "POST /echo HTTP/1.1\r\nOrigin: http://localhost:8222\r\n" HEAD, "ANONYMOUS");
-    ask(world, "POST /echo HTTP/1.1\r\nHost: [::1]:1\r\nOrigin: http://[::1]:1\r\n\r\n",
-        "ANONYMOUS");
+    send_request(world, "POST /echo HTTP/1.1\r\nOrigin: http://localhost:8222\r\n" HEAD,
+                 "ANONYMOUS");
+    send_request(world, "POST /echo HTTP/1.1\r\nHost: [::1]:1\r\nOrigin: http://[::1]:1\r\n\r\n",
+                 "ANONYMOUS");
 }
 
 static void test_client_leaves(void **state)

@@ -62,7 +62,7 @@ static void add_reason(struct slice body, struct text *out)
     text_add(out, slice_make(start, (size_t)(end - start) + 1));
 }
 
-void admin_audit_answer(const struct admin_call *call, int status, struct slice body)
+void admin_audit_response(const struct admin_call *call, int status, struct slice body)
 {
     const struct admin_act *act = call->act ? call->act : &call->page->act;
     bool is_refused = status == 403;

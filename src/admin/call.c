@@ -36,15 +36,15 @@ const struct sockaddr_storage *admin_peer(const struct admin_call *call)
     return call->conn ? conn_peer_address(call->conn->conn) : NULL;
 }
 
-const struct ssl_st *admin_certified(const struct admin_call *call)
+const struct ssl_st *admin_verified_tls(const struct admin_call *call)
 {
     const struct ssl_st *ssl = call->conn ? conn_tls(call->conn->conn) : NULL;
     return ssl && security_certificate_is_verified(ssl) ? ssl : NULL;
 }
 
-enum err admin_certified_user(const struct admin_call *call, struct text *out)
+enum err admin_certificate_user(const struct admin_call *call, struct text *out)
 {
-    return security_tls_user(call->conn->tls, admin_certified(call), out);
+    return security_tls_user(call->conn->tls, admin_verified_tls(call), out);
 }
 
 /* --- access control --------------------------------------------------------------------------- */
@@ -111,11 +111,11 @@ static bool write_head(struct conn *conn, const struct admin_http_head *head, si
     return is_written;
 }
 
-void admin_call_refuse(struct admin_conn *conn, int status, struct slice words)
+void admin_call_refuse(struct admin_conn *conn, int status, struct slice message)
 {
     struct admin_http_head head = {.status = status, .content_type = "text/plain"};
-    if (write_head(conn->conn, &head, words.size, false))
-        (void)conn_write(conn->conn, words);
+    if (write_head(conn->conn, &head, message.size, false))
+        (void)conn_write(conn->conn, message);
     conn_close(conn->conn);
 }
 
@@ -136,7 +136,7 @@ static void call_free(struct admin_call *call)
     free(call);
 }
 
-void admin_tell(struct admin_call *call, const struct admin_act *act)
+void admin_set_audit_action(struct admin_call *call, const struct admin_act *act)
 {
     call->act = act;
 }
@@ -144,7 +144,7 @@ void admin_tell(struct admin_call *call, const struct admin_act *act)
 void admin_answer_with(struct admin_call *call, const struct admin_http_head *head,
                        struct slice body)
 {
-    admin_audit_answer(call, head->status, body);
+    admin_audit_response(call, head->status, body);
     if (call->conn && write_head(call->conn->conn, head, body.size, keeps_alive(call)) &&
         !call->head_only && body.size > 0)
         (void)conn_write(call->conn->conn, body);
@@ -224,7 +224,7 @@ void admin_watch(struct admin_call *call, const struct admin_watch *watch)
     conn_resume(call->conn->conn);
 }
 
-void admin_call_gone(struct admin_call *call)
+void admin_call_disconnected(struct admin_call *call)
 {
     call->conn = NULL;
     if (call->watch.gone)
@@ -258,14 +258,14 @@ void admin_ask(const struct admin_page *pages, size_t page_count,
     page->fn(page->arg, call->request.query, call);
 }
 
-void admin_refuse(struct admin_call *call, int status, const char *words)
+void admin_refuse(struct admin_call *call, int status, const char *message)
 {
     static const char json[] = "application/json";
     const struct admin_http_head head = {.status = status, .content_type = json};
     struct text text;
     text_init(&text);
     text_add_text(&text, "{\"error\":{\"message\":");
-    text_add_json(&text, slice_text(words));
+    text_add_json(&text, slice_text(message));
     text_add_text(&text, "}}\n");
     admin_answer_with(call, &head, text.failed ? SLICE_NULL : text_slice(&text));
     text_deinit(&text);

@@ -12,7 +12,7 @@ enum err admin_chunks_scan(struct admin_chunks *chunks, struct slice input, size
     while ((next = http_response_next(&chunks->parser, &rest, &part)) == HTTP_RESPONSE_BODY)
         chunks->body_size += part.size;
     chunks->scanned = input.size - rest.size;
-    if (next == HTTP_RESPONSE_WRONG)
+    if (next == HTTP_RESPONSE_INVALID)
         return ERR_INVALID;
     if (chunks->body_size + chunks->parser.left > body_size_max ||
         chunks->scanned - chunks->body_size > body_size_max + HTTP_RESPONSE_HEAD_SIZE_MAX)

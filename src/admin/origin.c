@@ -12,7 +12,7 @@ static bool begins(struct slice text, const char *start)
     return text.size >= size && strncasecmp((const char *)text.data, start, size) == 0;
 }
 
-bool admin_origin_is_own(const struct admin_http_request *request)
+bool admin_origin_is_same(const struct admin_http_request *request)
 {
     struct slice host = admin_http_field(request, "host");
     struct slice origin = admin_http_field(request, "origin");

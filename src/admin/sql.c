@@ -10,7 +10,7 @@
 #define BODY_SIZE_MAX ((size_t)1 << 20)
 
 /* A running query and the HTTP call that receives its rows. */
-struct asked {
+struct running_query {
     struct admin_call *call;
     struct query_call *query; /* NULL before the start and after the end */
     const char *content_type;
@@ -39,7 +39,7 @@ static int status_of(enum err err)
     }
 }
 
-static void refuse(struct admin_call *call, int status, const char *message, size_t offset)
+static void respond_error(struct admin_call *call, int status, const char *message, size_t offset)
 {
     const struct admin_http_head head = {.status = status, .content_type = "application/json"};
     struct text text;
@@ -53,24 +53,25 @@ static void refuse(struct admin_call *call, int status, const char *message, siz
     text_deinit(&text);
 }
 
-static void begin(struct asked *asked)
+static void begin(struct running_query *running_query)
 {
-    if (!asked->has_begun)
-        admin_begin(asked->call,
-                    &(struct admin_http_head){.status = 200, .content_type = asked->content_type});
-    asked->has_begun = true;
+    if (!running_query->has_begun)
+        admin_begin(
+            running_query->call,
+            &(struct admin_http_head){.status = 200, .content_type = running_query->content_type});
+    running_query->has_begun = true;
 }
 
-static void rows_are_there(void *arg, struct slice bytes)
+static void on_rows(void *arg, struct slice bytes)
 {
-    struct asked *asked = arg;
-    begin(asked);
-    if (!admin_write(asked->call, bytes))
-        query_cancel(asked->query);
-    else if (admin_is_full(asked->call))
-        asked->is_waiting = true;
+    struct running_query *running_query = arg;
+    begin(running_query);
+    if (!admin_write(running_query->call, bytes))
+        query_cancel(running_query->query);
+    else if (admin_is_full(running_query->call))
+        running_query->is_waiting = true;
     else
-        query_continue(asked->query);
+        query_continue(running_query->query);
 }
 
 /* Writes the final error line for a cancelled query, which does not write one itself. */
@@ -85,39 +86,39 @@ static void end_with_error_line(struct admin_call *call, const char *message)
     text_deinit(&text);
 }
 
-static void query_is_over(void *arg, const struct query_end *end)
+static void on_query_done(void *arg, const struct query_end *end)
 {
-    struct asked *asked = arg;
-    if (end->err && !asked->has_begun) {
-        refuse(asked->call, status_of(end->err), end->message, end->offset);
-    } else if (end->err && asked->content_type[0] != 'a') {
-        admin_end_failed(asked->call, end->message); /* CSV cannot represent an error */
+    struct running_query *running_query = arg;
+    if (end->err && !running_query->has_begun) {
+        respond_error(running_query->call, status_of(end->err), end->message, end->offset);
+    } else if (end->err && running_query->content_type[0] != 'a') {
+        admin_end_failed(running_query->call, end->message); /* CSV cannot represent an error */
     } else if (end->err && !end->has_begun) {
-        end_with_error_line(asked->call, end->message);
+        end_with_error_line(running_query->call, end->message);
     } else {
-        begin(asked);
-        admin_end(asked->call, true); /* the query wrote any error as its last line */
+        begin(running_query);
+        admin_end(running_query->call, true); /* the query wrote any error as its last line */
     }
-    free(asked);
+    free(running_query);
 }
 
-static void client_has_read(void *arg)
+static void on_writable(void *arg)
 {
-    struct asked *asked = arg;
-    if (asked->is_waiting)
-        query_continue(asked->query);
-    asked->is_waiting = false;
+    struct running_query *running_query = arg;
+    if (running_query->is_waiting)
+        query_continue(running_query->query);
+    running_query->is_waiting = false;
 }
 
-static void client_is_gone(void *arg)
+static void on_disconnect(void *arg)
 {
-    const struct asked *asked = arg;
-    query_cancel(asked->query);
+    const struct running_query *running_query = arg;
+    query_cancel(running_query->query);
 }
 
 /* --- requests --------------------------------------------------------------------------------- */
 
-struct wish {
+struct parsed {
     struct query_request request;
     struct broker_caller caller;
     struct text sql;
@@ -127,46 +128,46 @@ struct wish {
 /* Parses {"rows": N, "bytes": N}. Returns an error message, or NULL. */
 static const char *read_limits(struct query_limits *limits, struct slice object)
 {
-    static const char fault[] =
+    static const char error[] =
         "limits must be an object whose members rows and bytes are positive integers.";
     struct query_json_member member;
     int64_t number;
     if (!query_json_begin(&object))
-        return fault;
+        return error;
     while (query_json_next(&object, &member)) {
         uint64_t *limit = slice_equal_text(member.name, "rows")    ? &limits->rows
                           : slice_equal_text(member.name, "bytes") ? &limits->bytes
                                                                    : NULL;
         if (!limit || !query_json_integer(member.value, &number) || number < 1)
-            return fault;
+            return error;
         *limit = (uint64_t)number;
     }
-    return query_json_is_end(object) ? NULL : fault;
+    return query_json_is_end(object) ? NULL : error;
 }
 
 /* Parses one member of the request body. Returns an error message, or NULL. */
-static const char *read_member(struct wish *wish, const struct query_json_member *member)
+static const char *read_member(struct parsed *parsed, const struct query_json_member *member)
 {
     enum query_json_kind kind = query_json_kind(member->value);
     if (slice_equal_text(member->name, "sql") && kind == QUERY_JSON_TEXT) {
-        struct slice sql = query_json_text(member->value, &wish->scratch);
-        text_clear(&wish->sql);
-        text_add(&wish->sql, slice_or_empty(sql));
-        wish->request.sql = text_slice(&wish->sql);
+        struct slice sql = query_json_text(member->value, &parsed->scratch);
+        text_clear(&parsed->sql);
+        text_add(&parsed->sql, slice_or_empty(sql));
+        parsed->request.sql = text_slice(&parsed->sql);
         return sql.data ? NULL : "The member sql is not a valid string.";
     }
     if (slice_equal_text(member->name, "params") && kind == QUERY_JSON_NESTED) {
-        wish->request.parameters = member->value;
+        parsed->request.parameters = member->value;
         return NULL;
     }
     if (slice_equal_text(member->name, "limits") && kind != QUERY_JSON_NULL)
-        return read_limits(&wish->request.limits, member->value);
+        return read_limits(&parsed->request.limits, member->value);
     if (slice_equal_text(member->name, "stats") && kind == QUERY_JSON_BOOL) {
-        wish->request.has_statistics = member->value.data[0] == 't';
+        parsed->request.has_statistics = member->value.data[0] == 't';
         return NULL;
     }
     if (slice_equal_text(member->name, "format") && slice_equal_text(member->value, "\"csv\"")) {
-        wish->request.format = QUERY_FORMAT_CSV;
+        parsed->request.format = QUERY_FORMAT_CSV;
         return NULL;
     }
     if (slice_equal_text(member->name, "format") && slice_equal_text(member->value, "\"json\""))
@@ -177,60 +178,63 @@ static const char *read_member(struct wish *wish, const struct query_json_member
            "(\"json\" or \"csv\") and stats (true or false).";
 }
 
-static const char *read_wish(struct wish *wish, struct slice body)
+static const char *parse_body(struct parsed *parsed, struct slice body)
 {
     struct query_json_member member;
-    const char *fault = NULL;
+    const char *error = NULL;
     if (!body.data || !query_json_begin(&body))
         return "The body must be a JSON object: {\"sql\": \"SELECT ...\"}.";
-    while (!fault && query_json_next(&body, &member))
-        fault = read_member(wish, &member);
-    if (!fault && !query_json_is_end(body))
+    while (!error && query_json_next(&body, &member))
+        error = read_member(parsed, &member);
+    if (!error && !query_json_is_end(body))
         return "The body is not valid JSON.";
-    if (!fault && !wish->request.sql.data)
+    if (!error && !parsed->request.sql.data)
         return "The body has no member sql.";
-    return fault;
+    return error;
 }
 
-static void start(const struct admin_sql *sql, struct wish *wish, struct admin_call *call)
+static void start(const struct admin_sql *sql, struct parsed *parsed, struct admin_call *call)
 {
-    struct asked *asked = calloc(1, sizeof(*asked));
+    struct running_query *running_query = calloc(1, sizeof(*running_query));
     const struct sockaddr_storage nowhere = {0};
-    broker_guard_caller(admin_principal(call),
-                        call->conn ? conn_peer_address(call->conn->conn) : &nowhere, &wish->caller);
-    wish->caller.by_subjects = true;
-    wish->request.caller = &wish->caller;
-    wish->request.output = rows_are_there;
-    wish->request.done = query_is_over;
-    wish->request.arg = asked;
-    if (asked)
-        asked->query = query_start(sql->query, &wish->request);
-    if (!asked || !asked->query) {
-        refuse(call, 503, "Too many queries are running, or the server is stopping.", SIZE_MAX);
-        free(asked);
+    broker_authorizer_caller(admin_principal(call),
+                             call->conn ? conn_peer_address(call->conn->conn) : &nowhere,
+                             &parsed->caller);
+    parsed->caller.by_subjects = true;
+    parsed->request.caller = &parsed->caller;
+    parsed->request.output = on_rows;
+    parsed->request.done = on_query_done;
+    parsed->request.arg = running_query;
+    if (running_query)
+        running_query->query = query_start(sql->query, &parsed->request);
+    if (!running_query || !running_query->query) {
+        respond_error(call, 503, "Too many queries are running, or the server is stopping.",
+                      SIZE_MAX);
+        free(running_query);
         return;
     }
-    asked->call = call;
-    asked->content_type = wish->request.format == QUERY_FORMAT_CSV ? "text/csv; charset=utf-8"
-                                                                   : "application/x-ndjson";
-    admin_watch(call, &(struct admin_watch){client_is_gone, client_has_read, asked});
+    running_query->call = call;
+    running_query->content_type = parsed->request.format == QUERY_FORMAT_CSV
+                                      ? "text/csv; charset=utf-8"
+                                      : "application/x-ndjson";
+    admin_watch(call, &(struct admin_watch){on_disconnect, on_writable, running_query});
 }
 
-static void answer(void *arg, struct slice query, struct admin_call *call)
+static void handle(void *arg, struct slice query, struct admin_call *call)
 {
     const struct admin_sql *sql = arg;
-    struct wish wish = {.request.format = QUERY_FORMAT_JSON};
-    text_init(&wish.sql);
-    text_init(&wish.scratch);
-    const char *fault = read_wish(&wish, admin_body(call));
-    if (fault)
-        refuse(call, 400, fault, SIZE_MAX);
-    else if (wish.sql.failed)
-        refuse(call, 503, err_text(ERR_NO_MEMORY), SIZE_MAX);
+    struct parsed parsed = {.request.format = QUERY_FORMAT_JSON};
+    text_init(&parsed.sql);
+    text_init(&parsed.scratch);
+    const char *error = parse_body(&parsed, admin_body(call));
+    if (error)
+        respond_error(call, 400, error, SIZE_MAX);
+    else if (parsed.sql.failed)
+        respond_error(call, 503, err_text(ERR_NO_MEMORY), SIZE_MAX);
     else
-        start(sql, &wish, call);
-    text_deinit(&wish.sql);
-    text_deinit(&wish.scratch);
+        start(sql, &parsed, call);
+    text_deinit(&parsed.sql);
+    text_deinit(&parsed.scratch);
 }
 
 void admin_sql_init(struct admin_sql *sql, struct query *query)
@@ -239,7 +243,7 @@ void admin_sql_init(struct admin_sql *sql, struct query *query)
         .query = query,
         .page = {.path = "/api/v1/sql",
                  .content_type = "application/x-ndjson",
-                 .fn = answer,
+                 .fn = handle,
                  .arg = sql,
                  .methods = ADMIN_POST,
                  .rules = ADMIN_KNOWN | ADMIN_LOCAL,

@@ -20,7 +20,7 @@ struct admin_conn {
     struct admin_call *call;    /* the request in flight, or NULL */
     struct admin_chunks chunks; /* chunked body being received */
     bool is_leaving;
-    bool has_promised; /* "100 Continue" was sent */
+    bool sent_continue; /* "100 Continue" was sent */
 };
 
 struct admin_call {
@@ -44,16 +44,16 @@ struct admin_call {
 };
 
 /* Rejects a request before a call is created for it, then closes the connection. */
-void admin_call_refuse(struct admin_conn *conn, int status, struct slice words);
+void admin_call_refuse(struct admin_conn *conn, int status, struct slice message);
 /* Authenticates and authorizes the client, then passes the call to its page. */
 void admin_call_start(struct admin_call *call);
 /* Writes an audit event if the response reports a change or a denial. */
-void admin_audit_answer(const struct admin_call *call, int status, struct slice body);
+void admin_audit_response(const struct admin_call *call, int status, struct slice body);
 /* Notifies the call that its client has disconnected. */
-void admin_call_gone(struct admin_call *call);
+void admin_call_disconnected(struct admin_call *call);
 
 /* Returns false for a browser's cross-origin request, which must not change anything. */
-bool admin_origin_is_own(const struct admin_http_request *request);
+bool admin_origin_is_same(const struct admin_http_request *request);
 /* Returns true if the client is on this machine or in one of the networks, and the Host header is
  * one that DNS rebinding cannot produce. */
 bool admin_origin_is_trusted(const struct admin_http_request *request,

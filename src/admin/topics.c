@@ -7,7 +7,7 @@
 
 #include "base/exposition.h"
 #include "broker/account.h"
-#include "broker/look.h"
+#include "broker/routed.h"
 #include "broker/usage.h"
 #include "group/group.h"
 
@@ -331,7 +331,7 @@ static void offset_next(struct report *report)
         const struct group_offset *offset = &report->offsets[report->offset];
         struct labels labels = {report->list.groups[report->group].group_id, offset->topic,
                                 offset->partition};
-        const struct broker_topic *topic = broker_look_topic(report->core, offset->topic);
+        const struct broker_topic *topic = broker_routed_topic(report->core, offset->topic);
         struct broker_partition *partition =
             topic ? broker_partition_at(topic, offset->partition) : NULL;
         if (!slice_equal(offset->topic, report->summed_topic))
@@ -467,21 +467,21 @@ static void usage_is_known(struct broker_call *call)
 
 static int64_t replica_count(struct core *core, const struct broker_topic *topic)
 {
-    struct broker_look_nodes nodes;
+    struct broker_routed_nodes nodes;
     struct arena arena;
     arena_init(&arena, 0);
-    bool is_known =
-        broker_look_is_of_cluster(core, topic) && broker_look_nodes(core, topic, 0, &arena, &nodes);
+    bool is_known = broker_routed_is_cluster_topic(core, topic) &&
+                    broker_routed_nodes(core, topic, 0, &arena, &nodes);
     arena_deinit(&arena);
     return is_known ? (int64_t)nodes.replica_count : 1;
 }
 
 static void add_replicas(struct report *report, const struct labels *labels)
 {
-    struct broker_look_nodes nodes;
+    struct broker_routed_nodes nodes;
     struct arena arena;
     arena_init(&arena, 0);
-    if (broker_look_nodes(report->core, report->topic, labels->partition, &arena, &nodes)) {
+    if (broker_routed_nodes(report->core, report->topic, labels->partition, &arena, &nodes)) {
         add_line(report, FAMILY_LEADER, labels, nodes.leader);
         add_line(report, FAMILY_REPLICAS, labels, (int64_t)nodes.replica_count);
         add_line(report, FAMILY_IN_SYNC, labels, (int64_t)nodes.in_sync_count);
@@ -505,9 +505,9 @@ static void partition_is_known(struct broker_call *call)
         add_line(report, FAMILY_SIZE, &labels, (int64_t)state->size_bytes);
         add_line(report, FAMILY_OFFLINE, &labels, state->offline);
     }
-    if (!call->err && broker_look_is_of_cluster(report->core, report->topic)) {
+    if (!call->err && broker_routed_is_cluster_topic(report->core, report->topic)) {
         add_line(report, FAMILY_DAMAGED, &labels,
-                 broker_look_is_replica_damaged(report->core, report->topic, labels.partition));
+                 broker_routed_is_replica_damaged(report->core, report->topic, labels.partition));
         add_replicas(report, &labels);
     } else if (!call->err) {
         add_line(report, FAMILY_DAMAGED, &labels, state->damaged);
@@ -574,7 +574,7 @@ static void followed_skip(struct report *report)
     while ((uint32_t)report->partition < topic->partition_count &&
            !topic->partitions[report->partition]) {
         struct labels labels = {SLICE_NULL, topic->name, report->partition++};
-        if (broker_look_is_replica_damaged(report->core, topic, labels.partition))
+        if (broker_routed_is_replica_damaged(report->core, topic, labels.partition))
             add_line(report, FAMILY_DAMAGED, &labels, 1);
     }
 }
@@ -594,7 +594,7 @@ static void topic_next(struct report *report)
         if (old)
             topic_finish(report);
         const struct broker_topic *topic =
-            broker_look_topic_after(report->core, old ? old->name : SLICE_NULL);
+            broker_routed_topic_after(report->core, old ? old->name : SLICE_NULL);
         report->topic = NULL;
         if (topic)
             topic_begin(report, topic);
@@ -622,7 +622,7 @@ void admin_topics_report(struct core *core, enum admin_topics_names names, admin
     report->names = names;
     report->fn = fn;
     report->arg = arg;
-    report->is_whole = broker_look_partition_count(core) <= ADMIN_TOPICS_PARTITIONS_MAX;
+    report->is_whole = broker_routed_partition_count(core) <= ADMIN_TOPICS_PARTITIONS_MAX;
     for (size_t i = 0; i < FAMILY_COUNT; i++)
         text_init(&report->texts[i]);
     topic_next(report);

@@ -29,7 +29,7 @@ struct audit {
     size_t queue_size;
     struct map refusals; /* this minute's denials: struct audit_event by its JSON */
     size_t refusals_size;
-    uint64_t left_out; /* denials over the limit in this minute */
+    uint64_t omitted; /* denials over the limit in this minute */
     struct core_timer minute;
     _Atomic uint64_t lost; /* events dropped for lack of memory or queue space */
     bool is_busy;          /* the topic creation or an append is in flight */
@@ -49,7 +49,7 @@ bool audit_is_on(struct core *core)
 
 /* --- events ----------------------------------------------------------------------------------- */
 
-static void lose(struct core *core)
+static void count_lost(struct core *core)
 {
     atomic_fetch_add_explicit(&audit_of(core)->lost, 1, memory_order_relaxed);
 }
@@ -61,7 +61,7 @@ static struct audit_event *event_new(struct core *core, struct slice text)
     size_t size = sizeof(struct audit_event) + text.size;
     struct audit_event *event = budget_charge_passing(budget, size) ? malloc(size) : NULL;
     if (!event) {
-        lose(core);
+        count_lost(core);
         return NULL;
     }
     *event = (struct audit_event){.time_ms = core_wall_ms(core), .size = text.size};
@@ -129,7 +129,7 @@ static enum err batch_fill(struct audit *audit, struct build *build)
     return err;
 }
 
-static enum err batch_make(struct audit *audit, struct buf_range *out)
+static enum err batch_build(struct audit *audit, struct buf_range *out)
 {
     struct build build;
     struct codec_output batch;
@@ -149,11 +149,11 @@ static enum err batch_make(struct audit *audit, struct buf_range *out)
 }
 
 /* Also drops the queued events, which could not be written either. */
-static void write_failed(struct audit *audit, enum err err, const char *words)
+static void write_failed(struct audit *audit, enum err err, const char *detail)
 {
     log_error(core_logger(audit->core), "audit",
               "cannot write the audit log; events are lost: %s%s%s", err_text(err),
-              words[0] ? ": " : "", words);
+              detail[0] ? ": " : "", detail);
     queue_clear(audit);
 }
 
@@ -169,7 +169,7 @@ static void write_done(struct broker_call *call)
     broker_release(core);
 }
 
-static void topic_made(struct broker_call *call)
+static void topic_created(struct broker_call *call)
 {
     struct audit *audit = CONTAINER_OF(call, struct audit, create.call);
     audit->is_busy = false;
@@ -179,7 +179,7 @@ static void topic_made(struct broker_call *call)
     broker_release(audit->core);
 }
 
-static void topic_make(struct audit *audit)
+static void topic_create(struct audit *audit)
 {
     static const struct broker_setting_pair settings[] = {
         {SLICE_LITERAL("cleanup.policy"), SLICE_LITERAL("delete")},
@@ -187,7 +187,7 @@ static void topic_make(struct audit *audit)
         {SLICE_LITERAL("retention.bytes"), SLICE_LITERAL("1073741824")},
         {SLICE_LITERAL("segment.bytes"), SLICE_LITERAL("67108864")},
     };
-    audit->create = (struct broker_topic_create){.call.done = topic_made,
+    audit->create = (struct broker_topic_create){.call.done = topic_created,
                                                  .name = SLICE_LITERAL(AUDIT_TOPIC),
                                                  .partition_count = 1,
                                                  .replication_factor = -1,
@@ -207,11 +207,11 @@ static void write_next(struct audit *audit)
     audit->is_busy = true;
     broker_hold(core);
     if (!topic) {
-        topic_make(audit);
+        topic_create(audit);
         return;
     }
     audit->append = (struct broker_append){.call.done = write_done, .internal = true};
-    enum err err = batch_make(audit, &audit->append.batch);
+    enum err err = batch_build(audit, &audit->append.batch);
     if (err)
         broker_call_fail(core, &audit->append.call, err);
     else
@@ -221,7 +221,7 @@ static void write_next(struct audit *audit)
 static void queue_add(struct audit *audit, struct audit_event *take_event)
 {
     if (audit->queue_size + take_event->size > AUDIT_QUEUE_SIZE_MAX) {
-        lose(audit->core);
+        count_lost(audit->core);
         event_free(audit->core, take_event);
         return;
     }
@@ -254,11 +254,11 @@ static void refusals_end(struct audit *audit)
             queue_count(audit, text_of(event), "repeats", event->repeats);
         event_free(audit->core, event);
     }
-    if (audit->left_out > 0)
-        queue_count(audit, SLICE_LITERAL("{\"event\":\"refusals\"}"), "count", audit->left_out);
+    if (audit->omitted > 0)
+        queue_count(audit, SLICE_LITERAL("{\"event\":\"refusals\"}"), "count", audit->omitted);
     map_deinit(&audit->refusals);
     map_init(&audit->refusals, core_random(audit->core));
-    audit->refusals_size = audit->left_out = 0;
+    audit->refusals_size = audit->omitted = 0;
 }
 
 static void minute_ends(struct core *core, struct core_timer *timer)
@@ -280,7 +280,7 @@ static bool refusal_is_new(struct audit *audit, struct slice text)
         core_timer_set(audit->core, &audit->minute, core_now_ns(audit->core) + MINUTE_NS);
     if (audit->refusals.count >= AUDIT_REFUSALS_MAX ||
         audit->refusals_size + text.size > AUDIT_REFUSALS_SIZE_MAX) {
-        audit->left_out++;
+        audit->omitted++;
         return false;
     }
     struct audit_event *event = event_new(audit->core, text);
@@ -293,7 +293,7 @@ static bool refusal_is_new(struct audit *audit, struct slice text)
 
 /* --- public functions ------------------------------------------------------------------------- */
 
-static void event_arrives(struct core *core, struct core_message *message)
+static void on_event(struct core *core, struct core_message *message)
 {
     struct audit_event *event = CONTAINER_OF(message, struct audit_event, message);
     struct audit *audit = audit_of(core);
@@ -309,11 +309,11 @@ void audit_write(struct core *core, enum audit_kind kind, const struct text *eve
 {
     struct audit_event *copy = event->failed ? NULL : event_new(core, text_slice(event));
     if (event->failed)
-        lose(core);
+        count_lost(core);
     if (!copy)
         return;
     copy->kind = kind;
-    copy->message.run = event_arrives;
+    copy->message.run = on_event;
     core_send(core, 0, &copy->message);
 }
 

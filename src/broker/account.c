@@ -11,7 +11,7 @@ static bool begins_with(struct slice name, struct slice start)
     return name.size >= start.size && memcmp(name.data, start.data, start.size) == 0;
 }
 
-static struct slice behind(struct slice name, size_t size)
+static struct slice skip_prefix(struct slice name, size_t size)
 {
     return slice_make(name.data + size, name.size - size);
 }
@@ -125,9 +125,9 @@ struct slice broker_account_of(struct slice id, uint8_t *memory)
 struct slice broker_account_topic(const struct broker_account *account, struct slice name,
                                   struct arena *arena)
 {
-    enum broker_topic_name_fault fault = broker_topic_name_judge(name);
-    if (!name.data || fault == BROKER_TOPIC_NAME_EMPTY || fault == BROKER_TOPIC_NAME_DOTS ||
-        fault == BROKER_TOPIC_NAME_INTERNAL)
+    enum broker_topic_name_error error = broker_topic_name_validate(name);
+    if (!name.data || error == BROKER_TOPIC_NAME_EMPTY || error == BROKER_TOPIC_NAME_DOTS ||
+        error == BROKER_TOPIC_NAME_INTERNAL)
         return name;
     uint8_t *out = arena_alloc(arena, account->topics.size + 3 * name.size);
     if (!out)
@@ -158,11 +158,11 @@ struct slice broker_account_topic_plain(struct slice topic, uint8_t *memory)
 {
     if (!broker_topic_name_is_hidden(topic))
         return topic;
-    struct slice name = behind(topic, TOPICS.size);
+    struct slice name = skip_prefix(topic, TOPICS.size);
     const uint8_t *dot = memchr(name.data, '.', name.size);
     if (!dot)
         return topic;
-    name = behind(name, (size_t)(dot - name.data) + 1);
+    name = skip_prefix(name, (size_t)(dot - name.data) + 1);
     return slice_make(memory, broker_account_unescape(name, memory));
 }
 
@@ -171,7 +171,7 @@ struct slice broker_account_id_plain(struct slice id)
     if (id.size == 0 || id.data[0] != BROKER_ACCOUNT_MARK)
         return id;
     const uint8_t *dot = memchr(id.data, '.', id.size);
-    return dot ? behind(id, (size_t)(dot - id.data) + 1) : id;
+    return dot ? skip_prefix(id, (size_t)(dot - id.data) + 1) : id;
 }
 
 bool broker_account_has_topic(const struct broker_account *account, struct slice topic)
@@ -190,5 +190,6 @@ bool broker_account_is_shared(struct slice id, struct slice topic)
     if (!dot || id.data[0] != BROKER_ACCOUNT_MARK)
         return !broker_topic_name_is_hidden(topic);
     struct slice account = slice_make(id.data + 1, (size_t)(dot - id.data));
-    return broker_topic_name_is_hidden(topic) && begins_with(behind(topic, TOPICS.size), account);
+    return broker_topic_name_is_hidden(topic) &&
+           begins_with(skip_prefix(topic, TOPICS.size), account);
 }

@@ -30,7 +30,7 @@ static void topics_come_back(void **state)
     open_world(&w);
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         struct slice stored = broker_account_topic(&w.shop, slice_text(names[i]), &w.arena);
-        assert_int_equal(broker_topic_name_judge(stored), BROKER_TOPIC_NAME_OK);
+        assert_int_equal(broker_topic_name_validate(stored), BROKER_TOPIC_NAME_OK);
         assert_true(broker_account_has_topic(&w.shop, stored));
         assert_false(broker_account_has_topic(&w.other, stored));
         assert_false(broker_account_has_topic(NULL, stored));
@@ -48,7 +48,7 @@ static void what_no_topic_is_called_stays_impossible(void **state)
     open_world(&w);
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         struct slice stored = broker_account_topic(&w.shop, slice_text(names[i]), &w.arena);
-        assert_int_not_equal(broker_topic_name_judge(stored), BROKER_TOPIC_NAME_OK);
+        assert_int_not_equal(broker_topic_name_validate(stored), BROKER_TOPIC_NAME_OK);
     }
     assert_null(broker_account_topic(&w.shop, SLICE_NULL, &w.arena).data);
     arena_deinit(&w.arena);

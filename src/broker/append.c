@@ -1,7 +1,7 @@
 // Appends: the topic's rules on the caller's core, then in order into the log.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/keeper.h"
-#include "broker/lead_state.h"
+#include "broker/leader_state.h"
 #include "broker/state.h"
 
 #define APPEND_QUEUE_SIZE_MAX ((size_t)16 << 20) /* of one partition, waiting for the store */
@@ -24,12 +24,12 @@ static enum err append_check_records(struct core *core, struct broker_append *ap
     records = slice_make(records.data + BATCH_HEADER_SIZE, records.size - BATCH_HEADER_SIZE);
     struct broker_record_rules rules;
     struct batch_deltas deltas;
-    struct broker_record_verdict verdict = {0};
+    struct broker_record_result verdict = {0};
     broker_append_rules(core, append, &rules);
     enum err err = batch_check_count(header, records, &deltas);
     bool is_timely = !err && broker_append_max_time(&rules, header, &deltas, &verdict.max_ms);
     if (!err && (rules.want_keys || !is_timely))
-        err = broker_append_judge(&rules, header, records, &verdict, &append->call.diag);
+        err = broker_append_validate(&rules, header, records, &verdict, &append->call.diag);
     append->faults = verdict.faults;
     if (err == ERR_CORRUPT)
         diag_set(&append->call.diag,
@@ -179,9 +179,9 @@ static void append_done(struct store_append *store)
     if ((store->append_time && store->result == ERR_OK) || store->result == ERR_DUPLICATE)
         append->append_time_ms = store->header.max_timestamp_ms;
     struct broker_keeper *keeper = partition->keeper;
-    if (!err && append->wants_all && partition->lead && broker_partition_is_gone(partition))
+    if (!err && append->acks_all && partition->leader && broker_partition_is_gone(partition))
         err = broker_partition_absence(partition); /* another node leads: it may not have this */
-    bool is_held = !err && append->wants_all && keeper && keeper->ops->hold &&
+    bool is_held = !err && append->acks_all && keeper && keeper->ops->hold &&
                    keeper->ops->hold(keeper, append);
     if (!is_held)
         broker_call_finish(core, &append->call, err);
@@ -205,7 +205,7 @@ static enum err append_try(struct core *core, struct broker_partition *partition
     if (!err)
         err = append->is_placed ? store_log_append_at(partition->log, &append->store)
                                 : store_log_append(partition->log, &append->store);
-    if (err == ERR_SEQUENCE && partition->lead && !broker_lead_is_sure(partition->lead))
+    if (err == ERR_SEQUENCE && partition->leader && !broker_leader_has_lease(partition->leader))
         err = ERR_MOVED; /* another leader may have what seems to be missing */
     if (!err && keeper)
         keeper->ops->appended(keeper, append);

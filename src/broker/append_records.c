@@ -4,8 +4,8 @@
 
 #include "broker/state.h"
 
-#define FAULTS_MIN 8u
-#define FAULTS_MAX 65536u /* errors listed per batch; the rest are only counted */
+#define ERRORS_MIN 8u
+#define ERRORS_MAX 65536u /* errors listed per batch; the rest are only counted */
 
 /* Upper bounds on a producer's batching time and clock skew. A header that exceeds them is not
  * trusted. */
@@ -76,14 +76,14 @@ void broker_append_set_max_time(struct broker_append *append, int64_t max_ms)
     batch_set_max_timestamp(bytes, header->size, max_ms);
 }
 
-static enum err faults_add(struct broker_record_faults **faults,
-                           const struct broker_record_fault *fault)
+static enum err errors_add(struct broker_record_errors **faults,
+                           const struct broker_record_error *error)
 {
-    struct broker_record_faults *list = *faults;
+    struct broker_record_errors *list = *faults;
     size_t count = list ? list->count : 0;
     size_t capacity = list ? list->capacity : 0;
-    if (count == capacity && count < FAULTS_MAX) {
-        capacity = capacity ? capacity * 2 : FAULTS_MIN;
+    if (count == capacity && count < ERRORS_MAX) {
+        capacity = capacity ? capacity * 2 : ERRORS_MIN;
         list = realloc(list, sizeof(*list) + capacity * sizeof(list->list[0]));
         if (!list)
             return ERR_NO_MEMORY;
@@ -94,51 +94,51 @@ static enum err faults_add(struct broker_record_faults **faults,
     }
     list->total++;
     if (count < capacity)
-        list->list[list->count++] = *fault;
+        list->list[list->count++] = *error;
     return ERR_OK;
 }
 
-void broker_append_fault_text(const struct broker_record_fault *fault, struct diag *out)
+void broker_append_error_text(const struct broker_record_error *error, struct diag *out)
 {
-    if (fault->is_keyless)
+    if (error->is_keyless)
         diag_set(out, "records of a compacted topic need a key");
     else
         diag_set(out,
                  "timestamp %lld is outside the range allowed by message.timestamp.before.max.ms "
                  "and message.timestamp.after.max.ms",
-                 (long long)fault->timestamp_ms);
+                 (long long)error->timestamp_ms);
 }
 
 /* Builds the partition-level error message, which accompanies the per-record errors. */
-static void faults_diag(const struct broker_record_faults *faults, struct diag *out)
+static void errors_diag(const struct broker_record_errors *faults, struct diag *out)
 {
     struct diag first;
-    broker_append_fault_text(&faults->list[0], &first);
+    broker_append_error_text(&faults->list[0], &first);
     if (faults->total == 1)
         diag_set(out, "%s", first.text);
     else
         diag_set(out, "%zu records were rejected; first error: %s", faults->total, first.text);
 }
 
-enum err broker_append_judge(const struct broker_record_rules *rules,
-                             const struct batch_header *header, struct slice records,
-                             struct broker_record_verdict *out, struct diag *diag)
+enum err broker_append_validate(const struct broker_record_rules *rules,
+                                const struct batch_header *header, struct slice records,
+                                struct broker_record_result *out, struct diag *diag)
 {
     struct record record;
     enum err err, verdict = ERR_OK;
     int64_t max_ms = -1;
     for (int32_t i = 0; (err = record_next(&records, &record)) == ERR_OK; i++) {
-        struct broker_record_fault fault = {.index = i};
+        struct broker_record_error error = {.index = i};
         bool has_time = !__builtin_add_overflow(header->base_timestamp_ms,
-                                                record.timestamp_delta_ms, &fault.timestamp_ms);
-        max_ms = MAX(max_ms, fault.timestamp_ms);
-        fault.is_keyless = rules->want_keys && !record.key.data;
-        bool is_late = rules->want_times && !(has_time && is_timely(rules, fault.timestamp_ms));
-        if (!fault.is_keyless && !is_late)
+                                                record.timestamp_delta_ms, &error.timestamp_ms);
+        max_ms = MAX(max_ms, error.timestamp_ms);
+        error.is_keyless = rules->want_keys && !record.key.data;
+        bool is_late = rules->want_times && !(has_time && is_timely(rules, error.timestamp_ms));
+        if (!error.is_keyless && !is_late)
             continue;
-        if (!fault.is_keyless || verdict == ERR_OK)
-            verdict = fault.is_keyless ? ERR_RECORD_INVALID : ERR_TIMESTAMP;
-        err = faults_add(&out->faults, &fault);
+        if (!error.is_keyless || verdict == ERR_OK)
+            verdict = error.is_keyless ? ERR_RECORD_INVALID : ERR_TIMESTAMP;
+        err = errors_add(&out->faults, &error);
         if (err != ERR_OK)
             return err;
     }
@@ -146,6 +146,6 @@ enum err broker_append_judge(const struct broker_record_rules *rules,
         return err;
     out->max_ms = rules->want_times ? max_ms : header->max_timestamp_ms;
     if (verdict != ERR_OK)
-        faults_diag(out->faults, diag);
+        errors_diag(out->faults, diag);
     return verdict;
 }

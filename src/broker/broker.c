@@ -7,8 +7,8 @@
 
 #include "base/text.h"
 #include "broker/binding.h"
-#include "broker/idle.h"
-#include "broker/lead_state.h"
+#include "broker/ignored_config.h"
+#include "broker/leader_state.h"
 #include "broker/owner.h"
 #include "broker/table.h"
 
@@ -61,7 +61,7 @@ static void open_settings(struct opening *opening, struct slice value, bool clus
         .set = cluster ? &version->cluster_set : &version->node_set,
         .values = cluster ? &version->cluster : &version->node,
         .effective = &version->file,
-        .idle = cluster ? &version->cluster_idle : &version->node_idle,
+        .ignored = cluster ? &version->cluster_idle : &version->node_idle,
     };
     enum err err = broker_facts_settings_decode(value, &layer, opening->diag);
     if (err)
@@ -288,11 +288,11 @@ static enum err open_memory(const struct broker_options *options, struct broker 
     broker->store = options->store;
     broker->os = options->os;
     broker->logger = options->logger;
-    broker->guard = options->guard;
+    broker->authorizer = options->authorizer;
     broker->token_secret = options->token_secret;
     broker->modules = options->modules ? options->modules : no_modules;
     broker->core_count = reactor_core_count(options->reactor);
-    list_init(&broker->leads);
+    list_init(&broker->leaders);
     list_init(&broker->cluster_changes.led);
     broker->cores = calloc(broker->core_count, sizeof(*broker->cores));
     broker->owner = calloc(1, sizeof(*broker->owner));
@@ -323,11 +323,11 @@ static enum err open_memory(const struct broker_options *options, struct broker 
 static enum err open_idle(const struct broker_options *options, struct settings_version *settings)
 {
     for (size_t i = 0; i < options->idle_count; i++) {
-        struct broker_setting_change change = {.name = options->idle[i].name,
-                                               .value = options->idle[i].value};
+        struct broker_setting_change change = {.name = options->ignored[i].name,
+                                               .value = options->ignored[i].value};
         struct diag diag;
-        enum err err =
-            broker_idle_change(&settings->file_idle, broker_idle_rules(false), &change, &diag);
+        enum err err = broker_ignored_config_change(
+            &settings->file_idle, broker_ignored_config_rules(false), &change, &diag);
         if (err == ERR_NO_MEMORY)
             return err;
     }
@@ -390,7 +390,7 @@ void broker_close(struct broker *broker)
     if (core)
         broker_table_close(broker);
     if (core)
-        broker_lead_close(broker);
+        broker_leader_close(broker);
     if (core)
         broker_cluster_close(broker);
     while (core && (topic = broker_topic_after(core, topic ? topic->name : SLICE_NULL))) {

@@ -21,9 +21,9 @@ void broker_facts_lost(const struct store_lost *lost, struct text *out_key, stru
 /* Like broker_facts_lost(), for a topic whose name and settings are known. Refused settings are
  * left out and reported to refused(). */
 struct broker_setting_pair;
-struct broker_guard_options;
+struct broker_authorizer_options;
 struct broker_table_kind;
-struct broker_note;
+struct broker_stream_config;
 struct broker_topic_import {
     struct slice name;
     const struct broker_setting_pair *settings;
@@ -54,11 +54,12 @@ struct broker_options {
     const char *data_dir;     /* for broker_space; copied; NULL: unknown */
     const struct broker_settings *settings; /* from the file and command line; copied */
     const struct broker_setting_pair
-        *idle; /* settings given there that have no effect; for display only */
+        *ignored; /* settings given there that have no effect; for display only */
     size_t idle_count;
     const struct broker_module *const
         *modules; /* in opening and closing order, NULL-terminated; or NULL: none */
-    const struct broker_guard_options *guard; /* broker/guard.h; NULL: no authorizer */
+    const struct broker_authorizer_options
+        *authorizer; /* broker/authorizer.h; NULL: no authorizer */
     /* What signs delegation tokens, for the room of users; borrowed; null: there are none. */
     struct slice token_secret;
     const struct uuid *cluster_id; /* used if the data folder has none; NULL: a random one */
@@ -94,7 +95,8 @@ struct broker_topic {
     struct broker_partition **partitions;
     const struct broker_topic_config *config; /* broker/topic_config.h: effective values */
     const struct broker_binding *binding;     /* broker/binding.h: nats.subjects; NULL: none */
-    const struct broker_note *note;           /* broker/note.h: nats.stream; NULL: none */
+    const struct broker_stream_config
+        *stream_config; /* broker/stream_config.h: nats.stream; NULL: none */
     int64_t created_ms;
 };
 
@@ -208,20 +210,20 @@ void broker_settings_alter(struct core *core, struct broker_settings_alter *call
 struct broker_partition *broker_partition_at(const struct broker_topic *topic, int32_t index);
 
 /* A record that violates a rule of its topic. */
-struct broker_record_fault {
+struct broker_record_error {
     int64_t timestamp_ms;
     int32_t index;   /* in its batch */
     bool is_keyless; /* the topic is compacted and the record has no key; else its timestamp is out
                         of range */
 };
 /* Faulty records of one batch, in order. */
-struct broker_record_faults {
+struct broker_record_errors {
     size_t total;
     size_t count; /* entries in list; at most capacity */
     size_t capacity;
-    struct broker_record_fault list[];
+    struct broker_record_error list[];
 };
-void broker_append_fault_text(const struct broker_record_fault *fault, struct diag *out);
+void broker_append_error_text(const struct broker_record_error *fault, struct diag *out);
 
 /* Appends one batch. The calling core checks structure, CRC and the topic's rules; the partition's
  * core appends. Done when durable (async topics: when accepted). A wrong maximum timestamp in the
@@ -241,7 +243,7 @@ struct broker_append {
     bool is_verified; /* the coordinator has confirmed that the producer's transaction includes this
                          partition. Otherwise the transaction's first batch here gets
                          ERR_UNVERIFIED: ask the coordinator, then repeat the call */
-    bool wants_all;   /* in a cluster: done when all replicas in sync have the batch, */
+    bool acks_all;    /* in a cluster: done when all replicas in sync have the batch, */
     uint64_t wait_ns; /* or, with ERR_TIMEOUT, when that takes longer */
     bool lacks_replicas; /* out, with ERR_LIMIT: too few are in sync; the batch is not written, or,
                             with a base_offset, it is */
@@ -252,7 +254,7 @@ struct broker_append {
     int64_t append_time_ms; /* out: for topics with LogAppendTime and for duplicates, the stored
                                time; else -1 */
     int64_t log_start;      /* out */
-    struct broker_record_faults
+    struct broker_record_errors
         *faults; /* out, with TIMESTAMP and RECORD_INVALID: the faulty records, or NULL if the whole
                     batch is at fault; the caller frees it */
     /* private to the broker */

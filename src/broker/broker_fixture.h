@@ -23,7 +23,7 @@
 #endif
 
 struct fixture {
-    const struct broker_guard_options *guard; /* NULL: no authorizer */
+    const struct broker_authorizer_options *authorizer; /* NULL: no authorizer */
     struct budget budget;
     struct reactor *reactor;
 #ifdef FIXTURE_REAL_STORE
@@ -92,7 +92,7 @@ static inline void fixture_start(struct fixture *f)
         .view_prefix = SLICE_LITERAL("kafka"),
         .data_dir = "/",
         .modules = modules,
-        .guard = f->guard,
+        .authorizer = f->authorizer,
         .token_secret = SLICE_LITERAL("throwaway"),
     };
     if (broker_open(&broker, &f->broker, &diag) != ERR_OK)

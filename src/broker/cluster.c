@@ -5,20 +5,20 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
-#include "broker/lead_state.h"
+#include "broker/leader_state.h"
 #include "broker/owner.h"
 #include "cluster/cluster.h"
-#include "cluster/leads.h"
+#include "cluster/leaders.h"
 
 const struct broker_replica broker_cluster_self = {.id = -1, .epoch = -1};
 
 /* --- lookups ---------------------------------------------------------------------------------- */
 
 void broker_cluster_join(struct broker *broker, struct cluster *cluster,
-                         const struct cluster_work *work)
+                         const struct cluster_ops *work)
 {
     broker->cluster = cluster;
-    broker->cluster_work = work;
+    broker->cluster_ops = work;
     map_init(&broker->senders, core_random(reactor_core(broker->reactor, 0)));
 }
 
@@ -70,7 +70,7 @@ void broker_cluster_group_settings(const struct core *core, struct slice group_i
     const struct broker *broker = broker_core(core)->broker;
     bool is_here = broker->cluster && core_id(core) == 0;
     const struct cluster_image *image =
-        is_here ? broker->cluster_work->metadata(broker->cluster) : NULL;
+        is_here ? broker->cluster_ops->metadata(broker->cluster) : NULL;
     const struct cluster_entry *each =
         image ? cluster_image_setting_first(image, CLUSTER_RESOURCE_GROUP, group_id) : NULL;
     struct arena arena;
@@ -97,16 +97,16 @@ static uint32_t partitions_count(const struct cluster_image *image, const struct
 /* Fills in the partitions that this node leads; the others stay NULL. */
 static void led_fill(struct broker *broker, const struct broker_topic *topic)
 {
-    struct list *node = list_first(&broker->leads);
+    struct list *node = list_first(&broker->leaders);
     if (!node)
         return;
-    const struct cluster_replicas *all = LIST_ENTRY(node, struct broker_lead, node)->replica->set;
+    const struct cluster_replicas *all = LIST_ENTRY(node, struct broker_leader, node)->replica->set;
     for (uint32_t i = 0; i < topic->partition_count; i++) {
         struct store_log_key key = {topic->id, i};
         const struct cluster_replica *replica = cluster_replicas_find(all, &key);
-        const struct broker_lead *lead = replica ? replica->holder : NULL;
-        if (lead)
-            topic->partitions[i] = broker_partition_ref(lead->partition);
+        const struct broker_leader *leader = replica ? replica->holder : NULL;
+        if (leader)
+            topic->partitions[i] = broker_partition_ref(leader->partition);
     }
 }
 
@@ -145,8 +145,8 @@ static struct topic_settings *settings_get(struct core *core, const struct clust
 }
 
 /* Returns NULL if out of memory. */
-static const struct broker_topic *topic_make(struct core *core, const struct cluster_image *image,
-                                             const struct uuid *id, struct slice name)
+static const struct broker_topic *topic_build(struct core *core, const struct cluster_image *image,
+                                              const struct uuid *id, struct slice name)
 {
     struct broker *broker = broker_core(core)->broker;
     struct topic_settings *settings = settings_get(core, image, id, name);
@@ -173,8 +173,8 @@ static void topic_spread(struct core *core, void *arg)
 }
 
 /* Adds or replaces take_topic on all cores, or removes it. Returns false if out of memory. */
-static bool topic_tell(struct core *core, const struct broker_topic *take_topic, bool remove,
-                       bool is_new)
+static bool topic_publish(struct core *core, const struct broker_topic *take_topic, bool remove,
+                          bool is_new)
 {
     struct spread *spread =
         take_topic ? broker_owner_spread_new(core, is_new ? take_topic->name : SLICE_NULL) : NULL;
@@ -191,17 +191,18 @@ static bool topic_tell(struct core *core, const struct broker_topic *take_topic,
 }
 
 /* image is NULL if this node has left the cluster. */
-static bool topic_look(struct core *core, const struct cluster_image *image, const struct uuid *id)
+static bool topic_update(struct core *core, const struct cluster_image *image,
+                         const struct uuid *id)
 {
     struct topic_view *view = &broker_core(core)->cluster;
     const struct broker_topic *old = broker_topic_view_find_id(view, id);
     struct slice name;
     if (!image || !cluster_image_topic_name(image, id, &name))
-        return !old || topic_tell(core, broker_topic_ref(old), true, false);
+        return !old || topic_publish(core, broker_topic_ref(old), true, false);
     const struct broker_topic *other = broker_topic_view_find(view, name);
-    if (other && other != old && !topic_tell(core, broker_topic_ref(other), true, false))
+    if (other && other != old && !topic_publish(core, broker_topic_ref(other), true, false))
         return false;
-    return topic_tell(core, topic_make(core, image, id, name), false, !old);
+    return topic_publish(core, topic_build(core, image, id, name), false, !old);
 }
 
 /* --- changed topics --------------------------------------------------------------------------- */
@@ -212,7 +213,7 @@ struct led_change {
     struct uuid topic_id;
 };
 
-void broker_cluster_led(struct broker *broker, const struct uuid *topic_id)
+void broker_cluster_leader_changed(struct broker *broker, const struct uuid *topic_id)
 {
     struct cluster_changes *changes = &broker->cluster_changes;
     struct list *last = changes->led.prev;
@@ -227,14 +228,14 @@ void broker_cluster_led(struct broker *broker, const struct uuid *topic_id)
     list_push_back(&changes->led, &change->node);
 }
 
-static bool led_look(struct core *core, const struct cluster_image *image)
+static bool led_update(struct core *core, const struct cluster_image *image)
 {
     struct cluster_changes *changes = &broker_core(core)->broker->cluster_changes;
     bool is_fine = true;
     struct list *node;
     while (is_fine && (node = list_first(&changes->led))) {
         struct led_change *change = LIST_ENTRY(node, struct led_change, node);
-        is_fine = topic_look(core, image, &change->topic_id);
+        is_fine = topic_update(core, image, &change->topic_id);
         if (is_fine) {
             list_remove(node);
             free(change);
@@ -243,7 +244,7 @@ static bool led_look(struct core *core, const struct cluster_image *image)
     return is_fine;
 }
 
-static bool all_look(struct core *core, const struct cluster_image *image)
+static bool all_update(struct core *core, const struct cluster_image *image)
 {
     struct topic_view *view = &broker_core(core)->cluster;
     const struct broker_topic *topic = broker_topic_view_after(view, SLICE_NULL);
@@ -253,25 +254,25 @@ static bool all_look(struct core *core, const struct cluster_image *image)
     while (topic && is_fine) {
         const struct broker_topic *next = broker_topic_view_after(view, topic->name);
         if (!image || !cluster_image_topic_name(image, &topic->id, &name))
-            is_fine = topic_look(core, image, &topic->id);
+            is_fine = topic_update(core, image, &topic->id);
         topic = next;
     }
     name = SLICE_NULL;
     while (is_fine && image && cluster_image_topic_after(image, name, &name, &id))
-        is_fine = topic_look(core, image, &id);
+        is_fine = topic_update(core, image, &id);
     return is_fine;
 }
 
 /* Whether the next change is to the same topic. A new topic has one change per partition, and only
  * the last needs processing. */
-static bool is_followed(const struct cluster_image *image, uint64_t change, uint64_t last)
+static bool is_superseded(const struct cluster_image *image, uint64_t change, uint64_t last)
 {
     struct uuid id, next;
     return change + 1 < last && cluster_image_topic_changed(image, change, &id) &&
            cluster_image_topic_changed(image, change + 1, &next) && uuid_equal(&id, &next);
 }
 
-static bool changed_look(struct core *core, const struct cluster_image *image)
+static bool changed_update(struct core *core, const struct cluster_image *image)
 {
     struct cluster_changes *changes = &broker_core(core)->broker->cluster_changes;
     uint64_t defaults = broker_core(core)->broker->cluster_defaults.serial;
@@ -280,11 +281,12 @@ static bool changed_look(struct core *core, const struct cluster_image *image)
     bool is_fine = true;
     if (!image || changes->has_missed || changes->defaults != defaults ||
         !cluster_image_topic_changed(image, changes->seen, &id)) {
-        is_fine = all_look(core, image);
+        is_fine = all_update(core, image);
     } else {
         for (uint64_t i = changes->seen; i < last && is_fine; i++)
-            is_fine = is_followed(image, i, last) ||
-                      (cluster_image_topic_changed(image, i, &id) && topic_look(core, image, &id));
+            is_fine =
+                is_superseded(image, i, last) ||
+                (cluster_image_topic_changed(image, i, &id) && topic_update(core, image, &id));
     }
     if (!is_fine)
         return false;
@@ -300,7 +302,7 @@ static void known_apply(struct core *core, void *arg)
     broker_core(core)->is_cluster_known = arg != NULL;
 }
 
-static bool known_tell(struct core *core, bool is_known)
+static bool known_publish(struct core *core, bool is_known)
 {
     struct spread *spread = broker_core(core)->is_cluster_known != is_known
                                 ? broker_owner_spread_new(core, SLICE_NULL)
@@ -314,14 +316,14 @@ static bool known_tell(struct core *core, bool is_known)
     return true;
 }
 
-bool broker_cluster_told(void *arg, const struct cluster_image *image)
+bool broker_cluster_update(void *arg, const struct cluster_image *image)
 {
     struct broker *broker = arg;
     struct core *core = reactor_core(broker->reactor, 0);
     broker->cluster_changes.is_beginning = !broker_core(core)->is_cluster_known;
     bool is_fine = (!image || broker_cluster_settings_update(broker, image)) &&
-                   changed_look(core, image) && led_look(core, image) &&
-                   known_tell(core, image != NULL);
+                   changed_update(core, image) && led_update(core, image) &&
+                   known_publish(core, image != NULL);
     broker->cluster_changes.is_beginning = false;
     return is_fine;
 }
@@ -329,7 +331,7 @@ bool broker_cluster_told(void *arg, const struct cluster_image *image)
 void broker_cluster_settings_changed(struct broker *broker)
 {
     if (broker->cluster)
-        cluster_replicas_again(cluster_replicas_of(broker->cluster));
+        cluster_replicas_recheck(cluster_replicas_of(broker->cluster));
 }
 
 void broker_cluster_close(struct broker *broker)

@@ -9,11 +9,11 @@
 
 struct cluster;
 struct cluster_image;
-struct cluster_work;
+struct cluster_ops;
 
 /* Lets this node host partitions of the cluster. Call before the reactor runs. */
 void broker_cluster_join(struct broker *broker, struct cluster *cluster,
-                         const struct cluster_work *work);
+                         const struct cluster_ops *work);
 bool broker_cluster_is_on(const struct core *core);
 /* Whether the cluster's topics have been loaded, which takes a moment after startup. Always true
  * without a cluster. */
@@ -63,12 +63,12 @@ void broker_cluster_marker_write(struct core *core, struct slice name, int32_t p
 struct cluster_share;
 /* Sends a request to the share coordinator of a share group, which must be another broker; see
  * cluster/shares.h. Cluster members only, on core 0. */
-void broker_cluster_share_ask(struct core *core, struct cluster_share *share);
+void broker_cluster_share_send(struct core *core, struct cluster_share *share);
 
 struct cluster_groups;
 /* Lists the groups that other brokers coordinate; see cluster/groups.h. Core 0 only. Without a
  * cluster it does nothing and returns false. */
-bool broker_cluster_groups_ask(struct core *core, struct cluster_groups *groups);
+bool broker_cluster_groups_list(struct core *core, struct cluster_groups *groups);
 struct cluster_commit;
 /* Commits offsets for a group that another broker coordinates; see cluster/commits.h. The caller
  * must already be authorized. Cluster members only, on core 0. */

@@ -9,7 +9,7 @@
 
 #include "base/endian.h"
 #include "broker/cluster.h"
-#include "broker/lead_state.h"
+#include "broker/leader_state.h"
 #include "cluster/appends.h"
 #include "cluster/cluster.h"
 
@@ -25,22 +25,22 @@ struct broker_sender {
     struct uuid topic_id;
     int32_t partition;
     struct list waiting;   /* queued appends, by broker_call.node */
-    struct list under_way; /* appends in the current batch, in record order */
+    struct list in_flight; /* appends in the current batch, in record order */
     int64_t producer_id;   /* -1 until allocated */
     int32_t sequence;
     struct buf *batch; /* NULL if no batch is in flight */
     uint32_t size;
     uint32_t record_count;
-    uint32_t alone;   /* number of appends to resend singly after their batch was rejected */
-    bool is_asking;   /* a producer id request is pending */
-    bool is_doubtful; /* a leader may have written the batch */
+    uint32_t single_count; /* number of appends to resend singly after their batch was rejected */
+    bool is_requesting_id; /* a producer id request is pending */
+    bool may_be_written;   /* a leader may have written the batch */
     struct core_timer timer;
     struct broker_producer_id id_call;
     struct broker_append append;  /* used when this node is the leader */
-    struct cluster_append errand; /* used when another broker is the leader */
+    struct cluster_append remote; /* used when another broker is the leader */
 };
 
-static void sender_go(struct broker_sender *sender);
+static void sender_run(struct broker_sender *sender);
 
 static struct core *core_of(const struct broker_sender *sender)
 {
@@ -66,10 +66,10 @@ static void append_release(struct core *core, struct broker_call *call)
 }
 
 static void append_finish(struct broker_sender *sender, struct broker_append *append, enum err err,
-                          const char *words)
+                          const char *error_text)
 {
-    if (err && words[0])
-        diag_set(&append->call.diag, "%s", words);
+    if (err && error_text[0])
+        diag_set(&append->call.diag, "%s", error_text);
     if (err)
         append->base_offset = -1;
     broker_call_finish(core_of(sender), &append->call, err);
@@ -79,18 +79,18 @@ static void batch_drop(struct broker_sender *sender)
 {
     buf_unref(sender->batch);
     sender->batch = NULL;
-    sender->is_doubtful = false;
+    sender->may_be_written = false;
 }
 
 /* Completes the batch's appends. Until now, each base_offset was relative to the batch. */
 static void batch_end(struct broker_sender *sender, enum err err, int64_t base_offset,
-                      const char *words)
+                      const char *error_text)
 {
     struct list *node;
-    while ((node = list_pop_front(&sender->under_way))) {
+    while ((node = list_pop_front(&sender->in_flight))) {
         struct broker_append *append = append_of(node);
         append->base_offset += base_offset;
-        append_finish(sender, append, err, words);
+        append_finish(sender, append, err, error_text);
     }
     batch_drop(sender);
 }
@@ -98,8 +98,8 @@ static void batch_end(struct broker_sender *sender, enum err err, int64_t base_o
 /* Puts the batch's appends back at the front of the queue. */
 static void batch_return(struct broker_sender *sender)
 {
-    list_splice_back(&sender->under_way, &sender->waiting);
-    list_splice_back(&sender->waiting, &sender->under_way);
+    list_splice_back(&sender->in_flight, &sender->waiting);
+    list_splice_back(&sender->waiting, &sender->in_flight);
     batch_drop(sender);
 }
 
@@ -136,9 +136,9 @@ static bool fits(const struct broker_sender *sender, const struct build *build,
 {
     struct batch_header header;
     struct slice bytes = buf_range_slice(append->store.batch);
-    if (list_empty(&sender->under_way))
+    if (list_empty(&sender->in_flight))
         return true;
-    return sender->alone == 0 && batch_header_read(bytes, &header) == ERR_OK &&
+    return sender->single_count == 0 && batch_header_read(bytes, &header) == ERR_OK &&
            build_size(build) + bytes.size + (size_t)header.record_count * GROWTH_SIZE_MAX <=
                MIN(GATHER_SIZE_MAX, build->records.size_max);
 }
@@ -161,7 +161,7 @@ static enum err batch_write(struct broker_sender *sender, struct build *build)
 }
 
 /* Builds a batch from as many queued appends as fit. */
-static void batch_make(struct broker_sender *sender, size_t size_max)
+static void batch_build(struct broker_sender *sender, size_t size_max)
 {
     struct build build;
     struct arena arena;
@@ -173,10 +173,10 @@ static void batch_make(struct broker_sender *sender, size_t size_max)
         struct broker_append *append = append_of(node);
         list_remove(node);
         append->base_offset = build.header.record_count;
-        list_push_back(&sender->under_way, node);
+        list_push_back(&sender->in_flight, node);
         err = records_add(&build, buf_range_slice(append->store.batch), &arena);
     }
-    sender->alone -= sender->alone > 0;
+    sender->single_count -= sender->single_count > 0;
     if (!err)
         err = batch_write(sender, &build);
     if (err)
@@ -187,7 +187,7 @@ static void batch_make(struct broker_sender *sender, size_t size_max)
 
 /* --- results ---------------------------------------------------------------------------------- */
 
-static bool is_for_ever(enum err err)
+static bool is_permanent(enum err err)
 {
     return err == ERR_TOO_LARGE || err == ERR_TIMESTAMP || err == ERR_RECORD_INVALID ||
            err == ERR_ACCESS || err == ERR_NOT_FOUND || err == ERR_CLOSED || err == ERR_UNSUPPORTED;
@@ -196,15 +196,15 @@ static bool is_for_ever(enum err err)
 /* Checks the first append, which has the earliest deadline. */
 static bool is_overdue(const struct broker_sender *sender)
 {
-    return core_now_ns(core_of(sender)) >= append_of(sender->under_way.next)->deadline_ns;
+    return core_now_ns(core_of(sender)) >= append_of(sender->in_flight.next)->deadline_ns;
 }
 
-static const char *words_of(enum err err, const char *words)
+static const char *message_of(enum err err, const char *error_text)
 {
     if (err == ERR_ACCESS)
         return "this node is not authorized to write to the topic in the cluster";
-    if (words[0])
-        return words;
+    if (error_text[0])
+        return error_text;
     if (err == ERR_OFFLINE)
         return "the partition has no leader; nothing was written";
     if (err == ERR_LIMIT)
@@ -214,10 +214,10 @@ static const char *words_of(enum err err, const char *words)
 
 /* A batch that may have been written is retried until a leader gives a definite result or the
  * deadline passes. */
-static void batch_judge(struct broker_sender *sender, enum err err, int64_t base_offset,
-                        const char *words)
+static void batch_result(struct broker_sender *sender, enum err err, int64_t base_offset,
+                         const char *error_text)
 {
-    bool is_refused = is_for_ever(err) || err == ERR_OFFLINE || err == ERR_LIMIT ||
+    bool is_refused = is_permanent(err) || err == ERR_OFFLINE || err == ERR_LIMIT ||
                       err == ERR_DISK_FULL || err == ERR_NO_MEMORY;
     if (err == ERR_OK) {
         sender->sequence =
@@ -226,23 +226,23 @@ static void batch_judge(struct broker_sender *sender, enum err err, int64_t base
     } else if (err == ERR_SEQUENCE && !is_overdue(sender)) {
         sender->producer_id = -1; /* the leader has lost this producer's state: get a new id */
         batch_return(sender);
-    } else if (is_for_ever(err) && sender->under_way.next != sender->under_way.prev) {
-        list_for_each (node, &sender->under_way)
-            sender->alone++;
+    } else if (is_permanent(err) && sender->in_flight.next != sender->in_flight.prev) {
+        list_for_each (node, &sender->in_flight)
+            sender->single_count++;
         batch_return(sender);
-    } else if (is_for_ever(err) || (is_refused && !sender->is_doubtful)) {
-        batch_end(sender, err, 0, words_of(err, words));
+    } else if (is_permanent(err) || (is_refused && !sender->may_be_written)) {
+        batch_end(sender, err, 0, message_of(err, error_text));
     } else if (is_overdue(sender)) {
         sender->producer_id = -1;
         batch_end(
             sender, ERR_TIMEOUT, 0,
             "the partition's leader did not acknowledge the message; it may have been written");
     } else {
-        sender->is_doubtful |= !is_refused;
+        sender->may_be_written |= !is_refused;
         core_timer_set(core_of(sender), &sender->timer, core_now_ns(core_of(sender)) + RETRY_NS);
         return;
     }
-    sender_go(sender);
+    sender_run(sender);
 }
 
 static void local_done(struct broker_call *call)
@@ -250,19 +250,19 @@ static void local_done(struct broker_call *call)
     struct broker_append *append = CONTAINER_OF(call, struct broker_append, call);
     struct broker_sender *sender = CONTAINER_OF(append, struct broker_sender, append);
     enum err err = call->err;
-    const char *words = call->diag.text;
+    const char *error_text = call->diag.text;
     free(append->faults);
     if (err == ERR_LIMIT && append->base_offset >= 0)
         err = ERR_TIMEOUT; /* written, but to too few replicas */
-    if (err == ERR_OFFLINE && !words[0])
-        words = err_text(err);
-    batch_judge(sender, err, append->base_offset, words);
+    if (err == ERR_OFFLINE && !error_text[0])
+        error_text = err_text(err);
+    batch_result(sender, err, append->base_offset, error_text);
 }
 
-static void errand_done(struct cluster_append *errand)
+static void remote_done(struct cluster_append *remote)
 {
-    struct broker_sender *sender = CONTAINER_OF(errand, struct broker_sender, errand);
-    batch_judge(sender, errand->err, errand->base_offset, errand->words.text);
+    struct broker_sender *sender = CONTAINER_OF(remote, struct broker_sender, remote);
+    batch_result(sender, remote->err, remote->base_offset, remote->error_text.text);
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */
@@ -272,18 +272,18 @@ static void batch_send(struct broker_sender *sender, const struct broker_topic *
     struct core *core = core_of(sender);
     struct buf_range batch = {sender->batch, 0, sender->size};
     if (!broker_partition_at(topic, sender->partition)) {
-        sender->errand = (struct cluster_append){.done = errand_done,
+        sender->remote = (struct cluster_append){.done = remote_done,
                                                  .topic = sender->topic_id,
                                                  .partition = sender->partition,
                                                  .batch = buf_range_slice(batch)};
-        sender->broker->cluster_work->append(sender->broker->cluster, &sender->errand);
+        sender->broker->cluster_ops->append(sender->broker->cluster, &sender->remote);
         return;
     }
-    uint64_t deadline_ns = append_of(sender->under_way.next)->deadline_ns;
+    uint64_t deadline_ns = append_of(sender->in_flight.next)->deadline_ns;
     uint64_t now_ns = core_now_ns(core);
     sender->append = (struct broker_append){.call.done = local_done,
                                             .batch = batch,
-                                            .wants_all = true,
+                                            .acks_all = true,
                                             .wait_ns = deadline_ns - MIN(deadline_ns, now_ns)};
     broker_append(core, topic, sender->partition, &sender->append);
 }
@@ -293,16 +293,16 @@ static void id_done(struct broker_call *call)
     struct broker_producer_id *id_call = CONTAINER_OF(call, struct broker_producer_id, call);
     struct broker_sender *sender = CONTAINER_OF(id_call, struct broker_sender, id_call);
     struct list *node;
-    sender->is_asking = false;
+    sender->is_requesting_id = false;
     sender->producer_id = call->err ? -1 : id_call->producer_id;
     sender->sequence = 0;
     while (call->err && (node = list_pop_front(&sender->waiting)))
         append_finish(sender, append_of(node), ERR_TIMEOUT,
                       "no controller of the cluster responds; nothing was written");
-    sender_go(sender);
+    sender_run(sender);
 }
 
-static void gone(struct broker_sender *sender)
+static void sender_delete(struct broker_sender *sender)
 {
     struct list *node;
     if (sender->batch)
@@ -315,24 +315,24 @@ static void gone(struct broker_sender *sender)
 }
 
 /* Sends or resends a batch. No request may be in flight. */
-static void sender_go(struct broker_sender *sender)
+static void sender_run(struct broker_sender *sender)
 {
     struct core *core = core_of(sender);
     const struct broker_topic *topic = broker_cluster_topic_with_id(core, &sender->topic_id);
-    if (sender->is_asking || (!sender->batch && list_empty(&sender->waiting)))
+    if (sender->is_requesting_id || (!sender->batch && list_empty(&sender->waiting)))
         return;
     if (!topic) {
-        gone(sender);
+        sender_delete(sender);
         return;
     }
     if (sender->producer_id < 0) {
-        sender->is_asking = true;
+        sender->is_requesting_id = true;
         sender->id_call = (struct broker_producer_id){.call.done = id_done};
         broker_cluster_producer_id_get(core, &sender->id_call);
         return;
     }
     if (!sender->batch)
-        batch_make(sender, (size_t)topic->config->max_message_bytes);
+        batch_build(sender, (size_t)topic->config->max_message_bytes);
     if (sender->batch)
         batch_send(sender, topic);
     else
@@ -341,7 +341,7 @@ static void sender_go(struct broker_sender *sender)
 
 static void timer_run(struct core *core, struct core_timer *timer)
 {
-    sender_go(CONTAINER_OF(timer, struct broker_sender, timer));
+    sender_run(CONTAINER_OF(timer, struct broker_sender, timer));
 }
 
 /* --- entry points ----------------------------------------------------------------------------- */
@@ -362,7 +362,7 @@ static struct broker_sender *sender_get(struct broker *broker, const struct uuid
     sender->partition = partition;
     sender->producer_id = -1;
     list_init(&sender->waiting);
-    list_init(&sender->under_way);
+    list_init(&sender->in_flight);
     core_timer_init(&sender->timer, timer_run);
     if (map_put(&broker->senders, slice_make(sender->key, sizeof(sender->key)), sender, NULL))
         return sender;
@@ -381,10 +381,10 @@ static void append_serve(struct core *core, struct broker_call *call)
         broker_call_finish(core, call, ERR_NO_MEMORY);
         return;
     }
-    bool is_idle = !sender->batch && !sender->is_asking && list_empty(&sender->waiting);
+    bool is_idle = !sender->batch && !sender->is_requesting_id && list_empty(&sender->waiting);
     list_push_back(&sender->waiting, &call->node);
     if (is_idle)
-        sender_go(sender);
+        sender_run(sender);
 }
 
 void broker_cluster_append(struct core *core, const struct broker_topic *topic, int32_t partition,

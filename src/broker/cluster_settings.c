@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "broker/cluster.h"
-#include "broker/lead_state.h"
+#include "broker/leader_state.h"
 #include "cluster/image.h"
 
 /* The controllers accept some numbers that Leat does not, such as retention.bytes=-2 for "no
@@ -71,8 +71,8 @@ static bool defaults_add(struct settings_version *version, const struct cluster_
 }
 
 /* Returns NULL if out of memory. */
-static struct settings_version *defaults_make(struct broker *broker,
-                                              const struct cluster_image *image, bool must_warn)
+static struct settings_version *defaults_build(struct broker *broker,
+                                               const struct cluster_image *image, bool must_warn)
 {
     struct settings_version *version = broker_settings_version_copy(broker->cores[0].settings);
     struct text ignored;
@@ -100,7 +100,7 @@ bool broker_cluster_settings_update(struct broker *broker, const struct cluster_
     uint64_t generation = broker->cores[0].settings->generation;
     if (defaults->plain && defaults->changes == changes && defaults->generation == generation)
         return true;
-    struct settings_version *version = defaults_make(broker, image, defaults->changes != changes);
+    struct settings_version *version = defaults_build(broker, image, defaults->changes != changes);
     struct topic_settings *plain = version ? broker_topic_config_new(version) : NULL;
     if (!plain) {
         broker_settings_version_unref(version);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "broker/idle.h"
+#include "broker/ignored_config.h"
 
 /* Every word that a setting of kind TEXT or LIST may have. Values point here, so nobody owns them.
  */
@@ -368,11 +368,12 @@ enum err broker_config_change(struct config_layer *layer,
                               const struct broker_setting_change *change, struct diag *diag)
 {
     const struct config_rule *rule = broker_config_find(layer->rules, change->name);
-    enum err idle = !rule && layer->idle
-                        ? broker_idle_change(layer->idle, broker_idle_rules(false), change, diag)
-                        : ERR_NOT_FOUND;
-    if (idle != ERR_NOT_FOUND)
-        return idle;
+    enum err ignored = !rule && layer->ignored
+                           ? broker_ignored_config_change(
+                                 layer->ignored, broker_ignored_config_rules(false), change, diag)
+                           : ERR_NOT_FOUND;
+    if (ignored != ERR_NOT_FOUND)
+        return ignored;
     if (!rule && change->op == BROKER_SETTING_DELETE)
         return ERR_OK; /* it is not set, as Kafka sees it */
     if (!rule) {

@@ -37,8 +37,9 @@ struct config_layer {
     struct config_rules rules;
     config_set *set;
     void *values;
-    const void *effective;     /* base for list changes where the layer has no value */
-    struct broker_idle **idle; /* the layer's settings without effect; NULL: the table has none */
+    const void *effective; /* base for list changes where the layer has no value */
+    struct broker_ignored_config *
+        *ignored; /* the layer's settings without effect; NULL: the table has none */
     bool dynamic_only;
     bool is_fixed; /* out: a change named a setting that is not dynamic */
 };

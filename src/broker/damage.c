@@ -62,7 +62,7 @@ static struct broker_partition *partition_find(const struct broker *broker,
 
 /* --- catalogue entries --- */
 
-static struct slice fact_key(const struct store_log_key *key, uint8_t out[KEY_SIZE])
+static struct slice entry_key(const struct store_log_key *key, uint8_t out[KEY_SIZE])
 {
     memcpy(out, FACT_DAMAGE_PREFIX, PREFIX_SIZE);
     memcpy(out + PREFIX_SIZE, key->topic.bytes, 16);
@@ -71,20 +71,20 @@ static struct slice fact_key(const struct store_log_key *key, uint8_t out[KEY_SI
 }
 
 /* Errors are ignored: without the entry, the damage is found again by the first read. */
-static void fact_keep(const struct broker *broker, const struct store_log_key *key,
-                      struct broker_span span)
+static void entry_store(const struct broker *broker, const struct store_log_key *key,
+                        struct broker_span span)
 {
     uint8_t name[KEY_SIZE], value[VALUE_SIZE] = {1};
     be64_put(value + 1, (uint64_t)span.first);
     be64_put(value + 9, (uint64_t)span.next);
-    store_fact_put(broker->store, fact_key(key, name), slice_make(value, sizeof(value)), NULL,
+    store_fact_put(broker->store, entry_key(key, name), slice_make(value, sizeof(value)), NULL,
                    NULL);
 }
 
-static void fact_forget(const struct broker *broker, const struct store_log_key *key)
+static void entry_delete(const struct broker *broker, const struct store_log_key *key)
 {
     uint8_t name[KEY_SIZE];
-    store_fact_put(broker->store, fact_key(key, name), SLICE_NULL, NULL, NULL);
+    store_fact_put(broker->store, entry_key(key, name), SLICE_NULL, NULL, NULL);
 }
 
 /* --- damage reported by the store --- */
@@ -128,14 +128,14 @@ static void damage_found(void *arg, struct store_log_key key, int64_t first, int
     partition->is_damage_found = true;
     if (now.first != before.first || now.next != before.next) {
         damage_set(partition, now);
-        fact_keep(broker, &key, now);
+        entry_store(broker, &key, now);
     }
     damage_log(broker, topic, key.partition, (struct broker_span){first, next});
 }
 
 /* --- damage recorded before the restart --- */
 
-static void fact_found(void *arg, struct slice key, struct slice value)
+static void entry_found(void *arg, struct slice key, struct slice value)
 {
     struct broker_damage *damage = arg;
     if (!broker_facts_has_prefix(key, FACT_DAMAGE_PREFIX) || key.size != KEY_SIZE ||
@@ -170,7 +170,7 @@ static void check_done(struct broker_call *call)
         broker_read_release(&damage->read);
     if (partition && (is_whole || call->err == ERR_OUT_OF_RANGE)) {
         damage_set(partition, (struct broker_span){0, 0});
-        fact_forget(broker, key);
+        entry_delete(broker, key);
         log_info(broker->logger, "broker",
                  "damaged records are readable again topic=%.*s partition=%u",
                  (int)topic->name.size, (const char *)topic->name.data, key->partition);
@@ -187,7 +187,7 @@ static void check_next(struct core *core, struct broker_damage *damage)
         struct broker_partition *partition = partition_find(damage->broker, key, &topic);
         struct broker_span span = partition ? broker_damage_of(partition) : (struct broker_span){0};
         if (!is_damaged(span)) { /* deleted, or below the log start offset */
-            fact_forget(damage->broker, key);
+            entry_delete(damage->broker, key);
             continue;
         }
         if (partition->is_damage_found)
@@ -210,7 +210,7 @@ enum err broker_damage_open(struct broker *broker)
         return ERR_NO_MEMORY;
     damage->broker = broker;
     broker->damage = damage;
-    store_fact_each(broker->store, fact_found, damage);
+    store_fact_each(broker->store, entry_found, damage);
     store_damage_watch(broker->store, damage_found, broker);
     return ERR_OK;
 }

@@ -19,7 +19,7 @@ static void epoch_serve(struct core *core, struct broker_call *call)
     } else if (!err &&
                store_log_epoch_end(partition->log, ask->epoch, &ask->out_epoch, &ask->out_end)) {
         ask->out_end = MIN(ask->out_end, end);
-    } else if (!err && partition->lead) {
+    } else if (!err && partition->leader) {
         /* Older than all that is left: a replica's records from the log's start on are others. */
         ask->out_epoch = ask->epoch;
         ask->out_end = store_log_start(partition->log);

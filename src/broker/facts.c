@@ -10,15 +10,15 @@
 //   key "quota/" entity     see quota/facts.c
 //   key "client-metrics/" name   see telemetry/facts.c
 //   key "group/" name   settings
-//   key "replica/" id, partition   see cluster/replicas.c, cluster/arrivals.c
+//   key "replica/" id, partition   see cluster/replicas.c, cluster/joining.c
 //   key "user-scram/" hash, name   see users/scram_record.c
 //   settings                count u16, each: name size u8, name, value size u16, value as text
 #include "base/endian.h"
 #include "base/text.h"
 #include "broker/binding.h"
-#include "broker/idle.h"
-#include "broker/note.h"
+#include "broker/ignored_config.h"
 #include "broker/owner.h"
+#include "broker/stream_config.h"
 
 #define FACT_VERSION        1
 #define FACT_TOPIC_PREFIX   "topic/"
@@ -92,11 +92,11 @@ static void facts_pairs_add(struct config_rules rules, config_set set, const voi
     }
 }
 
-static void facts_idle_add(const struct broker_idle *idle, struct text *out)
+static void facts_idle_add(const struct broker_ignored_config *ignored, struct text *out)
 {
     struct slice name, value;
-    for (unsigned i = 0; i < broker_idle_count(idle); i++) {
-        broker_idle_at(idle, i, &name, &value);
+    for (unsigned i = 0; i < broker_ignored_config_count(ignored); i++) {
+        broker_ignored_config_at(ignored, i, &name, &value);
         facts_pair_add(name, value, out);
     }
 }
@@ -124,11 +124,12 @@ static enum err facts_pairs_read(struct slice *rest, struct topic_settings *topi
 
 void broker_facts_settings_encode(const struct config_layer *layer, struct text *out)
 {
-    const struct broker_idle *idle = layer->idle ? *layer->idle : NULL;
+    const struct broker_ignored_config *ignored = layer->ignored ? *layer->ignored : NULL;
     facts_u8(out, FACT_VERSION);
-    facts_u16(out, (uint16_t)(broker_config_set_count(*layer->set) + broker_idle_count(idle)));
+    facts_u16(out, (uint16_t)(broker_config_set_count(*layer->set) +
+                              broker_ignored_config_count(ignored)));
     facts_pairs_add(layer->rules, *layer->set, layer->values, out);
-    facts_idle_add(idle, out);
+    facts_idle_add(ignored, out);
 }
 
 enum err broker_facts_settings_decode(struct slice value, struct config_layer *layer,
@@ -187,14 +188,16 @@ void broker_facts_topic_encode(const struct fact_topic *topic, struct text *out)
     const struct topic_settings *settings = topic->settings;
     const struct broker_binding *binding = settings->binding;
     facts_u16(out, (uint16_t)(broker_config_set_count(settings->set) + (binding != NULL) +
-                              (settings->note != NULL) + broker_idle_count(settings->idle)));
+                              (settings->stream_config != NULL) +
+                              broker_ignored_config_count(settings->ignored)));
     facts_pairs_add(broker_topic_config_rules(), settings->set, &settings->config, out);
     if (binding)
         facts_pair_add(slice_text(BROKER_BINDING_NAME), slice_text(binding->text), out);
-    if (settings->note)
-        facts_pair_add(slice_text(BROKER_NOTE_NAME),
-                       slice_make(settings->note->text, settings->note->size), out);
-    facts_idle_add(settings->idle, out);
+    if (settings->stream_config)
+        facts_pair_add(slice_text(BROKER_STREAM_CONFIG_NAME),
+                       slice_make(settings->stream_config->text, settings->stream_config->size),
+                       out);
+    facts_idle_add(settings->ignored, out);
 }
 
 enum err broker_facts_topic_decode(struct slice key, struct slice value, struct fact_topic *topic,

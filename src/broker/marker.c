@@ -59,7 +59,7 @@ void broker_marker_write(struct core *core, const struct broker_topic *topic, in
         .call.done = marker_appended,
         .batch = {buf, 0, (uint32_t)bytes.size},
         .internal = true,
-        .wants_all = true,
+        .acks_all = true,
         .wait_ns = MARKER_WAIT_NS,
         .store.marker_strict = marker->transaction_version >= 2,
     };

@@ -1,6 +1,6 @@
 // Finds offsets by time, and the ends of a log and of its epochs.
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/lead_state.h"
+#include "broker/leader_state.h"
 
 /* Kafka asks the whole log and leaves out what the reader may not have yet. */
 static bool is_beyond(const struct broker_partition *partition,
@@ -14,7 +14,7 @@ static bool is_beyond(const struct broker_partition *partition,
 static bool is_unsure(const struct broker_partition *partition,
                       const struct broker_offset_find *find)
 {
-    return !find->is_replica && partition->lead && broker_lead_is_behind(partition->lead);
+    return !find->is_replica && partition->leader && broker_leader_is_behind(partition->leader);
 }
 
 static void offset_done(struct store_lookup *store)

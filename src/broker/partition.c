@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "broker/lead_state.h"
+#include "broker/leader_state.h"
 
 static void partition_on_durable(void *arg, struct store_log *log)
 {
@@ -43,7 +43,7 @@ static struct broker_partition *partition_make(struct broker *broker,
     }
     atomic_init(&partition->refs, 1);
     atomic_init(&partition->epoch, 0); /* a single node has one leader for ever */
-    partition->high = INT64_MAX;
+    partition->high_watermark = INT64_MAX;
     partition->index = key->partition;
     partition->topic_id = key->topic;
     partition->broker = broker;
@@ -130,8 +130,8 @@ void broker_partition_drop(struct broker_partition *partition)
 {
     if (!partition || !partition->log)
         return;
-    if (partition->lead)
-        broker_lead_return(partition, true);
+    if (partition->leader)
+        broker_leader_return(partition, true);
     else
         store_log_free(partition->log);
     partition_forget(partition);
@@ -192,8 +192,8 @@ static void partition_deleted(void *arg, enum err err)
 
 static void partition_delete(struct core *core, struct broker_partition *partition)
 {
-    if (partition->lead) {
-        broker_lead_return(partition, false);
+    if (partition->leader) {
+        broker_leader_return(partition, false);
         partition_forget(partition);
         return;
     }
@@ -261,7 +261,7 @@ bool broker_partition_is_offline(const struct broker_partition *partition)
 
 int64_t broker_partition_visible(const struct broker_partition *partition)
 {
-    return MIN(store_log_durable(partition->log), partition->high);
+    return MIN(store_log_durable(partition->log), partition->high_watermark);
 }
 
 int64_t broker_partition_limit(const struct broker_partition *partition, bool read_committed)
@@ -285,7 +285,7 @@ bool broker_partition_is_gone(const struct broker_partition *partition)
 
 enum err broker_partition_absence(const struct broker_partition *partition)
 {
-    return partition->high == INT64_MAX ? ERR_NOT_FOUND : ERR_MOVED;
+    return partition->high_watermark == INT64_MAX ? ERR_NOT_FOUND : ERR_MOVED;
 }
 
 static void state_serve(struct core *core, struct broker_call *call)

@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "broker/binding.h"
-#include "broker/idle.h"
+#include "broker/ignored_config.h"
 #include "broker/plan_state.h"
 
 #define TURN_STEPS 50 /* topics that are looked at before others have their turn */
@@ -149,7 +149,8 @@ static const char *binding_text(const struct topic_settings *settings)
 static bool is_same(const struct topic_settings *a, const struct topic_settings *b)
 {
     return a->set == b->set && memcmp(&a->config, &b->config, sizeof(a->config)) == 0 &&
-           strcmp(binding_text(a), binding_text(b)) == 0 && broker_idle_equal(a->idle, b->idle);
+           strcmp(binding_text(a), binding_text(b)) == 0 &&
+           broker_ignored_config_equal(a->ignored, b->ignored);
 }
 
 static bool has_filter(const struct broker_binding *binding, struct slice filter)

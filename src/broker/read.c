@@ -14,7 +14,7 @@ static enum err damage_judge(const struct broker_read *read)
     struct broker_keeper *keeper = partition->keeper;
     if (keeper && keeper->ops->damaged)
         return keeper->ops->damaged(keeper, read);
-    return partition->lead ? ERR_MOVED : ERR_CORRUPT;
+    return partition->leader ? ERR_MOVED : ERR_CORRUPT;
 }
 
 static void read_finish(struct core *core, struct broker_read *read, enum err err)

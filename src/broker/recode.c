@@ -28,7 +28,7 @@ struct broker_recode {
     struct recode_plan plan;
     struct batch_header header; /* in: of the batch; out: its greatest timestamp is right */
     struct slice in;
-    struct broker_record_verdict verdict;
+    struct broker_record_result verdict;
     struct codec_output out;
     enum batch_codec codec;
     int level;
@@ -48,8 +48,8 @@ static enum err recode_records(struct broker_recode *recode, struct slice record
     struct batch_header *header = &recode->header;
     enum err err = batch_check_records(header, records);
     if (err == ERR_OK && recode->plan.want_look)
-        err = broker_append_judge(&recode->plan.rules, header, records, &recode->verdict,
-                                  &recode->append->call.diag);
+        err = broker_append_validate(&recode->plan.rules, header, records, &recode->verdict,
+                                     &recode->append->call.diag);
     if (err == ERR_OK && recode->plan.want_look)
         header->max_timestamp_ms = recode->verdict.max_ms;
     if (err == ERR_OK && recode->plan.want_codec)

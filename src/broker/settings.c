@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "broker/idle.h"
+#include "broker/ignored_config.h"
 #include "broker/state.h"
 
 #define SETTINGS_KEYS_SHARE 8 /* of the memory: for compaction */
@@ -192,9 +192,9 @@ struct settings_version *broker_settings_version_copy(const struct settings_vers
         return NULL;
     memcpy(copy, version, sizeof(*copy));
     atomic_init(&copy->refs, 1);
-    (void)broker_idle_ref(copy->file_idle);
-    (void)broker_idle_ref(copy->cluster_idle);
-    (void)broker_idle_ref(copy->node_idle);
+    (void)broker_ignored_config_ref(copy->file_idle);
+    (void)broker_ignored_config_ref(copy->cluster_idle);
+    (void)broker_ignored_config_ref(copy->node_idle);
     copy->generation++;
     return copy;
 }
@@ -222,9 +222,9 @@ void broker_settings_version_unref(struct settings_version *version)
 {
     if (!version || atomic_fetch_sub_explicit(&version->refs, 1, memory_order_acq_rel) != 1)
         return;
-    broker_idle_unref(version->file_idle);
-    broker_idle_unref(version->cluster_idle);
-    broker_idle_unref(version->node_idle);
+    broker_ignored_config_unref(version->file_idle);
+    broker_ignored_config_unref(version->cluster_idle);
+    broker_ignored_config_unref(version->node_idle);
     free(version);
 }
 
@@ -273,19 +273,19 @@ static void idle_add(struct config_entry *entry, const char *value, enum config_
 static void idle_each(const struct settings_version *version, bool cluster, config_entry_fn fn,
                       void *arg)
 {
-    struct config_rules rules = broker_idle_rules(false);
+    struct config_rules rules = broker_ignored_config_rules(false);
     for (unsigned i = 0; i < rules.count; i++) {
         const struct config_rule *rule = &rules.rules[i];
         struct config_entry entry = {.name = rule->name, .type = rule->type, .doc = rule->doc};
         if (!cluster)
-            idle_add(&entry, broker_idle_value(version->node_idle, rule->name),
+            idle_add(&entry, broker_ignored_config_value(version->node_idle, rule->name),
                      CONFIG_SOURCE_BROKER_DYNAMIC);
-        idle_add(&entry, broker_idle_value(version->cluster_idle, rule->name),
+        idle_add(&entry, broker_ignored_config_value(version->cluster_idle, rule->name),
                  CONFIG_SOURCE_DEFAULT_BROKER_DYNAMIC);
         if (!cluster) {
-            idle_add(&entry, broker_idle_value(version->file_idle, rule->name),
+            idle_add(&entry, broker_ignored_config_value(version->file_idle, rule->name),
                      CONFIG_SOURCE_BROKER_STATIC);
-            idle_add(&entry, broker_idle_default(rule), CONFIG_SOURCE_DEFAULT);
+            idle_add(&entry, broker_ignored_config_default(rule), CONFIG_SOURCE_DEFAULT);
         }
         entry.value = entry.synonyms[0].value;
         entry.source = entry.synonyms[0].source;

@@ -4,10 +4,10 @@
 
 #include "base/text.h"
 #include "broker/binding.h"
-#include "broker/idle.h"
-#include "broker/lead_state.h"
-#include "broker/note.h"
+#include "broker/ignored_config.h"
+#include "broker/leader_state.h"
 #include "broker/owner.h"
+#include "broker/stream_config.h"
 #include "broker/topic_name.h"
 
 enum err broker_settings_pairs_apply(struct topic_settings *settings,
@@ -29,10 +29,11 @@ enum err broker_settings_pairs_apply(struct topic_settings *settings,
 static enum err alter_note(const struct topic_settings *now,
                            const struct broker_setting_change *change, struct diag *diag)
 {
-    const char *text = now->note ? now->note->text : "";
+    const char *text = now->stream_config ? now->stream_config->text : "";
     if (change->op == BROKER_SETTING_SET && slice_equal_text(change->value, text))
         return ERR_OK;
-    diag_set(diag, BROKER_NOTE_NAME " can be changed only by NATS clients: nats stream edit");
+    diag_set(diag,
+             BROKER_STREAM_CONFIG_NAME " can be changed only by NATS clients: nats stream edit");
     return ERR_INVALID;
 }
 
@@ -70,9 +71,9 @@ static enum err alter_topic_settings(struct core *core, const struct broker_topi
         alter->replace_all ? broker_topic_config_new(base) : broker_topic_config_copy(now, base);
     enum err err = settings ? ERR_OK : ERR_NO_MEMORY;
     if (!err && alter->replace_all)
-        settings->note = broker_note_ref(now->note);
+        settings->stream_config = broker_stream_config_ref(now->stream_config);
     for (size_t i = 0; i < alter->change_count && !err; i++)
-        err = !alter->is_kept && slice_equal_text(alter->changes[i].name, BROKER_NOTE_NAME)
+        err = !alter->is_kept && slice_equal_text(alter->changes[i].name, BROKER_STREAM_CONFIG_NAME)
                   ? alter_note(now, &alter->changes[i], &alter->call.diag)
                   : broker_topic_config_change(settings, &alter->changes[i], &alter->call.diag);
     if (!err) {
@@ -175,15 +176,15 @@ static enum err alter_broker_layer(struct settings_version *version,
         .set = set,
         .values = values,
         .effective = &version->values,
-        .idle = alter->cluster ? &version->cluster_idle : &version->node_idle,
+        .ignored = alter->cluster ? &version->cluster_idle : &version->node_idle,
         .dynamic_only = true,
     };
     enum err err = ERR_OK;
     if (alter->replace_all)
         *set = 0;
     if (alter->replace_all) {
-        broker_idle_unref(*layer.idle);
-        *layer.idle = NULL;
+        broker_ignored_config_unref(*layer.ignored);
+        *layer.ignored = NULL;
     }
     for (size_t i = 0; i < alter->change_count && !err; i++)
         err = broker_config_change(&layer, &alter->changes[i], &alter->call.diag);

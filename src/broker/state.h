@@ -22,19 +22,19 @@ struct settings_version {
     struct broker_settings node;
     config_set cluster_set;
     config_set node_set;
-    struct broker_idle *file_idle; /* NULL: none */
-    struct broker_idle *cluster_idle;
-    struct broker_idle *node_idle;
+    struct broker_ignored_config *file_idle; /* NULL: none */
+    struct broker_ignored_config *cluster_idle;
+    struct broker_ignored_config *node_idle;
 };
 
 /* A topic's settings at one time: shared by its versions and partitions, immutable. */
 struct topic_settings {
     _Atomic uint32_t refs;
-    struct broker_binding *binding;    /* NULL: none */
-    struct broker_idle *idle;          /* NULL: none */
-    struct broker_note *note;          /* NULL: no stream */
-    struct broker_topic_config config; /* in force */
-    config_set set;                    /* values given by the topic itself */
+    struct broker_binding *binding;             /* NULL: none */
+    struct broker_ignored_config *ignored;      /* NULL: none */
+    struct broker_stream_config *stream_config; /* NULL: no stream */
+    struct broker_topic_config config;          /* in force */
+    config_set set;                             /* values given by the topic itself */
     uint64_t generation; /* of the broker's settings they were resolved with; core 0 only */
     struct store_log_config log;
     uint32_t
@@ -124,8 +124,8 @@ struct broker_partition {
     unsigned pending;        /* calls at the store */
     struct broker_move *move;
     struct broker_keeper *keeper; /* keeper.h; NULL: none */
-    int64_t high;                 /* readers see nothing from here on */
-    struct broker_lead *lead;     /* lead.c: the log is a cluster's; NULL: it is this node's */
+    int64_t high_watermark;       /* readers see nothing from here on */
+    struct broker_leader *leader; /* leader.c: the log is a cluster's; NULL: it is this node's */
     struct partition_traffic traffic;
     struct broker_usage usage;
 };
@@ -210,15 +210,15 @@ bool broker_append_max_time(const struct broker_record_rules *rules,
                             int64_t *out_ms);
 /* Corrects the header's maximum timestamp in place: Kafka trusts the records, not their header. */
 void broker_append_set_max_time(struct broker_append *append, int64_t max_ms);
-struct broker_record_verdict {
-    struct broker_record_faults *faults; /* NULL at first; owned by the caller */
+struct broker_record_result {
+    struct broker_record_errors *faults; /* NULL at first; owned by the caller */
     int64_t max_ms;                      /* as of broker_append_max_time */
 };
 /* Checks each uncompressed record. ERR_TIMESTAMP, ERR_RECORD_INVALID: see faults and diag;
  * ERR_CORRUPT, ERR_NO_MEMORY. Any thread. */
-NODISCARD enum err broker_append_judge(const struct broker_record_rules *rules,
-                                       const struct batch_header *header, struct slice records,
-                                       struct broker_record_verdict *out, struct diag *diag);
+NODISCARD enum err broker_append_validate(const struct broker_record_rules *rules,
+                                          const struct batch_header *header, struct slice records,
+                                          struct broker_record_result *out, struct diag *diag);
 
 /* --- recode.c --- */
 
@@ -390,16 +390,16 @@ struct broker {
     void (*drain_done)(void *arg);
     void *drain_arg;
     const struct broker_module *const *modules;
-    const struct broker_guard_options *guard; /* NULL: no authorizer */
+    const struct broker_authorizer_options *authorizer; /* NULL: no authorizer */
     struct slice token_secret;
     struct broker_damage *damage; /* core 0: damage.c */
-    struct list leads;            /* core 0: of broker_lead.node */
+    struct list leaders;          /* core 0: of broker_leader.node */
     struct cluster *cluster;      /* cluster.c; NULL: no partitions of a cluster are here */
-    const struct cluster_work *cluster_work;
+    const struct cluster_ops *cluster_ops;
     struct cluster_changes cluster_changes; /* core 0: cluster.c */
     struct cluster_defaults cluster_defaults;
     struct map senders;            /* core 0: cluster_append.c */
-    _Atomic bool is_guard_adopted; /* the ACLs are the cluster's */
+    _Atomic bool has_cluster_acls; /* the ACLs are the cluster's */
     /* space */
     char *data_dir;
     struct core_work space_work;

@@ -323,7 +323,7 @@ void store_damage_watch(struct store *store, store_damage_fn fn, void *arg)
     store->damage_arg = arg;
 }
 
-void store_replica_high_set(struct store_log *log, int64_t offset)
+void store_replica_high_watermark_set(struct store_log *log, int64_t offset)
 {
 }
 

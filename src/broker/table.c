@@ -4,11 +4,11 @@
 
 #include <stdlib.h>
 
-#include "broker/guard_state.h"
+#include "broker/authorizer_state.h"
 #include "broker/owner.h"
 
 /* Limit on one change's catalogue writes in flight, so that other calls on core 0 can run. */
-#define TABLE_FACTS_AT_ONCE 128
+#define TABLE_WRITES_MAX 128
 
 /* --- entries ---------------------------------------------------------------------------------- */
 
@@ -131,7 +131,7 @@ size_t broker_table_count(const struct core *core, enum broker_table_id id)
 /* --- changes ---------------------------------------------------------------------------------- */
 
 /* A pending catalogue write for one entry. */
-struct table_fact {
+struct table_write {
     struct list node; /* in a list of broker_table_change */
     struct broker_table_change *change;
     struct text key;
@@ -145,20 +145,20 @@ struct broker_table_change {
     struct broker_call *call;
     struct broker_table *table; /* the new table; NULL until something changes */
     struct spread *spread;
-    struct list facts; /* writes not yet submitted */
+    struct list writes; /* writes not yet submitted */
     struct list sent;
     size_t left; /* writes in flight */
     enum err err;
 };
 
-static void facts_free(struct list *facts)
+static void writes_free(struct list *writes)
 {
-    list_for_each_safe (node, following, facts) {
-        struct table_fact *fact = LIST_ENTRY(node, struct table_fact, node);
-        list_remove(&fact->node);
-        text_deinit(&fact->key);
-        text_deinit(&fact->value);
-        free(fact);
+    list_for_each_safe (node, following, writes) {
+        struct table_write *pending = LIST_ENTRY(node, struct table_write, node);
+        list_remove(&pending->node);
+        text_deinit(&pending->key);
+        text_deinit(&pending->value);
+        free(pending);
     }
 }
 
@@ -168,8 +168,8 @@ static void change_end(struct core *core, struct broker_table_change *change, en
     struct slice lock = slice_text(change->kind->prefix);
     broker_owner_spread_free(change->spread, broker_core(core)->broker->core_count);
     table_unref(change->table);
-    facts_free(&change->facts);
-    facts_free(&change->sent);
+    writes_free(&change->writes);
+    writes_free(&change->sent);
     free(change);
     broker_owner_unlock(core, lock);
     broker_owner_end(core, call, err);
@@ -193,9 +193,9 @@ static void change_is_spread(struct core *core, void *arg)
     change_end(core, arg, ERR_OK);
 }
 
-static void facts_send(struct broker_table_change *change);
+static void writes_send(struct broker_table_change *change);
 
-/* Called when a catalogue write completes, and when facts_send() has submitted its writes. */
+/* Called when a catalogue write completes, and when writes_send() has submitted its writes. */
 static void change_proceed(struct broker_table_change *change)
 {
     if (--change->left > 0)
@@ -204,8 +204,8 @@ static void change_proceed(struct broker_table_change *change)
         change_end(change->core, change, change->err);
         return;
     }
-    if (!list_empty(&change->facts)) {
-        facts_send(change);
+    if (!list_empty(&change->writes)) {
+        writes_send(change);
         return;
     }
     struct spread *spread = change->spread;
@@ -216,25 +216,25 @@ static void change_proceed(struct broker_table_change *change)
     broker_owner_spread(change->core, spread);
 }
 
-static void fact_is_stored(void *arg, enum err err)
+static void write_done(void *arg, enum err err)
 {
-    struct broker_table_change *change = ((const struct table_fact *)arg)->change;
+    struct broker_table_change *change = ((const struct table_write *)arg)->change;
     change->err = change->err ? change->err : err;
     change_proceed(change);
 }
 
-static void facts_send(struct broker_table_change *change)
+static void writes_send(struct broker_table_change *change)
 {
     struct store *store = broker_core(change->core)->broker->store;
     struct list *node;
     change->left = 1; /* held by this function, since a write may fail synchronously */
-    while (change->left <= TABLE_FACTS_AT_ONCE && (node = list_pop_front(&change->facts))) {
-        struct table_fact *fact = LIST_ENTRY(node, struct table_fact, node);
+    while (change->left <= TABLE_WRITES_MAX && (node = list_pop_front(&change->writes))) {
+        struct table_write *pending = LIST_ENTRY(node, struct table_write, node);
         list_push_back(&change->sent, node);
         change->left++;
-        store_fact_put(store, text_slice(&fact->key),
-                       fact->value.size ? text_slice(&fact->value) : SLICE_NULL, fact_is_stored,
-                       fact);
+        store_fact_put(store, text_slice(&pending->key),
+                       pending->value.size ? text_slice(&pending->value) : SLICE_NULL, write_done,
+                       pending);
     }
     change_proceed(change);
 }
@@ -259,20 +259,20 @@ const void *broker_table_change_find(const struct broker_table_change *change, s
 static enum err change_note(struct broker_table_change *change, struct slice key,
                             const struct table_entry *entry)
 {
-    struct table_fact *fact = calloc(1, sizeof(*fact));
+    struct table_write *pending = calloc(1, sizeof(*pending));
     if (!change->table)
         change->table = table_copy(change->core, change_base(change));
-    if (!change->table || !fact) {
-        free(fact);
+    if (!change->table || !pending) {
+        free(pending);
         return ERR_NO_MEMORY;
     }
-    fact->change = change;
-    list_push_back(&change->facts, &fact->node);
-    text_add_text(&fact->key, change->kind->prefix);
-    text_add(&fact->key, key);
+    pending->change = change;
+    list_push_back(&change->writes, &pending->node);
+    text_add_text(&pending->key, change->kind->prefix);
+    text_add(&pending->key, key);
     if (entry)
-        change->kind->encode(entry, &fact->value);
-    return fact->key.failed || fact->value.failed ? ERR_NO_MEMORY : ERR_OK;
+        change->kind->encode(entry, &pending->value);
+    return pending->key.failed || pending->value.failed ? ERR_NO_MEMORY : ERR_OK;
 }
 
 enum err broker_table_change_put(struct broker_table_change *change, struct table_entry *take_entry)
@@ -321,7 +321,7 @@ void broker_table_serve(struct core *core, struct broker_call *call,
     change->validate_only = request->validate_only;
     change->core = core;
     change->call = call;
-    list_init(&change->facts);
+    list_init(&change->writes);
     list_init(&change->sent);
     err = request->prepare(change, call);
     if (!err && change->table) {
@@ -332,7 +332,7 @@ void broker_table_serve(struct core *core, struct broker_call *call,
     if (err || !change->table)
         change_end(core, change, err);
     else
-        facts_send(change);
+        writes_send(change);
 }
 
 /* --- entries from a cluster's metadata -------------------------------------------------------- */
@@ -352,7 +352,7 @@ static void adoption_end(struct core *core, void *arg)
 {
     struct adoption *adoption = arg;
     if (adoption->id == BROKER_TABLE_ACL)
-        atomic_store_explicit(&broker_of(core)->is_guard_adopted, true, memory_order_release);
+        atomic_store_explicit(&broker_of(core)->has_cluster_acls, true, memory_order_release);
     table_unref(adoption->table);
     free(adoption);
 }
@@ -386,7 +386,7 @@ enum err broker_table_adopt(struct core *core, const struct broker_table_kind *k
 
 /* --- kinds ------------------------------------------------------------------------------------ */
 
-static const struct broker_table_kind *const own_kinds[] = {&broker_guard_table};
+static const struct broker_table_kind *const own_kinds[] = {&broker_authorizer_table};
 
 const struct broker_table_kind *broker_table_kind_at(const struct broker *broker, size_t index)
 {
@@ -401,18 +401,18 @@ const struct broker_table_kind *broker_table_kind_at(const struct broker *broker
 
 /* --- opening and closing ---------------------------------------------------------------------- */
 
-bool broker_table_owns(const struct broker_table_kind *kind, struct slice fact_key)
+bool broker_table_owns(const struct broker_table_kind *kind, struct slice catalogue_key)
 {
-    return broker_facts_has_prefix(fact_key, kind->prefix);
+    return broker_facts_has_prefix(catalogue_key, kind->prefix);
 }
 
 /* Entries are loaded one at a time, so core 0's table grows in place. */
 enum err broker_table_load(struct broker *broker, const struct broker_table_kind *kind,
-                           struct slice fact_key, struct slice value, struct diag *diag)
+                           struct slice catalogue_key, struct slice value, struct diag *diag)
 {
     struct broker_core *here = &broker->cores[0];
     size_t prefix = strlen(kind->prefix);
-    struct slice key = slice_make(fact_key.data + prefix, fact_key.size - prefix);
+    struct slice key = slice_make(catalogue_key.data + prefix, catalogue_key.size - prefix);
     struct table_entry *entry = NULL;
     enum err err = kind->decode(here->core, key, value, &entry, diag);
     if (err)

@@ -107,10 +107,11 @@ NODISCARD enum err broker_table_adopt(struct core *core, const struct broker_tab
 /* Returns the table kinds of the broker and its modules by index, or NULL past the last one. */
 const struct broker_table_kind *broker_table_kind_at(const struct broker *broker, size_t index);
 /* Whether a catalogue entry belongs to this table. */
-bool broker_table_owns(const struct broker_table_kind *kind, struct slice fact_key);
+bool broker_table_owns(const struct broker_table_kind *kind, struct slice catalogue_key);
 /* Decodes a catalogue entry and adds it to the table. */
 NODISCARD enum err broker_table_load(struct broker *broker, const struct broker_table_kind *kind,
-                                     struct slice fact_key, struct slice value, struct diag *diag);
+                                     struct slice catalogue_key, struct slice value,
+                                     struct diag *diag);
 /* Publishes the tables to every core, once all catalogue entries are loaded. */
 NODISCARD enum err broker_table_loaded(struct broker *broker);
 void broker_table_close(struct broker *broker);

@@ -77,6 +77,6 @@ bool broker_tenant_allows_server(const struct core *core, const struct broker_ca
                                  enum security_acl_operation operation)
 {
     return !broker_tenant_is(caller->principal) &&
-           broker_guard_allows(core, caller, SECURITY_ACL_CLUSTER, operation,
-                               SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
+           broker_authorizer_allows(core, caller, SECURITY_ACL_CLUSTER, operation,
+                                    SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
 }

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "broker/account.h"
-#include "broker/guard.h"
+#include "broker/authorizer.h"
 
 /* A tenant is a user of an account other than $G and the system account. These functions serve
  * front ends that do not translate names as the Kafka front end does (kafka/account.h). */

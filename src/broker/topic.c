@@ -44,7 +44,7 @@ struct topic_version *broker_topic_version_new(const struct topic_version_option
     topic->created_ms = options->created_ms;
     topic->config = &options->settings->config;
     topic->binding = options->settings->binding;
-    topic->note = options->settings->note;
+    topic->stream_config = options->settings->stream_config;
     version->settings = broker_topic_config_ref(options->settings);
     version->broker = options->broker;
     version->overhead.budget = budget;

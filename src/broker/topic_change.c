@@ -267,7 +267,7 @@ static enum err grow_check(struct core *core, const struct broker_topic *topic,
         diag_set(diag, "partitions cannot be added to internal topics");
         return ERR_ACCESS;
     }
-    if (topic->note) {
+    if (topic->stream_config) {
         diag_set(diag, "the topic is a JetStream stream, which has one partition");
         return ERR_INVALID;
     }

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
-#include "broker/idle.h"
-#include "broker/note.h"
+#include "broker/ignored_config.h"
 #include "broker/state.h"
+#include "broker/stream_config.h"
 
 #define LIMITS_BOOL(low, high)   .min = low, .max = high
 #define LIMITS_INT(low, high)    .min = low, .max = high
@@ -65,8 +65,8 @@ struct topic_settings *broker_topic_config_copy(const struct topic_settings *set
         return NULL;
     memcpy(copy, settings, sizeof(*copy));
     (void)broker_binding_ref(copy->binding);
-    (void)broker_idle_ref(copy->idle);
-    (void)broker_note_ref(copy->note);
+    (void)broker_ignored_config_ref(copy->ignored);
+    (void)broker_stream_config_ref(copy->stream_config);
     atomic_init(&copy->refs, 1);
     broker_topic_config_resolve(copy, base);
     return copy;
@@ -126,26 +126,26 @@ void broker_topic_config_resolve(struct topic_settings *settings,
         .compact_lag_max_ms = config->max_compaction_lag_ms,
         .delete_retention_ms = config->delete_retention_ms,
     };
-    if (settings->note) { /* the stream's keeper counts messages, not segments */
+    if (settings->stream_config) { /* the stream's keeper counts messages, not segments */
         settings->log.retention_ms = -1;
         settings->log.retention_bytes = -1;
     }
 }
 
-static enum err topic_config_note(struct broker_note **note,
+static enum err topic_config_note(struct broker_stream_config **stream_config,
                                   const struct broker_setting_change *change, struct diag *diag)
 {
     bool is_set = change->op != BROKER_SETTING_DELETE && change->value.data;
-    if (is_set && change->value.size > BROKER_NOTE_SIZE_MAX) {
+    if (is_set && change->value.size > BROKER_STREAM_CONFIG_SIZE_MAX) {
         diag_set(diag, "the configuration of the stream is longer than %d bytes",
-                 BROKER_NOTE_SIZE_MAX);
+                 BROKER_STREAM_CONFIG_SIZE_MAX);
         return ERR_INVALID;
     }
-    struct broker_note *changed = is_set ? broker_note_new(change->value) : NULL;
+    struct broker_stream_config *changed = is_set ? broker_stream_config_new(change->value) : NULL;
     if (is_set && !changed)
         return ERR_NO_MEMORY;
-    broker_note_unref(*note);
-    *note = changed;
+    broker_stream_config_unref(*stream_config);
+    *stream_config = changed;
     return ERR_OK;
 }
 
@@ -169,11 +169,12 @@ enum err broker_topic_config_change(struct topic_settings *settings,
     };
     if (slice_equal_text(change->name, BROKER_BINDING_NAME))
         return broker_binding_change(&settings->binding, change, diag);
-    if (slice_equal_text(change->name, BROKER_NOTE_NAME))
-        return topic_config_note(&settings->note, change, diag);
-    enum err idle = broker_idle_change(&settings->idle, broker_idle_rules(true), change, diag);
-    if (idle != ERR_NOT_FOUND)
-        return idle;
+    if (slice_equal_text(change->name, BROKER_STREAM_CONFIG_NAME))
+        return topic_config_note(&settings->stream_config, change, diag);
+    enum err ignored = broker_ignored_config_change(
+        &settings->ignored, broker_ignored_config_rules(true), change, diag);
+    if (ignored != ERR_NOT_FOUND)
+        return ignored;
     const struct topic_fixed *fixed = topic_config_fixed(change->name);
     if (!fixed)
         return broker_config_change(&layer, change, diag);
@@ -188,7 +189,7 @@ enum err broker_topic_config_change(struct topic_settings *settings,
 enum err broker_topic_config_check(const struct topic_settings *settings, struct diag *diag)
 {
     const struct broker_topic_config *config = &settings->config;
-    if (settings->note && settings->log.compact) {
+    if (settings->stream_config && settings->log.compact) {
         diag_set(diag, "cleanup.policy of a stream must be delete; use max_msgs_per_subject to "
                        "keep the newest messages of each subject");
         return ERR_INVALID;
@@ -211,8 +212,8 @@ void broker_topic_config_unref(struct topic_settings *settings)
     if (!settings || atomic_fetch_sub_explicit(&settings->refs, 1, memory_order_acq_rel) != 1)
         return;
     broker_binding_unref(settings->binding);
-    broker_idle_unref(settings->idle);
-    broker_note_unref(settings->note);
+    broker_ignored_config_unref(settings->ignored);
+    broker_stream_config_unref(settings->stream_config);
     free(settings);
 }
 
@@ -242,15 +243,15 @@ static void topic_config_binding(const struct topic_settings *settings, config_e
 static void topic_config_note_entry(const struct topic_settings *settings, config_entry_fn fn,
                                     void *arg)
 {
-    const char *text = settings->note ? settings->note->text : "";
+    const char *text = settings->stream_config ? settings->stream_config->text : "";
     struct config_entry entry = {
-        .name = BROKER_NOTE_NAME,
+        .name = BROKER_STREAM_CONFIG_NAME,
         .value = text,
-        .source = settings->note ? CONFIG_SOURCE_TOPIC : CONFIG_SOURCE_DEFAULT,
+        .source = settings->stream_config ? CONFIG_SOURCE_TOPIC : CONFIG_SOURCE_DEFAULT,
         .type = CONFIG_TYPE_TEXT,
         .read_only = true,
         .doc = "Configuration of this topic's JetStream stream; only NATS clients can change it.",
-        .synonyms = {{BROKER_NOTE_NAME, text, CONFIG_SOURCE_TOPIC}},
+        .synonyms = {{BROKER_STREAM_CONFIG_NAME, text, CONFIG_SOURCE_TOPIC}},
         .synonym_count = 1,
     };
     fn(arg, &entry);
@@ -259,11 +260,11 @@ static void topic_config_note_entry(const struct topic_settings *settings, confi
 /* Those without effect, as they were set. */
 static void topic_config_idle(const struct topic_settings *settings, config_entry_fn fn, void *arg)
 {
-    struct config_rules rules = broker_idle_rules(true);
+    struct config_rules rules = broker_ignored_config_rules(true);
     for (unsigned i = 0; i < rules.count; i++) {
         const struct config_rule *rule = &rules.rules[i];
-        const char *value = broker_idle_value(settings->idle, rule->name);
-        const char *usual = broker_idle_default(rule);
+        const char *value = broker_ignored_config_value(settings->ignored, rule->name);
+        const char *usual = broker_ignored_config_default(rule);
         struct config_entry entry = {
             .name = rule->name,
             .value = value ? value : usual,
@@ -295,7 +296,7 @@ void broker_topic_config_each_of(struct core *core, const struct topic_settings 
         broker_settings_synonyms(core, &own, fn, arg);
     }
     topic_config_binding(settings, fn, arg);
-    if (settings->note)
+    if (settings->stream_config)
         topic_config_note_entry(settings, fn, arg);
     topic_config_idle(settings, fn, arg);
     for (unsigned i = 0; i < COUNT_OF(topic_fixed); i++) {

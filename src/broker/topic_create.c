@@ -4,8 +4,8 @@
 
 #include "base/text.h"
 #include "broker/binding.h"
-#include "broker/note.h"
 #include "broker/owner.h"
+#include "broker/stream_config.h"
 
 /* A topic on its way to the catalogue and to all cores. */
 struct creation {
@@ -243,9 +243,9 @@ static enum err create_settings(struct core *core, struct broker_topic_create *c
         return ERR_NO_MEMORY;
     enum err err = broker_settings_pairs_apply(*out, create->settings, create->setting_count,
                                                &create->call.diag);
-    if (!err && (*out)->note && !create->is_kept) {
+    if (!err && (*out)->stream_config && !create->is_kept) {
         diag_set(&create->call.diag,
-                 BROKER_NOTE_NAME " can be set only by NATS clients: nats stream add");
+                 BROKER_STREAM_CONFIG_NAME " can be set only by NATS clients: nats stream add");
         err = ERR_INVALID;
     }
     if (!err) {

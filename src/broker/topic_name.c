@@ -30,7 +30,7 @@ static bool topic_name_char(uint8_t c)
            c == '_' || c == '-';
 }
 
-enum broker_topic_name_fault broker_topic_name_judge(struct slice name)
+enum broker_topic_name_error broker_topic_name_validate(struct slice name)
 {
     if (name.size == 0)
         return BROKER_TOPIC_NAME_EMPTY;
@@ -46,7 +46,7 @@ enum broker_topic_name_fault broker_topic_name_judge(struct slice name)
 
 enum err broker_topic_name_check(struct slice name, struct diag *diag)
 {
-    switch (broker_topic_name_judge(name)) {
+    switch (broker_topic_name_validate(name)) {
     case BROKER_TOPIC_NAME_OK:
     case BROKER_TOPIC_NAME_INTERNAL:
         return ERR_OK;

@@ -8,7 +8,7 @@
 #define BROKER_TOPIC_NAME_SIZE_MAX 249
 
 /* The result of validating a topic name. */
-enum broker_topic_name_fault {
+enum broker_topic_name_error {
     BROKER_TOPIC_NAME_OK,
     BROKER_TOPIC_NAME_EMPTY,
     BROKER_TOPIC_NAME_DOTS, /* "." and ".." */
@@ -22,5 +22,5 @@ enum broker_topic_name_fault {
 #define BROKER_TOPIC_NAME_HIDDEN "__stream."
 bool broker_topic_name_is_hidden(struct slice name);
 
-enum broker_topic_name_fault broker_topic_name_judge(struct slice name);
+enum broker_topic_name_error broker_topic_name_validate(struct slice name);
 bool broker_topic_name_is_internal(struct slice name);

@@ -8,7 +8,7 @@ static void trim_finish(struct core *core, struct broker_trim *trim)
 {
     const struct broker_partition *partition = trim->call.partition;
     struct broker_keeper *keeper = partition->keeper;
-    if (trim->wait_ns == 0 || !partition->lead)
+    if (trim->wait_ns == 0 || !partition->leader)
         broker_call_finish(core, &trim->call, ERR_OK);
     else if (!keeper) /* another node leads by now */
         broker_call_finish(core, &trim->call, ERR_MOVED);

@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/acl.h"
 
-#include "cli/acl_words.h"
+#include "cli/acl_syntax.h"
 #include "cli/cluster.h"
 #include "cli/doc.h"
 #include "cli/error.h"
-#include "security/why.h"
+#include "security/acl_explain.h"
 #include "wire/kafka_apis.h"
 #include "wire/kafka_create_acls.h"
 #include "wire/kafka_delete_acls.h"
@@ -27,20 +27,20 @@ struct rules {
 /* --- the command line ------------------------------------------------------------------------- */
 
 /* The parsed arguments USER OPERATION... RESOURCE...; trailing ones may be omitted. */
-struct asked {
+struct spec {
     struct slice principal; /* null matches any principal */
     struct slice host;      /* null matches any host */
     uint32_t operations;
     struct rules resources; /* empty matches any resource */
 };
 
-static enum cli_exit read_arguments(struct cli *cli, struct asked *out)
+static enum cli_exit read_arguments(struct cli *cli, struct spec *out)
 {
     struct diag diag = {""};
     const char *host = cli_flags_text(&cli->flags, CLI_FLAG_HOST, NULL);
     const char *user = cli->argument_count > 0 ? cli->arguments[0] : NULL;
     uint8_t address[SECURITY_ACL_ADDRESS_SIZE];
-    *out = (struct asked){.host = slice_text(host), .operations = UINT32_MAX};
+    *out = (struct spec){.host = slice_text(host), .operations = UINT32_MAX};
     if (host && strcmp(host, "*") != 0 && !security_acl_address(out->host, address))
         return cli_fail(cli, CLI_USAGE, "Kafka ACLs accept only single IP addresses",
                         "'%s' is not an IP address", host);
@@ -48,16 +48,16 @@ static enum cli_exit read_arguments(struct cli *cli, struct asked *out)
         out->principal = slice_text(
             strncmp(user, USER, strlen(USER)) == 0 ? user : cli_words(cli, USER "%s", user));
     if (cli->argument_count > 1 &&
-        cli_acl_words_operations(slice_text(cli->arguments[1]), &out->operations, &diag))
+        cli_acl_syntax_operations(slice_text(cli->arguments[1]), &out->operations, &diag))
         return cli_fail(cli, CLI_USAGE, HELP, "%s", diag.text);
     if (cli->argument_count < 3)
         return CLI_OK;
     out->resources.count = cli->argument_count - 2;
     out->resources.acls = cli_alloc(cli, out->resources.count, sizeof(*out->resources.acls));
     for (size_t i = 0; i < out->resources.count; i++)
-        if (cli_acl_words_resource(slice_text(cli->arguments[i + 2]),
-                                   cli_flags_has(&cli->flags, CLI_FLAG_PREFIX),
-                                   &out->resources.acls[i], &diag))
+        if (cli_acl_syntax_resource(slice_text(cli->arguments[i + 2]),
+                                    cli_flags_has(&cli->flags, CLI_FLAG_PREFIX),
+                                    &out->resources.acls[i], &diag))
             return cli_fail(cli, CLI_USAGE, HELP, "%s", diag.text);
     return CLI_OK;
 }
@@ -97,39 +97,39 @@ static enum cli_exit fetch(struct cli *cli, const struct kafka_describe_acls_req
     return CLI_OK;
 }
 
-static bool is_asked(const struct asked *asked, const struct security_acl *acl)
+static bool matches(const struct spec *spec, const struct security_acl *acl)
 {
     unsigned operation = (unsigned)acl->operation; /* a newer server may know more operations */
-    if (asked->operations != UINT32_MAX &&
-        (operation >= SECURITY_ACL_OPERATION_END || !(asked->operations >> operation & 1)))
+    if (spec->operations != UINT32_MAX &&
+        (operation >= SECURITY_ACL_OPERATION_END || !(spec->operations >> operation & 1)))
         return false;
-    for (size_t i = 0; i < asked->resources.count; i++) {
-        const struct security_acl *wanted = &asked->resources.acls[i];
+    for (size_t i = 0; i < spec->resources.count; i++) {
+        const struct security_acl *wanted = &spec->resources.acls[i];
         if (wanted->resource == acl->resource && wanted->pattern == acl->pattern &&
             slice_equal(wanted->name, acl->name))
             return true;
     }
-    return asked->resources.count == 0;
+    return spec->resources.count == 0;
 }
 
 /* Fetches the ACLs that match the arguments. */
-static enum cli_exit fetch_asked(struct cli *cli, struct rules *out)
+static enum cli_exit fetch_matching(struct cli *cli, struct rules *out)
 {
-    struct asked asked;
-    enum cli_exit result = read_arguments(cli, &asked);
+    struct spec spec;
+    enum cli_exit result = read_arguments(cli, &spec);
     if (result)
         return result;
     result = fetch(cli,
                    &(struct kafka_describe_acls_request){.resource_type_filter = ANY,
                                                          .pattern_type_filter = ANY,
-                                                         .principal_filter = asked.principal,
-                                                         .host_filter = asked.host,
+                                                         .principal_filter = spec.principal,
+                                                         .host_filter = spec.host,
                                                          .operation = ANY,
                                                          .permission_type = ANY},
                    out);
     size_t kept = 0;
     for (size_t i = 0; i < out->count; i++)
-        if (is_asked(&asked, &out->acls[i]))
+        if (matches(&spec, &out->acls[i]))
             out->acls[kept++] = out->acls[i];
     out->count = kept;
     return result;
@@ -143,8 +143,8 @@ static void add_rule(struct cli *cli, struct cli_doc *list, const struct securit
     cli_doc_add_text(cli, row, "access",
                      acl->permission == SECURITY_ACL_DENY ? SLICE_LITERAL("deny")
                                                           : SLICE_LITERAL("allow"));
-    cli_doc_add_text(cli, row, "operation", slice_text(cli_acl_words_operation(acl->operation)));
-    cli_doc_add_text(cli, row, "kind", slice_text(cli_acl_words_kind(acl->resource)));
+    cli_doc_add_text(cli, row, "operation", slice_text(cli_acl_syntax_operation(acl->operation)));
+    cli_doc_add_text(cli, row, "kind", slice_text(cli_acl_syntax_kind(acl->resource)));
     cli_doc_add_text(cli, row, "name", acl->name);
     cli_doc_add_text(cli, row, "match",
                      acl->pattern == SECURITY_ACL_PREFIXED ? SLICE_LITERAL("prefix")
@@ -155,7 +155,7 @@ static void add_rule(struct cli *cli, struct cli_doc *list, const struct securit
 enum cli_exit cli_acl_list(struct cli *cli)
 {
     struct rules rules;
-    enum cli_exit result = fetch_asked(cli, &rules);
+    enum cli_exit result = fetch_matching(cli, &rules);
     if (result)
         return result;
     struct cli_doc *list = cli_doc_list(cli);
@@ -168,27 +168,26 @@ enum cli_exit cli_acl_list(struct cli *cli)
 /* --- allow and deny --------------------------------------------------------------------------- */
 
 /* Builds one ACL for each combination of operation and resource. */
-static enum cli_exit make_rules(struct cli *cli, const struct asked *asked,
-                                enum security_acl_permission permission, struct rules *out)
+static enum cli_exit build_rules(struct cli *cli, const struct spec *spec,
+                                 enum security_acl_permission permission, struct rules *out)
 {
     struct diag diag = {""};
-    *out =
-        (struct rules){.acls = cli_alloc(cli, asked->resources.count * SECURITY_ACL_OPERATION_END,
-                                         sizeof(*out->acls))};
-    if (asked->operations == UINT32_MAX)
+    *out = (struct rules){.acls = cli_alloc(cli, spec->resources.count * SECURITY_ACL_OPERATION_END,
+                                            sizeof(*out->acls))};
+    if (spec->operations == UINT32_MAX)
         return cli_fail(cli, CLI_USAGE, HELP,
                         "'any' is only a filter; use 'all' for every operation");
-    for (size_t i = 0; i < asked->resources.count; i++) {
+    for (size_t i = 0; i < spec->resources.count; i++) {
         for (unsigned j = SECURITY_ACL_ALL; j < SECURITY_ACL_OPERATION_END; j++) {
-            if (!(asked->operations >> j & 1))
+            if (!(spec->operations >> j & 1))
                 continue;
             struct security_acl *acl = &out->acls[out->count++];
-            *acl = asked->resources.acls[i];
-            acl->principal = asked->principal;
-            acl->host = asked->host.data ? asked->host : SLICE_LITERAL("*");
+            *acl = spec->resources.acls[i];
+            acl->principal = spec->principal;
+            acl->host = spec->host.data ? spec->host : SLICE_LITERAL("*");
             acl->operation = (enum security_acl_operation)j;
             acl->permission = permission;
-            if (cli_acl_words_check(acl->resource, acl->operation, &diag) ||
+            if (cli_acl_syntax_check(acl->resource, acl->operation, &diag) ||
                 security_acl_check(acl, &diag))
                 return cli_fail(cli, CLI_USAGE, NULL, "%s", diag.text);
         }
@@ -198,11 +197,11 @@ static enum cli_exit make_rules(struct cli *cli, const struct asked *asked,
 
 static enum cli_exit create(struct cli *cli, enum security_acl_permission permission)
 {
-    struct asked asked;
+    struct spec spec;
     struct rules rules;
-    enum cli_exit result = read_arguments(cli, &asked);
+    enum cli_exit result = read_arguments(cli, &spec);
     if (!result)
-        result = make_rules(cli, &asked, permission, &rules);
+        result = build_rules(cli, &spec, permission, &rules);
     if (result)
         return result;
     const char *many = rules.count == 1 ? "" : "s";
@@ -285,7 +284,7 @@ static enum cli_exit send_delete(struct cli *cli, const struct rules *rules)
 enum cli_exit cli_acl_delete(struct cli *cli)
 {
     struct rules rules;
-    enum cli_exit result = fetch_asked(cli, &rules);
+    enum cli_exit result = fetch_matching(cli, &rules);
     if (result)
         return result;
     if (rules.count == 0)
@@ -303,12 +302,12 @@ enum cli_exit cli_acl_delete(struct cli *cli)
 
 enum cli_exit cli_acl_why(struct cli *cli)
 {
-    struct asked asked;
+    struct spec spec;
     struct rules one, rules;
     uint8_t address[SECURITY_ACL_ADDRESS_SIZE];
-    enum cli_exit result = read_arguments(cli, &asked);
+    enum cli_exit result = read_arguments(cli, &spec);
     if (!result)
-        result = make_rules(cli, &asked, SECURITY_ACL_ALLOW, &one);
+        result = build_rules(cli, &spec, SECURITY_ACL_ALLOW, &one);
     if (result)
         return result;
     const struct security_acl *acl = one.acls;
@@ -325,15 +324,15 @@ enum cli_exit cli_acl_why(struct cli *cli)
               &rules);
     if (result)
         return result;
-    struct security_why why;
+    struct security_acl_explain why;
     struct security_acl_query query = {.operation = acl->operation,
-                                       .user = security_acl_user(asked.principal),
+                                       .user = security_acl_user(spec.principal),
                                        .address = security_acl_address(acl->host, address) ? address
                                                                                            : NULL};
-    security_why(rules.acls, rules.count, &query, &why);
+    security_acl_explain(rules.acls, rules.count, &query, &why);
     struct cli_doc *record = cli_doc_record(cli);
     cli_doc_add(cli, record, "allowed", CLI_DOC_BOOL, why.is_allowed);
-    cli_doc_add_text(cli, record, "why", slice_text(why.words));
+    cli_doc_add_text(cli, record, "why", slice_text(why.message));
     struct cli_doc *list = cli_doc_add_list(cli, record, "rules");
     for (size_t i = 0; i < why.count; i++)
         add_rule(cli, list, &rules.acls[i]);

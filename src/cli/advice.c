@@ -23,16 +23,16 @@ static void add_setting(const struct cli_advice_case *found, struct text *fix)
 {
     static const char *const protocols[2][2] = {{"PLAINTEXT", "SASL_PLAINTEXT"},
                                                 {"SSL", "SASL_SSL"}};
-    const char *protocol = protocols[found->dialled.secure != NULL][found->dialled.login != NULL];
+    const char *protocol = protocols[found->dialled.tls != NULL][found->dialled.sasl != NULL];
     bool bracket = strchr(found->dialled.host, ':') != NULL;
     text_add_format(fix,
                     "on the server, set in the kafka block of leat.conf: advertised.listeners: "
                     "\"%s://%s%s%s:%s\" and restart it%s",
                     protocol, bracket ? "[" : "", found->dialled.host, bracket ? "]" : "",
                     found->dialled.port,
-                    found->dialled.secure ? "; the certificate must contain that host"
-                                          : " (or omit advertised.listeners; leatd then advertises "
-                                            "the address that the client connected to)");
+                    found->dialled.tls ? "; the certificate must contain that host"
+                                       : " (or omit advertised.listeners; leatd then advertises "
+                                         "the address that the client connected to)");
 }
 
 static void explain(const struct cli_advice_case *found, struct text *what)

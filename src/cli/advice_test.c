@@ -41,10 +41,10 @@ static void test_addresses(void **state)
     check(&c, CLI_ADVICE_PROBLEM, "not resolve here", "advertised.listeners");
     c.err = ERR_CLOSED;
     check(&c, CLI_ADVICE_PROBLEM, "no server listens", NULL);
-    struct cli_advice_case secure = c;
-    secure.dialled.secure = (const struct cli_secure *)&secure; /* only compared with NULL */
-    secure.words = "TLS handshake failed: IP address mismatch";
-    check(&secure, CLI_ADVICE_PROBLEM, "IP address mismatch", "\"SSL://kafka.example.org:9092");
+    struct cli_advice_case tls = c;
+    tls.dialled.tls = (const struct cli_tls *)&tls; /* only compared with NULL */
+    tls.words = "TLS handshake failed: IP address mismatch";
+    check(&tls, CLI_ADVICE_PROBLEM, "IP address mismatch", "\"SSL://kafka.example.org:9092");
     c.err = ERR_TIMEOUT;
     check(&c, CLI_ADVICE_PROBLEM, "firewall", NULL);
     c.err = ERR_PROTOCOL;

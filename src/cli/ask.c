@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "cli/link.h"
-#include "cli/login.h"
+#include "cli/conn.h"
+#include "cli/sasl.h"
 #include "security/certificate.h"
 #include "wire/kafka_api_versions.h"
 #include "wire/kafka_apis.h"
@@ -17,7 +17,7 @@
 #define UNSUPPORTED_VERSION 35
 
 struct cli_ask {
-    struct cli_link link;
+    struct cli_conn conn;
     int timeout_ms;
     int32_t correlation_id;
     struct arena arena; /* what the server said about itself */
@@ -74,7 +74,7 @@ static enum err receive_frame(struct cli_ask *ask, int64_t deadline_ms, struct a
                               struct slice *out, struct diag *diag)
 {
     uint8_t head[4];
-    enum err err = cli_link_receive(&ask->link, head, sizeof(head), deadline_ms);
+    enum err err = cli_conn_receive(&ask->conn, head, sizeof(head), deadline_ms);
     if (err)
         return err;
     uint32_t length = be32_get(head);
@@ -87,7 +87,7 @@ static enum err receive_frame(struct cli_ask *ask, int64_t deadline_ms, struct a
     if (!data)
         return ERR_NO_MEMORY;
     *out = slice_make(data, length);
-    return cli_link_receive(&ask->link, data, length, deadline_ms);
+    return cli_conn_receive(&ask->conn, data, length, deadline_ms);
 }
 
 static const struct kafka_codec *codec_of(int16_t key, bool is_response)
@@ -116,7 +116,7 @@ static enum err send_request(struct cli_ask *ask, const struct cli_ask_call *cal
         err = ERR_TOO_LARGE;
     if (!err) {
         be32_put(w.data, (uint32_t)(w.size - 4));
-        err = cli_link_send(&ask->link, wire_writer_output(&w), deadline_ms);
+        err = cli_conn_send(&ask->conn, wire_writer_output(&w), deadline_ms);
     }
     wire_writer_deinit(&w);
     return err;
@@ -126,7 +126,7 @@ static enum err call_version(struct cli_ask *ask, const struct cli_ask_call *cal
                              struct diag *diag)
 {
     const struct kafka_api *api = kafka_api_find(call->key);
-    int64_t deadline_ms = cli_link_now_ms() + ask->timeout_ms;
+    int64_t deadline_ms = cli_conn_now_ms() + ask->timeout_ms;
     enum err err = send_request(ask, call, version, deadline_ms);
     struct slice frame = SLICE_NULL;
     if (!err)
@@ -176,7 +176,7 @@ static enum err learn_versions(struct cli_ask *ask, struct diag *diag)
         if (err == ERR_CLOSED)
             diag_set(
                 diag, "the server closed the connection: %s",
-                ask->link.ssl
+                ask->conn.ssl
                     ? "if it requires a client certificate, add -X ssl.certificate.location=FILE "
                       "-X ssl.key.location=FILE; its log shows why a certificate is rejected"
                     : "if it requires TLS, add -X security.protocol=ssl");
@@ -196,14 +196,14 @@ enum err cli_ask_open(const struct cli_ask_address *address, int timeout_ms, str
         return ERR_NO_MEMORY;
     arena_init(&ask->arena, 0);
     ask->timeout_ms = timeout_ms;
-    ask->link.fd = -1;
-    enum err err = cli_link_connect(address, timeout_ms, &ask->link, diag);
-    if (!err && address->secure)
-        err = cli_link_secure(&ask->link, address, timeout_ms, diag);
+    ask->conn.fd = -1;
+    enum err err = cli_conn_connect(address, timeout_ms, &ask->conn, diag);
+    if (!err && address->tls)
+        err = cli_conn_start_tls(&ask->conn, address, timeout_ms, diag);
     if (!err)
         err = learn_versions(ask, diag);
-    if (!err && address->login)
-        err = cli_login_run(address->login, ask, diag);
+    if (!err && address->sasl)
+        err = cli_sasl_authenticate(address->sasl, ask, diag);
     if (err)
         cli_ask_close(ask);
     else
@@ -215,7 +215,7 @@ void cli_ask_close(struct cli_ask *ask)
 {
     if (!ask)
         return;
-    cli_link_close(&ask->link);
+    cli_conn_close(&ask->conn);
     arena_deinit(&ask->arena);
     free(ask);
 }
@@ -235,7 +235,7 @@ int16_t cli_ask_version(const struct cli_ask *ask, int16_t key)
 
 int64_t cli_ask_certificate_end(const struct cli_ask *ask)
 {
-    const X509 *certificate = ask->link.ssl ? SSL_get0_peer_certificate(ask->link.ssl) : NULL;
+    const X509 *certificate = ask->conn.ssl ? SSL_get0_peer_certificate(ask->conn.ssl) : NULL;
     return certificate ? security_certificate_end_ms(certificate) : INT64_MAX;
 }
 

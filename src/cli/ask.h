@@ -9,14 +9,14 @@
 #define CLI_ASK_SIZE_MAX ((size_t)256 << 20)
 
 struct cli_ask;
-struct cli_login;
-struct cli_secure;
+struct cli_sasl;
+struct cli_tls;
 
 struct cli_ask_address {
     const char *host; /* without the brackets of an IPv6 address */
     const char *port;
-    const struct cli_secure *secure; /* for cli_ask_open; NULL: without TLS */
-    const struct cli_login *login;   /* the same; NULL: without a login */
+    const struct cli_tls *tls;   /* for cli_ask_open; NULL: without TLS */
+    const struct cli_sasl *sasl; /* the same; NULL: without a login */
 };
 
 /* "HOST:PORT", "[HOST]:PORT", "HOST" (then port_default) in the arena; false: none of these. */

@@ -22,8 +22,8 @@
 struct target {
     const char *path;
     int fd;
-    int inner_fd; /* the subdirectory for the incomplete backup */
-    bool is_made; /* this command created the directory */
+    int inner_fd;    /* the subdirectory for the incomplete backup */
+    bool is_created; /* this command created the directory */
 };
 
 static enum cli_exit fail_target(struct cli *cli, const struct target *target, int error)
@@ -33,7 +33,7 @@ static enum cli_exit fail_target(struct cli *cli, const struct target *target, i
 }
 
 /* Returns true if directory fd is the directory data_fd or is below it. */
-static bool lies_in(int fd, int data_fd)
+static bool is_inside(int fd, int data_fd)
 {
     struct stat data, here, above;
     int at = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -56,18 +56,18 @@ static bool lies_in(int fd, int data_fd)
 static enum cli_exit empty_check(struct cli *cli, const struct target *target)
 {
     int again = openat(target->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *folder = again < 0 ? NULL : fdopendir(again);
-    if (!folder)
+    DIR *dir = again < 0 ? NULL : fdopendir(again);
+    if (!dir)
         return fail_target(cli, target, errno);
     const char *found = NULL;
     const struct dirent *entry;
-    while ((entry = readdir(folder))) {
+    while ((entry = readdir(dir))) {
         bool is_passed = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
                          strcmp(entry->d_name, "lost+found") == 0;
         if (!is_passed)
             found = cli_string(cli, slice_text(entry->d_name));
     }
-    closedir(folder);
+    closedir(dir);
     if (found && strcmp(found, INCOMPLETE) == 0)
         return cli_fail(cli, CLI_USAGE, "remove it, or choose another directory",
                         "%s contains an incomplete backup", target->path);
@@ -81,18 +81,18 @@ static enum cli_exit target_open(struct cli *cli, struct target *target)
 {
     target->path = cli->arguments[0];
     target->fd = target->inner_fd = -1;
-    target->is_made = mkdir(target->path, 0750) == 0;
-    if (!target->is_made && errno == ENOENT)
+    target->is_created = mkdir(target->path, 0750) == 0;
+    if (!target->is_created && errno == ENOENT)
         return cli_fail(cli, CLI_NOT_FOUND, NULL, "the parent directory of %s does not exist",
                         target->path);
-    if (!target->is_made && errno != EEXIST)
+    if (!target->is_created && errno != EEXIST)
         return fail_target(cli, target, errno);
     target->fd = open(target->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (target->fd < 0 && errno == ENOTDIR)
         return cli_fail(cli, CLI_USAGE, NULL, "%s is a file, not a directory", target->path);
     if (target->fd < 0)
         return fail_target(cli, target, errno);
-    return target->is_made ? CLI_OK : empty_check(cli, target);
+    return target->is_created ? CLI_OK : empty_check(cli, target);
 }
 
 /* Removes the directories created for a backup that failed before copying anything. */
@@ -100,11 +100,11 @@ static void target_undo(struct target *target)
 {
     if (target->inner_fd >= 0)
         (void)unlinkat(target->fd, INCOMPLETE, AT_REMOVEDIR);
-    if (target->is_made)
+    if (target->is_created)
         (void)rmdir(target->path);
 }
 
-static const char *size_words(struct cli *cli, uint64_t size)
+static const char *format_size(struct cli *cli, uint64_t size)
 {
     struct text words;
     text_init(&words);
@@ -116,20 +116,21 @@ static const char *size_words(struct cli *cli, uint64_t size)
 
 /* Checks the free space. On the same file system the copy may share blocks with the source, which
  * only an attempt can detect. */
-static enum cli_exit room_check(struct cli *cli, const struct cli_backup_source *source,
-                                const struct target *target)
+static enum cli_exit space_check(struct cli *cli, const struct cli_backup_source *source,
+                                 const struct target *target)
 {
     struct statvfs space;
     struct stat from, to;
     if (fstatvfs(target->fd, &space) != 0 || fstat(source->fd, &from) != 0 ||
         fstat(target->fd, &to) != 0)
         return fail_target(cli, target, errno);
-    uint64_t room = (uint64_t)space.f_bavail * space.f_frsize;
-    bool may_share = from.st_dev == to.st_dev && cli_backup_can_share(source, target->fd);
-    if (room >= source->bytes_stored || may_share)
+    uint64_t free_bytes = (uint64_t)space.f_bavail * space.f_frsize;
+    bool may_share = from.st_dev == to.st_dev && cli_backup_can_reflink(source, target->fd);
+    if (free_bytes >= source->bytes_stored || may_share)
         return CLI_OK;
     return cli_fail(cli, CLI_FAILED, NULL, "not enough space in %s: %s free, %s to copy",
-                    target->path, size_words(cli, room), size_words(cli, source->bytes_stored));
+                    target->path, format_size(cli, free_bytes),
+                    format_size(cli, source->bytes_stored));
 }
 
 /* --- completion --- */
@@ -137,17 +138,17 @@ static enum cli_exit room_check(struct cli *cli, const struct cli_backup_source 
 static enum cli_exit move_up(struct cli *cli, const struct target *target)
 {
     int again = openat(target->inner_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *folder = again < 0 ? NULL : fdopendir(again);
-    if (!folder)
+    DIR *dir = again < 0 ? NULL : fdopendir(again);
+    if (!dir)
         return fail_target(cli, target, errno);
     const struct dirent *entry;
     int error = 0;
-    while (!error && (entry = readdir(folder))) {
+    while (!error && (entry = readdir(dir))) {
         bool is_self = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
         if (!is_self && renameat(target->inner_fd, entry->d_name, target->fd, entry->d_name) != 0)
             error = errno;
     }
-    closedir(folder);
+    closedir(dir);
     if (!error && fsync(target->fd) != 0)
         error = errno;
     if (!error && unlinkat(target->fd, INCOMPLETE, AT_REMOVEDIR) != 0)
@@ -164,7 +165,7 @@ static enum cli_exit move_up(struct cli *cli, const struct target *target)
 }
 
 /* Quotes path for a shell. */
-static const char *shell_word(struct cli *cli, const char *path)
+static const char *shell_quote(struct cli *cli, const char *path)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
                                 "/._-+,:@%";
@@ -185,8 +186,8 @@ static const char *shell_word(struct cli *cli, const char *path)
     return copy;
 }
 
-static enum cli_exit say_done(struct cli *cli, const struct cli_backup_source *source,
-                              const struct target *target, int64_t began_ms)
+static enum cli_exit print_result(struct cli *cli, const struct cli_backup_source *source,
+                                  const struct target *target, int64_t began_ms)
 {
     char *whole = realpath(target->path, NULL);
     struct cli_doc *doc = cli_doc_record(cli);
@@ -200,12 +201,12 @@ static enum cli_exit say_done(struct cli *cli, const struct cli_backup_source *s
     cli_doc_add(cli, doc, "size_bytes", CLI_DOC_BYTES, (int64_t)source->bytes);
     cli_doc_add(cli, doc, "took_ms", CLI_DOC_DURATION, cli_now_ms() - began_ms);
     cli_doc_add_text(cli, doc, "restore",
-                     slice_text(cli_words(cli, "leatd --data %s", shell_word(cli, path))));
+                     slice_text(cli_words(cli, "leatd --data %s", shell_quote(cli, path))));
     return cli_doc_print(cli, doc);
 }
 
-static enum cli_exit copy_whole(struct cli *cli, struct cli_backup_source *source,
-                                struct target *target)
+static enum cli_exit copy_all(struct cli *cli, struct cli_backup_source *source,
+                              struct target *target)
 {
     struct stat stat;
     if (mkdirat(target->fd, INCOMPLETE, 0750) != 0)
@@ -234,18 +235,18 @@ enum cli_exit cli_backup_run(struct cli *cli)
     bool is_begun = false;
     if (!result) {
         result = cli_backup_source_open(cli, &source);
-        if (!result && lies_in(target.fd, source.fd))
+        if (!result && is_inside(target.fd, source.fd))
             result = cli_fail(cli, CLI_USAGE, NULL, "%s is inside the data directory", target.path);
         if (!result)
-            result = room_check(cli, &source, &target);
+            result = space_check(cli, &source, &target);
         is_begun = !result;
         if (is_begun) {
-            cli_note(cli, "Copying %s in %zu files from %s to %s.", size_words(cli, source.bytes),
+            cli_note(cli, "Copying %s in %zu files from %s to %s.", format_size(cli, source.bytes),
                      source.file_count, source.data, target.path);
-            result = copy_whole(cli, &source, &target);
+            result = copy_all(cli, &source, &target);
         }
         if (!result)
-            result = say_done(cli, &source, &target, began_ms);
+            result = print_result(cli, &source, &target, began_ms);
         cli_backup_source_close(&source);
     }
     if (!is_begun)

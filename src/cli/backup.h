@@ -12,12 +12,12 @@ struct cli_backup_item {
     const char *link; /* hard link to read from, relative to the data directory; NULL: read path */
     uint64_t size;    /* number of bytes to copy */
     uint64_t stored_size; /* bytes allocated on disk; less than size for a sparse file */
-    bool is_folder;
+    bool is_directory;
     struct {
         mode_t mode;
         uid_t uid;
         gid_t gid;
-    } folder; /* attributes when it was listed; the server may delete it before it is copied */
+    } dir; /* attributes when it was listed; the server may delete it before it is copied */
 };
 
 /* A data directory whose listed files do not change during the copy. */
@@ -45,7 +45,7 @@ enum cli_exit cli_backup_run(struct cli *cli);
 enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *source);
 /* Sends a keepalive; call it periodically. Returns false if the server, and with it the snapshot,
  * is gone. */
-bool cli_backup_source_keep(struct cli_backup_source *source);
+bool cli_backup_source_keepalive(struct cli_backup_source *source);
 void cli_backup_source_close(struct cli_backup_source *source);
 
 /* State of the progress line on a terminal. */
@@ -53,12 +53,12 @@ struct cli_backup_progress {
     uint64_t done;
     uint64_t total;
     int64_t began_ms;
-    int64_t told_ms;
+    int64_t reported_ms;
     bool is_shown;
 };
 
 /* Returns true if a file in the empty directory target_fd can share blocks with the source
  * (reflink). */
-bool cli_backup_can_share(const struct cli_backup_source *source, int target_fd);
+bool cli_backup_can_reflink(const struct cli_backup_source *source, int target_fd);
 /* Copies all items into the empty directory target_fd and syncs them. */
 enum cli_exit cli_backup_copy(struct cli *cli, struct cli_backup_source *source, int target_fd);

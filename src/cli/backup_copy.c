@@ -15,7 +15,7 @@
 
 #define PART_SIZE   ((uint64_t)8 << 20)
 #define BUFFER_SIZE ((size_t)1 << 20)
-#define TELL_MS     200
+#define PROGRESS_MS 200
 
 struct copy {
     struct cli *cli;
@@ -32,12 +32,12 @@ struct copy {
 
 /* --- progress --- */
 
-static void tell(struct copy *copy, uint64_t more)
+static void report_progress(struct copy *copy, uint64_t more)
 {
     struct cli_backup_progress *progress = &copy->progress;
     int64_t now_ms = cli_now_ms();
     progress->done += more;
-    if (!progress->is_shown || now_ms - progress->told_ms < TELL_MS)
+    if (!progress->is_shown || now_ms - progress->reported_ms < PROGRESS_MS)
         return;
     struct text line;
     text_init(&line);
@@ -56,12 +56,12 @@ static void tell(struct copy *copy, uint64_t more)
     if (!line.failed)
         fwrite(line.data, 1, line.size, stderr);
     text_deinit(&line);
-    progress->told_ms = now_ms;
+    progress->reported_ms = now_ms;
 }
 
-static void tell_end(const struct copy *copy)
+static void progress_end(const struct copy *copy)
 {
-    if (copy->progress.told_ms > 0)
+    if (copy->progress.reported_ms > 0)
         fputs("\r\033[K", stderr);
 }
 
@@ -121,7 +121,7 @@ static void part_flush(const struct copy *copy, uint64_t offset, uint64_t size)
     (void)posix_fadvise(copy->out, before, (off_t)PART_SIZE, POSIX_FADV_DONTNEED);
 }
 
-static int stretch_copy(struct copy *copy, uint64_t offset, uint64_t end)
+static int extent_copy(struct copy *copy, uint64_t offset, uint64_t end)
 {
     while (offset < end) {
         uint64_t copied = 0;
@@ -133,8 +133,8 @@ static int stretch_copy(struct copy *copy, uint64_t offset, uint64_t end)
         if (end - offset >= PART_SIZE / 8)
             part_flush(copy, offset, copied);
         offset += copied;
-        tell(copy, copied);
-        (void)cli_backup_source_keep(copy->source);
+        report_progress(copy, copied);
+        (void)cli_backup_source_keepalive(copy->source);
     }
     return 0;
 }
@@ -147,8 +147,8 @@ static int bytes_copy(struct copy *copy, uint64_t size)
             return 0;
         off_t hole = data < 0 ? -1 : lseek(copy->in, data, SEEK_HOLE);
         if (data < 0 || hole < 0)
-            return stretch_copy(copy, at, size);
-        int error = stretch_copy(copy, (uint64_t)data, MIN((uint64_t)hole, size));
+            return extent_copy(copy, at, size);
+        int error = extent_copy(copy, (uint64_t)data, MIN((uint64_t)hole, size));
         if (error != 0)
             return error;
         at = (uint64_t)hole;
@@ -193,21 +193,21 @@ static int file_copy(struct copy *copy, const struct cli_backup_item *item)
     if (close(copy->out) != 0 && error == 0)
         error = errno;
     copy->progress.done = before;
-    tell(copy, item->stored_size);
+    report_progress(copy, item->stored_size);
     return error;
 }
 
-static int folder_copy(struct copy *copy, const struct cli_backup_item *item)
+static int dir_copy(struct copy *copy, const struct cli_backup_item *item)
 {
-    if (mkdirat(copy->target_fd, item->path, item->folder.mode) != 0)
+    if (mkdirat(copy->target_fd, item->path, item->dir.mode) != 0)
         return errno;
     if (copy->is_root &&
-        fchownat(copy->target_fd, item->path, item->folder.uid, item->folder.gid, 0) != 0)
+        fchownat(copy->target_fd, item->path, item->dir.uid, item->dir.gid, 0) != 0)
         return errno;
     return 0;
 }
 
-bool cli_backup_can_share(const struct cli_backup_source *source, int target_fd)
+bool cli_backup_can_reflink(const struct cli_backup_source *source, int target_fd)
 {
     static const char probe[] = "incomplete-backup.probe";
     const struct cli_backup_item *item = NULL;
@@ -233,8 +233,8 @@ static enum cli_exit fail_item(const struct copy *copy, const struct cli_backup_
                                int error)
 {
     copy->source->alive_ms = 0;
-    tell_end(copy);
-    if (!cli_backup_source_keep(copy->source))
+    progress_end(copy);
+    if (!cli_backup_source_keepalive(copy->source))
         return cli_fail(copy->cli, CLI_UNREACHABLE,
                         "run the backup again; it works whether or not the server is running",
                         "the server stopped, and its snapshot for the backup is gone");
@@ -244,8 +244,8 @@ static enum cli_exit fail_item(const struct copy *copy, const struct cli_backup_
 static enum cli_exit item_copy(struct copy *copy, const struct cli_backup_item *item)
 {
     int error;
-    if (item->is_folder) {
-        error = folder_copy(copy, item);
+    if (item->is_directory) {
+        error = dir_copy(copy, item);
         return error ? fail_item(copy, item, error) : CLI_OK;
     }
     const char *from = item->link ? item->link : item->path;
@@ -257,7 +257,7 @@ static enum cli_exit item_copy(struct copy *copy, const struct cli_backup_item *
         return fail_item(copy, item, error);
     if (item->link) /* free the space of a file that the server has since deleted */
         (void)unlinkat(copy->source->fd, item->link, 0);
-    (void)cli_backup_source_keep(copy->source);
+    (void)cli_backup_source_keepalive(copy->source);
     return CLI_OK;
 }
 
@@ -279,7 +279,7 @@ enum cli_exit cli_backup_copy(struct cli *cli, struct cli_backup_source *source,
     free(copy.buffer);
     if (result)
         return result;
-    tell_end(&copy);
+    progress_end(&copy);
     if (syncfs(target_fd) != 0)
         return cli_fail(cli, CLI_FAILED, NULL, "cannot sync the backup to disk: %s",
                         strerror(errno));

@@ -22,7 +22,7 @@
 #define ATTEMPTS_MAX 1000
 
 /* Entries of the data directory that the server recreates at startup. */
-static const char *const left_out[] = {"lock", SOCKET_NAME, "backup.links", "private"};
+static const char *const excluded[] = {"lock", SOCKET_NAME, "backup.links", "private"};
 
 static enum cli_exit fail_file(struct cli *cli, const struct cli_backup_source *source,
                                const char *path, int error)
@@ -50,16 +50,16 @@ static struct cli_backup_item *item_add(struct cli *cli, struct cli_backup_sourc
 }
 
 /* Returns 0 or an errno value. */
-static int folder_add(struct cli *cli, struct cli_backup_source *source, const char *path)
+static int dir_add(struct cli *cli, struct cli_backup_source *source, const char *path)
 {
     struct stat stat;
     if (fstatat(source->fd, path, &stat, 0) != 0)
         return errno;
     struct cli_backup_item *item = item_add(cli, source, path);
-    item->is_folder = true;
-    item->folder.mode = stat.st_mode & 0777;
-    item->folder.uid = stat.st_uid;
-    item->folder.gid = stat.st_gid;
+    item->is_directory = true;
+    item->dir.mode = stat.st_mode & 0777;
+    item->dir.uid = stat.st_uid;
+    item->dir.gid = stat.st_gid;
     return 0;
 }
 
@@ -74,21 +74,21 @@ static void items_sum(struct cli_backup_source *source)
     for (size_t i = 0; i < source->count; i++) {
         source->bytes += source->items[i].size;
         source->bytes_stored += source->items[i].stored_size;
-        source->file_count += !source->items[i].is_folder;
+        source->file_count += !source->items[i].is_directory;
     }
 }
 
 /* --- links --- */
 
-/* Creates a hard link to folder_fd/name for the item. Returns 0 or an errno value. */
-static int link_make(struct cli *cli, struct cli_backup_source *source, int folder_fd,
-                     const char *name, struct cli_backup_item *item)
+/* Creates a hard link to dir_fd/name for the item. Returns 0 or an errno value. */
+static int link_create(struct cli *cli, struct cli_backup_source *source, int dir_fd,
+                       const char *name, struct cli_backup_item *item)
 {
     struct stat stat;
     size_t number = (size_t)(item - source->items);
     item->link = cli_words(cli, "%s/%zu", source->links, number);
     const char *link = item->link + strlen(source->links) + 1;
-    if (linkat(folder_fd, name, source->links_fd, link, AT_SYMLINK_FOLLOW) != 0)
+    if (linkat(dir_fd, name, source->links_fd, link, AT_SYMLINK_FOLLOW) != 0)
         return errno;
     if (fstatat(source->links_fd, link, &stat, 0) != 0)
         return errno;
@@ -138,7 +138,7 @@ static bool ends_with(const char *name, const char *end)
     return end_size > 0 && size >= end_size && strcmp(name + size - end_size, end) == 0;
 }
 
-static bool is_folder(int fd, const struct dirent *entry)
+static bool is_directory(int fd, const struct dirent *entry)
 {
     struct stat stat;
     if (entry->d_type != DT_UNKNOWN && entry->d_type != DT_LNK)
@@ -147,22 +147,22 @@ static bool is_folder(int fd, const struct dirent *entry)
 }
 
 /* Returns 0 or an errno value. */
-static int names_list(int fd, const char *end, struct names *files, struct names *folders)
+static int names_list(int fd, const char *end, struct names *files, struct names *dirs)
 {
     int again = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *folder = again < 0 ? NULL : fdopendir(again);
-    if (!folder)
+    DIR *dir = again < 0 ? NULL : fdopendir(again);
+    if (!dir)
         return errno;
     const struct dirent *entry;
     errno = 0;
-    while ((entry = readdir(folder))) {
+    while ((entry = readdir(dir))) {
         bool is_self = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
         if (!is_self && !ends_with(entry->d_name, end))
-            name_add(is_folder(fd, entry) ? folders : files, entry->d_name);
+            name_add(is_directory(fd, entry) ? dirs : files, entry->d_name);
         errno = 0;
     }
     int error = errno;
-    closedir(folder);
+    closedir(dir);
     return error;
 }
 
@@ -189,7 +189,7 @@ static int files_link(struct cli *cli, struct cli_backup_source *source, int fd,
     for (size_t i = 0; i < files->count && error == 0; i++) {
         struct cli_backup_item *item =
             item_add(cli, source, cli_words(cli, "%s/%s", path, files->names[i]));
-        error = link_make(cli, source, fd, files->names[i], item);
+        error = link_create(cli, source, fd, files->names[i], item);
     }
     if (error == ENOENT || (error == 0 && !are_same(source, fd, files, first)))
         error = EAGAIN;
@@ -203,9 +203,9 @@ static int files_link(struct cli *cli, struct cli_backup_source *source, int fd,
 static enum cli_exit tree_link(struct cli *cli, struct cli_backup_source *source, const char *path,
                                const char *end)
 {
-    struct names files = {0}, folders = {0};
+    struct names files = {0}, dirs = {0};
     int fd = openat(source->fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd < 0 ? errno : folder_add(cli, source, path);
+    int error = fd < 0 ? errno : dir_add(cli, source, path);
     if (error != 0 && fd >= 0)
         close(fd);
     if (error != 0) /* ENOENT: the directory was already being removed */
@@ -213,25 +213,25 @@ static enum cli_exit tree_link(struct cli *cli, struct cli_backup_source *source
     error = EAGAIN;
     for (unsigned i = 0; i < ATTEMPTS_MAX && error == EAGAIN; i++) {
         names_free(&files);
-        names_free(&folders);
-        error = names_list(fd, end, &files, &folders);
+        names_free(&dirs);
+        error = names_list(fd, end, &files, &dirs);
         if (error == 0)
             error = files_link(cli, source, fd, path, &files);
     }
     close(fd);
     enum cli_exit result = error ? fail_link(cli, source, path, error) : CLI_OK;
-    for (size_t i = 0; i < folders.count && !result; i++)
-        result = tree_link(cli, source, cli_words(cli, "%s/%s", path, folders.names[i]), end);
+    for (size_t i = 0; i < dirs.count && !result; i++)
+        result = tree_link(cli, source, cli_words(cli, "%s/%s", path, dirs.names[i]), end);
     names_free(&files);
-    names_free(&folders);
-    if (!result && !cli_backup_source_keep(source))
+    names_free(&dirs);
+    if (!result && !cli_backup_source_keepalive(source))
         result = cli_fail(cli, CLI_UNREACHABLE, NULL, "the server closed the connection");
     return result;
 }
 
 /* --- the server --- */
 
-static bool tell(const struct cli_backup_source *source, const char *line)
+static bool send_line(const struct cli_backup_source *source, const char *line)
 {
     size_t size = strlen(line);
     return send(source->server_fd, line, size, MSG_NOSIGNAL) == (ssize_t)size;
@@ -262,7 +262,7 @@ static char *line_read(struct cli_backup_source *source, char line[sizeof(source
     }
 }
 
-bool cli_backup_source_keep(struct cli_backup_source *source)
+bool cli_backup_source_keepalive(struct cli_backup_source *source)
 {
     char byte;
     int64_t now_ms = cli_now_ms();
@@ -270,7 +270,7 @@ bool cli_backup_source_keep(struct cli_backup_source *source)
         return true;
     source->alive_ms = now_ms;
     return recv(source->server_fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) != 0 &&
-           tell(source, "alive\n");
+           send_line(source, "alive\n");
 }
 
 static enum cli_exit file_link(struct cli *cli, struct cli_backup_source *source, char *words)
@@ -280,40 +280,39 @@ static enum cli_exit file_link(struct cli *cli, struct cli_backup_source *source
     if (!path || !text_parse_u64(slice_make(words, (size_t)(path - words)), &size))
         return cli_fail(cli, CLI_FAILED, NULL, "the server sent an unexpected response: %s", words);
     struct cli_backup_item *item = item_add(cli, source, ++path);
-    int error = link_make(cli, source, source->fd, path, item);
+    int error = link_create(cli, source, source->fd, path, item);
     item->size = MIN(item->size, size);
     item->stored_size = MIN(item->stored_size, size);
     return error ? fail_link(cli, source, path, error) : CLI_OK;
 }
 
-static enum cli_exit links_open(struct cli *cli, struct cli_backup_source *source,
-                                const char *folder)
+static enum cli_exit links_open(struct cli *cli, struct cli_backup_source *source, const char *dir)
 {
-    source->links = cli_string(cli, slice_text(folder));
-    source->links_fd = openat(source->fd, folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return source->links_fd < 0 ? fail_file(cli, source, folder, errno) : CLI_OK;
+    source->links = cli_string(cli, slice_text(dir));
+    source->links_fd = openat(source->fd, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return source->links_fd < 0 ? fail_file(cli, source, dir, errno) : CLI_OK;
 }
 
-static char *behind(char *line, const char *word)
+static char *after_keyword(char *line, const char *word)
 {
     size_t size = strlen(word);
     return strncmp(line, word, size) == 0 && line[size] == ' ' ? line + size + 1 : NULL;
 }
 
-static enum cli_exit line_obey(struct cli *cli, struct cli_backup_source *source, char *line)
+static enum cli_exit line_handle(struct cli *cli, struct cli_backup_source *source, char *line)
 {
     char *rest;
-    if ((rest = behind(line, "error")))
+    if ((rest = after_keyword(line, "error")))
         return cli_fail(cli, CLI_FAILED, NULL, "the server refused the backup: %s", rest);
-    if ((rest = behind(line, "links")))
+    if ((rest = after_keyword(line, "links")))
         return links_open(cli, source, rest);
-    if ((rest = behind(line, "file")))
+    if ((rest = after_keyword(line, "file")))
         return file_link(cli, source, rest);
-    if ((rest = behind(line, "folder"))) {
-        int error = folder_add(cli, source, rest);
+    if ((rest = after_keyword(line, "folder"))) {
+        int error = dir_add(cli, source, rest);
         return error ? fail_file(cli, source, rest, error) : CLI_OK;
     }
-    if ((rest = behind(line, "tree"))) {
+    if ((rest = after_keyword(line, "tree"))) {
         char *end = strchr(rest, ' ');
         if (end)
             *end++ = '\0';
@@ -323,21 +322,21 @@ static enum cli_exit line_obey(struct cli *cli, struct cli_backup_source *source
                     "the server sent an unexpected response: %s", line);
 }
 
-static enum cli_exit server_ask(struct cli *cli, struct cli_backup_source *source)
+static enum cli_exit snapshot_request(struct cli *cli, struct cli_backup_source *source)
 {
     char line[sizeof(source->input)];
     enum cli_exit result = CLI_OK;
-    bool is_told = tell(source, "backup\n");
+    bool is_sent = send_line(source, "backup\n");
     while (!result) {
-        if (!is_told || !line_read(source, line))
+        if (!is_sent || !line_read(source, line))
             return cli_fail(cli, CLI_UNREACHABLE, NULL, "the server that uses %s does not respond",
                             source->data);
         if (strcmp(line, "ok") == 0)
             return CLI_OK;
         if (strcmp(line, "go") == 0)
-            is_told = tell(source, "linked\n");
+            is_sent = send_line(source, "linked\n");
         else
-            result = line_obey(cli, source, line);
+            result = line_handle(cli, source, line);
     }
     return result;
 }
@@ -368,32 +367,32 @@ static bool server_connect(const struct cli *cli, struct cli_backup_source *sour
 
 static enum cli_exit tree_list(struct cli *cli, struct cli_backup_source *source, const char *path)
 {
-    struct names files = {0}, folders = {0};
+    struct names files = {0}, dirs = {0};
     int fd = openat(source->fd, *path ? path : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd < 0 ? errno : names_list(fd, "", &files, &folders);
+    int error = fd < 0 ? errno : names_list(fd, "", &files, &dirs);
     const char *between = *path ? "/" : "";
     enum cli_exit result = error ? fail_file(cli, source, path, error) : CLI_OK;
     for (size_t i = 0; i < files.count && !result; i++) {
         struct stat stat;
-        bool is_left_out = false;
-        for (size_t j = 0; j < COUNT_OF(left_out) && !*path; j++)
-            is_left_out = is_left_out || strcmp(files.names[i], left_out[j]) == 0;
+        bool is_excluded = false;
+        for (size_t j = 0; j < COUNT_OF(excluded) && !*path; j++)
+            is_excluded = is_excluded || strcmp(files.names[i], excluded[j]) == 0;
         const char *name = cli_words(cli, "%s%s%s", path, between, files.names[i]);
         if (fstatat(fd, files.names[i], &stat, 0) != 0)
             result = fail_file(cli, source, name, errno);
-        else if (!is_left_out && S_ISREG(stat.st_mode))
+        else if (!is_excluded && S_ISREG(stat.st_mode))
             item_measure(item_add(cli, source, name), &stat, UINT64_MAX);
     }
-    for (size_t i = 0; i < folders.count && !result; i++) {
-        if (!*path && (strcmp(folders.names[i], "backup.links") == 0 ||
-                       strcmp(folders.names[i], "stray") == 0))
+    for (size_t i = 0; i < dirs.count && !result; i++) {
+        if (!*path &&
+            (strcmp(dirs.names[i], "backup.links") == 0 || strcmp(dirs.names[i], "stray") == 0))
             continue;
-        const char *name = cli_words(cli, "%s%s%s", path, between, folders.names[i]);
-        error = folder_add(cli, source, name);
+        const char *name = cli_words(cli, "%s%s%s", path, between, dirs.names[i]);
+        error = dir_add(cli, source, name);
         result = error ? fail_file(cli, source, name, error) : tree_list(cli, source, name);
     }
     names_free(&files);
-    names_free(&folders);
+    names_free(&dirs);
     if (fd >= 0)
         close(fd);
     return result;
@@ -401,7 +400,7 @@ static enum cli_exit tree_list(struct cli *cli, struct cli_backup_source *source
 
 /* --- finding the data directory --- */
 
-static enum cli_exit folder_find(struct cli *cli, struct cli_backup_source *source)
+static enum cli_exit data_dir_find(struct cli *cli, struct cli_backup_source *source)
 {
     static const char *const usual[] = {"./leat-data", "/var/lib/leat"};
     const char *given = cli_flags_text(&cli->flags, CLI_FLAG_DATA, NULL);
@@ -448,7 +447,7 @@ enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *
 {
     *source = (struct cli_backup_source){
         .fd = -1, .lock_fd = -1, .server_fd = -1, .links_fd = -1, .alive_ms = cli_now_ms()};
-    enum cli_exit result = folder_find(cli, source);
+    enum cli_exit result = data_dir_find(cli, source);
     if (!result)
         result = format_check(cli, source);
     if (result)
@@ -456,7 +455,7 @@ enum cli_exit cli_backup_source_open(struct cli *cli, struct cli_backup_source *
     if (server_connect(cli, source)) {
         close(source->lock_fd);
         source->lock_fd = -1;
-        result = server_ask(cli, source);
+        result = snapshot_request(cli, source);
     } else if (errno == EACCES) {
         result = fail_file(cli, source, SOCKET_NAME, EACCES);
     } else if (flock(source->lock_fd, LOCK_EX | LOCK_NB) != 0) {

@@ -85,7 +85,7 @@ static bool pair_sign(const struct pair *pair, const struct pair *issuer)
            X509_sign(pair->certificate, issuer->key, EVP_sha256());
 }
 
-static bool make_authority(struct pair *out)
+static bool create_authority(struct pair *out)
 {
     char host[NAME_SIZE_MAX - 15] = "", name[NAME_SIZE_MAX + 1];
     if (gethostname(host, sizeof(host) - 1) != 0)
@@ -122,7 +122,7 @@ static const char *alternatives(struct cli *cli)
     return copy;
 }
 
-static bool make_signed(struct cli *cli, const struct pair *authority, struct pair *out)
+static bool create_signed(struct cli *cli, const struct pair *authority, struct pair *out)
 {
     return pair_begin(out, cli->arguments[0], DAYS) &&
            add_extension(out, authority, NID_basic_constraints, "critical,CA:FALSE") &&
@@ -172,13 +172,13 @@ static enum cli_exit pair_write(struct cli *cli, const struct pair *pair, const 
 }
 
 /* Loads the certificate authority from the current directory, or creates one. */
-static enum cli_exit take_authority(struct cli *cli, struct pair *out)
+static enum cli_exit load_authority(struct cli *cli, struct pair *out)
 {
     FILE *key = fopen(AUTHORITY ".key", "re"), *certificate = fopen(AUTHORITY ".crt", "re");
     enum cli_exit result = CLI_OK;
     if (!key && !certificate && errno == ENOENT) {
-        result = make_authority(out) ? pair_write(cli, out, AUTHORITY)
-                                     : fail(cli, "cannot create the certificate authority");
+        result = create_authority(out) ? pair_write(cli, out, AUTHORITY)
+                                       : fail(cli, "cannot create the certificate authority");
         if (!result)
             cli_note(cli, "Created a certificate authority. Give clients and servers " AUTHORITY
                           ".crt to trust it; keep " AUTHORITY ".key secret.");
@@ -216,7 +216,7 @@ static bool is_name(const char *name, size_t size_max)
 
 enum cli_exit cli_cert_create(struct cli *cli)
 {
-    struct pair authority = {0}, made = {0};
+    struct pair authority = {0}, leaf = {0};
     for (size_t i = 0; i < cli->argument_count; i++)
         if (!is_name(cli->arguments[i], i == 0 ? NAME_SIZE_MAX : HOST_SIZE_MAX))
             return cli_fail(cli, CLI_USAGE,
@@ -228,14 +228,14 @@ enum cli_exit cli_cert_create(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, NULL,
                         AUTHORITY ".crt is reserved for the certificate authority");
     ERR_clear_error();
-    enum cli_exit result = take_authority(cli, &authority);
-    if (!result && !make_signed(cli, &authority, &made))
+    enum cli_exit result = load_authority(cli, &authority);
+    if (!result && !create_signed(cli, &authority, &leaf))
         result = fail(cli, "cannot create the certificate");
     if (!result)
-        result = pair_write(cli, &made, name);
+        result = pair_write(cli, &leaf, name);
     if (!result)
         cli_note(cli, "Created %s.key and %s.crt, valid for %d days.", name, name, DAYS);
-    pair_free(&made);
+    pair_free(&leaf);
     pair_free(&authority);
     return result;
 }

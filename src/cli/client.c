@@ -37,7 +37,7 @@ enum cli_exit cli_client_conf(struct cli *cli, rd_kafka_conf_t **out)
         result = cli_client_set(cli, &conf, "log_level", "0");
     if (!result)
         result = cli_client_set(cli, &conf, "reconnect.backoff.max.ms", "1000");
-    struct cli_property_walk walk = {0};
+    struct cli_property_iter walk = {0};
     const char *text;
     while (!result && (text = cli_property_next(cli, &walk)) != NULL) {
         const char *equals = strchr(text, '=');

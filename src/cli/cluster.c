@@ -3,8 +3,8 @@
 #include "cli/cluster.h"
 
 #include "cli/error.h"
-#include "cli/login.h"
-#include "cli/secure.h"
+#include "cli/sasl.h"
+#include "cli/tls.h"
 #include "wire/kafka_find_coordinator.h"
 
 static const char unreachable_fix[] =
@@ -58,9 +58,9 @@ static enum cli_exit reach(struct cli *cli, struct cli_cluster *cluster)
     struct slice rest = slice_text(cli->bootstrap), one;
     struct diag diag = {""};
     enum err err = ERR_OK;
-    enum cli_exit result = cli_login_open(cli, &cluster->login);
+    enum cli_exit result = cli_sasl_open(cli, &cluster->sasl);
     if (!result)
-        result = cli_secure_open(cli, &cluster->secure);
+        result = cli_tls_open(cli, &cluster->tls);
     if (result)
         return result;
     while (!cluster->bootstrap && next_address(&rest, &one)) {
@@ -69,8 +69,8 @@ static enum cli_exit reach(struct cli *cli, struct cli_cluster *cluster)
         if (!cli_ask_parse_address(one, "9092", &cli->arena, &address))
             return cli_fail(cli, CLI_USAGE, "use the form HOST:PORT, such as -b 127.0.0.1:9092",
                             "invalid address '%s'", cluster->bootstrap_name);
-        address.secure = cluster->secure;
-        address.login = cluster->login;
+        address.tls = cluster->tls;
+        address.sasl = cluster->sasl;
         err = cli_ask_open(&address, cli->timeout_ms, &cluster->bootstrap, &diag);
         if (err)
             cluster->bootstrap = NULL;
@@ -106,7 +106,7 @@ void cli_cluster_close(struct cli *cli)
     for (size_t i = 0; i < cluster->node_count; i++)
         cli_ask_close(cluster->nodes[i].ask);
     cli_ask_close(cluster->bootstrap);
-    cli_secure_close(cluster->secure);
+    cli_tls_close(cluster->tls);
     cli->cluster = NULL;
 }
 
@@ -125,8 +125,8 @@ static enum cli_exit node_of(struct cli *cli, int32_t id, bool quiet, struct cli
         struct diag diag = {""};
         struct cli_ask_address address = {.host = cli_string(cli, node->host),
                                           .port = cli_words(cli, "%d", node->port),
-                                          .secure = cluster->secure,
-                                          .login = cluster->login};
+                                          .tls = cluster->tls,
+                                          .sasl = cluster->sasl};
         if (!node->ask && cli_ask_open(&address, cli->timeout_ms, &node->ask, &diag)) {
             node->ask = NULL;
             if (quiet)

@@ -19,8 +19,8 @@ struct cli_cluster_node {
 };
 
 struct cli_cluster {
-    struct cli_secure *secure; /* NULL: without TLS */
-    struct cli_login *login;   /* NULL: without a login */
+    struct cli_tls *tls;   /* NULL: without TLS */
+    struct cli_sasl *sasl; /* NULL: without a login */
     struct cli_ask *bootstrap;
     const char *bootstrap_name; /* the one that answered */
     struct slice id;

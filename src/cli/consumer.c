@@ -8,7 +8,7 @@
 #include "cli/nats.h"
 #include "wire/nats_json.h"
 
-struct answer {
+struct reply {
     struct slice why;     /* null if the response is an error */
     struct slice fix;     /* null if no action is needed */
     struct slice problem; /* description of the error */
@@ -16,13 +16,13 @@ struct answer {
 };
 
 /* Parses the server's JSON response. The relevant keys are unique, so nesting is ignored. */
-static bool read_answer(struct cli *cli, struct slice json_text, struct answer *out)
+static bool read_reply(struct cli *cli, struct slice json_text, struct reply *out)
 {
     struct wire_nats_json json;
     struct wire_nats_json_token token;
     struct slice name = SLICE_NULL;
     enum err err = ERR_OK;
-    *out = (struct answer){0};
+    *out = (struct reply){0};
     wire_nats_json_init(&json, json_text);
     while (!err && !(err = wire_nats_json_next(&json, &token)) &&
            token.kind != WIRE_NATS_JSON_DONE) {
@@ -48,7 +48,7 @@ enum cli_exit cli_consumer_why(struct cli *cli)
     const char *stream = cli->arguments[0];
     const char *consumer = cli->arguments[1];
     struct slice json;
-    struct answer answer;
+    struct reply reply;
     if (strpbrk(stream, " .*>\t\r\n") || strpbrk(consumer, " .*>\t\r\n"))
         return cli_fail(cli, CLI_USAGE, NULL, "'%s %s' is not a valid stream and consumer name",
                         stream, consumer);
@@ -56,30 +56,30 @@ enum cli_exit cli_consumer_why(struct cli *cli)
         cli, cli_words(cli, "$JS.API.CONSUMER.WHY.%s.%s", stream, consumer), SLICE_NULL, &json);
     if (result)
         return result;
-    if (!read_answer(cli, json, &answer))
+    if (!read_reply(cli, json, &reply))
         return cli_fail(cli, CLI_FAILED, NULL, "the server's response is invalid");
-    if (!answer.why.data)
+    if (!reply.why.data)
         return cli_fail(cli, CLI_NOT_FOUND, "nats consumer ls lists the existing consumers",
-                        "%s > %s: %s", stream, consumer, cli_string(cli, answer.problem));
+                        "%s > %s: %s", stream, consumer, cli_string(cli, reply.problem));
     if (cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE) {
         struct cli_doc *lines = cli_doc_list(cli);
-        const char *rest = answer.pending > 0
-                               ? cli_words(cli, "; %" PRId64 " %s not delivered yet",
-                                           answer.pending, answer.pending == 1 ? "is" : "are")
+        const char *rest = reply.pending > 0
+                               ? cli_words(cli, "; %" PRId64 " %s not delivered yet", reply.pending,
+                                           reply.pending == 1 ? "is" : "are")
                                : "";
         cli_doc_push_text(cli, lines,
                           slice_text(cli_words(cli, "%s > %s: %s%s", stream, consumer,
-                                               cli_string(cli, answer.why), rest)));
-        if (answer.fix.data)
+                                               cli_string(cli, reply.why), rest)));
+        if (reply.fix.data)
             cli_doc_push_text(cli, lines,
-                              slice_text(cli_words(cli, "Next: %s", cli_string(cli, answer.fix))));
+                              slice_text(cli_words(cli, "Next: %s", cli_string(cli, reply.fix))));
         return cli_doc_print(cli, lines);
     }
     struct cli_doc *doc = cli_doc_record(cli);
     cli_doc_add_text(cli, doc, "stream", slice_text(stream));
     cli_doc_add_text(cli, doc, "consumer", slice_text(consumer));
-    cli_doc_add_text(cli, doc, "why", answer.why);
-    cli_doc_add(cli, doc, "pending", CLI_DOC_NUMBER, answer.pending);
-    cli_doc_add_text(cli, doc, "fix", answer.fix);
+    cli_doc_add_text(cli, doc, "why", reply.why);
+    cli_doc_add(cli, doc, "pending", CLI_DOC_NUMBER, reply.pending);
+    cli_doc_add_text(cli, doc, "fix", reply.fix);
     return cli_doc_print(cli, doc);
 }

@@ -7,10 +7,10 @@
 
 #include "base/duration.h"
 #include "cli/advice.h"
+#include "cli/conn.h"
 #include "cli/doc.h"
 #include "cli/error.h"
 #include "cli/escape.h"
-#include "cli/link.h"
 #include "cli/nats.h"
 #include "cli/property.h"
 #include "cli/topics.h"
@@ -89,7 +89,7 @@ static bool is_open(struct cli *cli)
                                     .request = &request,
                                     .response = &response,
                                     .quiet = true};
-    return !cli->cluster->login && !*cli_property_get(cli, "ssl.certificate.location", "") &&
+    return !cli->cluster->sasl && !*cli_property_get(cli, "ssl.certificate.location", "") &&
            !cli_cluster_call(cli, &call) && response.error_code == SECURITY_DISABLED;
 }
 
@@ -109,11 +109,11 @@ static void check_node(struct checkup *c, const struct cli_cluster_node *node)
     struct diag diag = {""};
     struct cli_ask *ask = NULL;
     struct cli_ask_address address = {cli_string(cli, node->host), cli_words(cli, "%d", node->port),
-                                      cli->cluster->secure, cli->cluster->login};
+                                      cli->cluster->tls, cli->cluster->sasl};
     struct cli_advice_case found = {
         .dialled = c->dialled, .host = address.host, .port = node->port, .words = diag.text};
-    found.dialled.secure = address.secure;
-    found.dialled.login = address.login;
+    found.dialled.tls = address.tls;
+    found.dialled.sasl = address.sasl;
     found.err = cli_ask_open(&address, cli->timeout_ms, &ask, &diag);
     if (!found.err) {
         struct kafka_metadata_request request;
@@ -339,31 +339,31 @@ static void check_transactions(struct checkup *c)
 static void check_nats(struct checkup *c)
 {
     struct cli *cli = c->cli;
-    struct cli_nats_place place;
+    struct cli_nats_address place;
     struct diag diag = {""};
-    struct cli_link link;
+    struct cli_conn conn;
     char *line = cli_alloc(cli, NATS_LINE_SIZE_MAX, 1);
-    if (!cli_nats_find(cli, &place)) {
-        report(c, CLI_ADVICE_PROBLEM, cli_words(cli, "'%s' is not a NATS address", place.told),
+    if (!cli_nats_address_parse(cli, &place)) {
+        report(c, CLI_ADVICE_PROBLEM, cli_words(cli, "'%s' is not a NATS address", place.given),
                "use the form HOST:PORT");
         return;
     }
-    struct cli_ask_address address = {.host = place.told ? place.host : c->dialled.host,
+    struct cli_ask_address address = {.host = place.given ? place.host : c->dialled.host,
                                       .port = place.port};
     const char *where = cli_words(cli, "%s:%s", address.host, address.port);
-    enum err err = cli_link_connect(&address, cli->timeout_ms, &link, &diag);
+    enum err err = cli_conn_connect(&address, cli->timeout_ms, &conn, &diag);
     if (!err) {
-        err = cli_link_read_line(&link, cli_link_now_ms() + cli->timeout_ms, line,
+        err = cli_conn_read_line(&conn, cli_conn_now_ms() + cli->timeout_ms, line,
                                  NATS_LINE_SIZE_MAX);
-        cli_link_close(&link);
+        cli_conn_close(&conn);
         diag_set(&diag, "the response is not from a NATS server");
     }
     if (!err && strncmp(line, "INFO ", 5) == 0)
         report(c, CLI_ADVICE_OK, cli_words(cli, "NATS clients are served at %s", where), NULL);
     else
-        report(c, place.told ? CLI_ADVICE_PROBLEM : CLI_ADVICE_OK,
+        report(c, place.given ? CLI_ADVICE_PROBLEM : CLI_ADVICE_OK,
                cli_words(cli, "NATS clients are not served at %s (%s)", where, diag.text),
-               place.told ? "leatd --nats-listen ADDRESS sets the NATS address" : NULL);
+               place.given ? "leatd --nats-listen ADDRESS sets the NATS address" : NULL);
 }
 
 /* What a server says must not steer the terminal. */

@@ -60,7 +60,7 @@ static void list_free(char **list, size_t count)
     free(list);
 }
 
-void cli_editor_learn(struct cli_editor *editor, struct slice word)
+void cli_editor_add_word(struct cli_editor *editor, struct slice word)
 {
     for (size_t i = 0; i < editor->word_count; i++)
         if (slice_equal_text(word, editor->words[i]))
@@ -70,7 +70,7 @@ void cli_editor_learn(struct cli_editor *editor, struct slice word)
 
 /* --- history ---------------------------------------------------------------------------------- */
 
-static void remember(struct cli_editor *editor, struct slice line)
+static void history_add(struct cli_editor *editor, struct slice line)
 {
     size_t count = editor->line_count;
     if (line.size == 0 || (count > 0 && slice_equal_text(line, editor->lines[count - 1])))
@@ -110,7 +110,7 @@ void cli_editor_open(struct cli_editor *editor, const char *name)
     *editor = (struct cli_editor){.path = history_path(name)};
     FILE *file = editor->path ? fopen(editor->path, "re") : NULL;
     while (file && (size = getline(&line, &capacity, file)) > 0)
-        remember(editor, slice_make(line, (size_t)size - (line[size - 1] == '\n')));
+        history_add(editor, slice_make(line, (size_t)size - (line[size - 1] == '\n')));
     free(line);
     if (file)
         (void)fclose(file);
@@ -119,9 +119,9 @@ void cli_editor_open(struct cli_editor *editor, const char *name)
 void cli_editor_close(struct cli_editor *editor)
 {
     size_t count = editor->line_count;
-    mode_t before = umask(077); /* queries may contain secrets */
+    mode_t previous = umask(077); /* queries may contain secrets */
     FILE *file = editor->path ? fopen(editor->path, "we") : NULL;
-    (void)umask(before);
+    (void)umask(previous);
     for (size_t i = count > CLI_EDITOR_HISTORY_MAX ? count - CLI_EDITOR_HISTORY_MAX : 0;
          file && i < count; i++)
         (void)fprintf(file, "%s\n", editor->lines[i]);
@@ -243,7 +243,7 @@ static void replace(struct session *session, size_t from, size_t to, struct slic
         cli_out_of_memory();
 }
 
-static size_t before(const struct session *session)
+static size_t previous(const struct session *session)
 {
     size_t at = session->at;
     while (at > 0 && (session->line->data[--at] & 0xc0) == 0x80) {
@@ -251,7 +251,7 @@ static size_t before(const struct session *session)
     return at;
 }
 
-static size_t behind(const struct session *session)
+static size_t next_char(const struct session *session)
 {
     size_t at = session->at;
     if (at < session->line->size)
@@ -344,9 +344,9 @@ static int read_key(void)
 static void move(struct session *session, int key)
 {
     if (key == KEY_LEFT || key == CONTROL('B'))
-        session->at = before(session);
+        session->at = previous(session);
     else if (key == KEY_RIGHT || key == CONTROL('F'))
-        session->at = behind(session);
+        session->at = next_char(session);
     else if (key == KEY_HOME || key == CONTROL('A'))
         session->at = 0;
     else if (key == KEY_END || key == CONTROL('E'))
@@ -361,9 +361,9 @@ static void change(struct session *session, int key)
 {
     const char byte = (char)key;
     if (key == RUBOUT || key == CONTROL('H'))
-        replace(session, before(session), session->at, SLICE_LITERAL(""));
+        replace(session, previous(session), session->at, SLICE_LITERAL(""));
     else if (key == KEY_DELETE || key == CONTROL('D'))
-        replace(session, session->at, behind(session), SLICE_LITERAL(""));
+        replace(session, session->at, next_char(session), SLICE_LITERAL(""));
     else if (key == CONTROL('K'))
         replace(session, session->at, session->line->size, SLICE_LITERAL(""));
     else if (key == CONTROL('U'))
@@ -396,18 +396,18 @@ bool cli_editor_read(struct cli_editor *editor, const char *prompt, struct text 
     raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO | ISIG | IEXTEN);
     raw.c_iflag &= ~(tcflag_t)(IXON | ICRNL);
     (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &raw);
-    bool is_done = false, is_over = false;
-    while (!is_done && !is_over) {
+    bool is_done = false, is_eof = false;
+    while (!is_done && !is_eof) {
         draw(&session);
         key = read_key();
         is_done = key == '\r' || key == '\n';
-        is_over = key == KEY_GONE || (key == CONTROL('D') && line->size == 0);
-        if (!is_done && !is_over)
+        is_eof = key == KEY_GONE || (key == CONTROL('D') && line->size == 0);
+        if (!is_done && !is_eof)
             change(&session, key);
     }
     (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &cooked);
     (void)cli_write(SLICE_LITERAL("\n"));
     (void)fflush(stdout);
-    remember(editor, text_slice(line));
-    return !is_over;
+    history_add(editor, text_slice(line));
+    return !is_eof;
 }

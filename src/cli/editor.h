@@ -24,7 +24,7 @@ struct cli_editor {
 void cli_editor_open(struct cli_editor *editor, const char *name);
 void cli_editor_close(struct cli_editor *editor);
 /* Adds a completion candidate. A candidate in double quotes also matches without the quotes. */
-void cli_editor_learn(struct cli_editor *editor, struct slice word);
+void cli_editor_add_word(struct cli_editor *editor, struct slice word);
 /* Reads a line into line, replacing its contents. Returns false at the end of input. */
 bool cli_editor_read(struct cli_editor *editor, const char *prompt, struct text *line);
 /* Completes the last word of text. out receives the common prefix of the matching candidates, or

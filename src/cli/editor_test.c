@@ -25,8 +25,8 @@ static void words_are_completed(void **state)
                                         "\"my.topic\""};
     struct cli_editor editor = {0};
     for (size_t i = 0; i < COUNT_OF(words); i++)
-        cli_editor_learn(&editor, slice_text(words[i]));
-    cli_editor_learn(&editor, SLICE_LITERAL("SELECT"));
+        cli_editor_add_word(&editor, slice_text(words[i]));
+    cli_editor_add_word(&editor, SLICE_LITERAL("SELECT"));
     assert_int_equal(editor.word_count, COUNT_OF(words));
     expect(&editor, "sel", 1, "SELECT ");
     expect(&editor, "select * from or", 2, "orders");

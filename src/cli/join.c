@@ -12,23 +12,23 @@
 #include "cli/cluster.h"
 #include "cli/doc.h"
 #include "cli/error.h"
+#include "cli/http.h"
 #include "cli/join_offsets.h"
 #include "cli/join_plan.h"
-#include "cli/web.h"
 #include "wire/kafka_alter_partition_reassignments.h"
 #include "wire/kafka_create_topics.h"
 
-#define TOPIC_EXISTS   36
-#define BAD_REPLICAS   38
-#define POLL_MS        100
-#define REPLICAS_MAX   1000
-#define ASK_ALLOWED_MS 60000
-#define DISK_SPARE     (INT64_C(1) << 30)
-#define NAME_FOR_TRIAL "leat-cluster-join" /* topic name that is only validated, never created */
+#define TOPIC_EXISTS      36
+#define BAD_REPLICAS      38
+#define POLL_MS           100
+#define REPLICAS_MAX      1000
+#define CREATE_TIMEOUT_MS 60000
+#define DISK_SPARE        (INT64_C(1) << 30)
+#define PROBE_TOPIC       "leat-cluster-join" /* topic name that is only validated, never created */
 
 struct joining {
     struct cli *cli;
-    struct cli_web web;
+    struct cli_http http;
     struct cli_join_plan plan;
     int64_t replicas; /* -1: the cluster's default replication factor */
     size_t joined;
@@ -39,23 +39,23 @@ struct joining {
 
 /* Sends a request to the node and stores the response body in *out. An error status is described in
  * *why or, if why is NULL, printed. */
-static enum cli_exit ask_node(struct joining *joining, const char *path, struct slice *out,
-                              const char **why)
+static enum cli_exit node_request(struct joining *joining, const char *path, struct slice *out,
+                                  const char **why)
 {
     struct cli *cli = joining->cli;
     struct text body;
-    bool is_over = false;
+    bool is_eof = false;
     text_init(&body);
-    enum cli_exit result = cli_web_post(&joining->web, path, SLICE_LITERAL(""));
-    while (!result && !is_over)
-        result = cli_web_read(&joining->web, &body, &is_over);
-    cli_web_close(&joining->web);
+    enum cli_exit result = cli_http_post(&joining->http, path, SLICE_LITERAL(""));
+    while (!result && !is_eof)
+        result = cli_http_read(&joining->http, &body, &is_eof);
+    cli_http_close(&joining->http);
     *out = slice_text(cli_string(cli, text_slice(&body)));
     text_deinit(&body);
-    int status = joining->web.status;
+    int status = joining->http.status;
     if (result || status == 200)
         return result;
-    struct slice message = cli_web_text(cli, *out, "message");
+    struct slice message = cli_http_json_member(cli, *out, "message");
     const char *words =
         message.data    ? cli_string(cli, message)
         : status == 404 ? "it is not a broker of a cluster (leat.cluster.member=broker)"
@@ -66,23 +66,23 @@ static enum cli_exit ask_node(struct joining *joining, const char *path, struct 
         return CLI_FAILED;
     }
     return cli_fail(cli, status == 401 || status == 403 ? CLI_DENIED : CLI_FAILED, NULL,
-                    "the server at %s:%s: %s", joining->web.host, joining->web.port, words);
+                    "the server at %s:%s: %s", joining->http.host, joining->http.port, words);
 }
 
 /* Requests one step for a topic. Topic names need no escaping in a URL. */
-static enum cli_exit tell_node(struct joining *joining, const char *what,
+static enum cli_exit node_step(struct joining *joining, const char *what,
                                const struct cli_join_topic *topic, struct slice *out,
                                const char **why)
 {
     const char *path = cli_words(joining->cli, "/api/v1/cluster/join/%s?topic=%s", what,
                                  cli_string(joining->cli, topic->name));
-    return ask_node(joining, path, out, why);
+    return node_request(joining, path, out, why);
 }
 
 static enum cli_exit plan_fetch(struct joining *joining)
 {
     struct slice json;
-    enum cli_exit result = ask_node(joining, "/api/v1/cluster/join", &json, NULL);
+    enum cli_exit result = node_request(joining, "/api/v1/cluster/join", &json, NULL);
     if (!result && !cli_join_plan_read(joining->cli, json, &joining->plan))
         result =
             cli_fail(joining->cli, CLI_FAILED, NULL, "the server's response is not a valid plan");
@@ -120,8 +120,8 @@ static enum cli_exit topics_choose(struct joining *joining)
     return CLI_OK;
 }
 
-static void topic_ask(struct joining *joining, const struct cli_join_topic *topic,
-                      struct kafka_create_topics_request_topic *out)
+static void topic_request_init(struct joining *joining, const struct cli_join_topic *topic,
+                               struct kafka_create_topics_request_topic *out)
 {
     kafka_create_topics_request_topic_init(out);
     out->name = topic->name;
@@ -135,7 +135,7 @@ static void topic_ask(struct joining *joining, const struct cli_join_topic *topi
 static enum cli_exit create(struct joining *joining, struct kafka_create_topics_request *request,
                             struct kafka_create_topics_response *response)
 {
-    request->timeout_ms = MIN(joining->cli->timeout_ms, ASK_ALLOWED_MS);
+    request->timeout_ms = MIN(joining->cli->timeout_ms, CREATE_TIMEOUT_MS);
     struct cli_cluster_call call = {.node = CLI_CLUSTER_CONTROLLER,
                                     .key = KAFKA_API_CREATE_TOPICS,
                                     .request = request,
@@ -143,7 +143,7 @@ static enum cli_exit create(struct joining *joining, struct kafka_create_topics_
     return cli_cluster_call(joining->cli, &call);
 }
 
-static const char *words_of(struct cli *cli, int16_t code, struct slice message)
+static const char *error_message(struct cli *cli, int16_t code, struct slice message)
 {
     return message.size > 0 ? cli_string(cli, message) : cli_error_of(code)->what;
 }
@@ -155,23 +155,23 @@ static void refuse(struct cli_join_topic *topic, const char *state, const char *
 }
 
 static int64_t replicas_of(const struct joining *joining,
-                           const struct kafka_create_topics_response_topic *answer)
+                           const struct kafka_create_topics_response_topic *outcome)
 {
-    int64_t count = answer->replication_factor > 0 ? answer->replication_factor : 1;
+    int64_t count = outcome->replication_factor > 0 ? outcome->replication_factor : 1;
     return MIN(count, (int64_t)joining->cli->cluster->node_count);
 }
 
-static void judge(const struct joining *joining, struct cli_join_topic *topic,
-                  const struct kafka_create_topics_response_topic *answer)
+static void apply_validation(const struct joining *joining, struct cli_join_topic *topic,
+                             const struct kafka_create_topics_response_topic *outcome)
 {
     struct cli *cli = joining->cli;
-    topic->replicas = replicas_of(joining, answer);
-    if (answer->error_code == TOPIC_EXISTS)
+    topic->replicas = replicas_of(joining, outcome);
+    if (outcome->error_code == TOPIC_EXISTS)
         refuse(topic, "taken", "the cluster already has a topic with this name");
-    else if (answer->error_code == BAD_REPLICAS)
+    else if (outcome->error_code == BAD_REPLICAS)
         refuse(topic, "refused", "there are fewer brokers than replicas: see --replicas");
-    else if (answer->error_code)
-        refuse(topic, "refused", words_of(cli, answer->error_code, answer->error_message));
+    else if (outcome->error_code)
+        refuse(topic, "refused", error_message(cli, outcome->error_code, outcome->error_message));
 }
 
 /* Checks with a validate-only CreateTopics request whether the controllers accept the topics. */
@@ -189,37 +189,37 @@ static enum cli_exit topics_validate(struct joining *joining)
         struct cli_join_topic *topic = &plan->topics[i];
         topic->state = "joins";
         topic->replicas = MAX(joining->replicas, 1);
-        if (topic->stays.size > 0)
-            refuse(topic, "stays", cli_string(cli, topic->stays));
+        if (topic->stay_reason.size > 0)
+            refuse(topic, "stays", cli_string(cli, topic->stay_reason));
         else if (topic->is_taken)
             refuse(topic, "taken", "the cluster already has a topic with this name");
         else if (topic->bytes > plan->free_bytes - DISK_SPARE && plan->free_bytes > 0)
             refuse(topic, "refused", "not enough disk space for a copy of the topic");
-        has_begun |= !topic->why && topic->is_there && joining->replicas < 0;
-        if (topic->why || topic->is_there)
+        has_begun |= !topic->why && topic->exists && joining->replicas < 0;
+        if (topic->why || topic->exists)
             continue;
-        struct kafka_create_topics_request_topic *asked = &request.topics[request.topics_count++];
-        topic_ask(joining, topic, asked);
-        asked->num_partitions = (int32_t)topic->partitions;
-        asked->replication_factor = (int16_t)joining->replicas;
+        struct kafka_create_topics_request_topic *wanted = &request.topics[request.topics_count++];
+        topic_request_init(joining, topic, wanted);
+        wanted->num_partitions = (int32_t)topic->partitions;
+        wanted->replication_factor = (int16_t)joining->replicas;
     }
     if (request.topics_count == 0 && !has_begun)
         return CLI_OK;
     if (has_begun) {
-        struct kafka_create_topics_request_topic *asked = &request.topics[request.topics_count++];
-        kafka_create_topics_request_topic_init(asked);
-        asked->name = slice_text(NAME_FOR_TRIAL);
-        asked->num_partitions = 1;
-        asked->replication_factor = -1;
+        struct kafka_create_topics_request_topic *wanted = &request.topics[request.topics_count++];
+        kafka_create_topics_request_topic_init(wanted);
+        wanted->name = slice_text(PROBE_TOPIC);
+        wanted->num_partitions = 1;
+        wanted->replication_factor = -1;
     }
     enum cli_exit result = create(joining, &request, &response);
     for (size_t a = 0; !result && a < response.topics_count; a++) {
-        const struct kafka_create_topics_response_topic *answer = &response.topics[a];
+        const struct kafka_create_topics_response_topic *outcome = &response.topics[a];
         for (size_t i = 0; i < plan->topic_count; i++)
-            if (slice_equal(plan->topics[i].name, answer->name))
-                judge(joining, &plan->topics[i], answer);
-            else if (slice_equal_text(answer->name, NAME_FOR_TRIAL) && plan->topics[i].is_there)
-                plan->topics[i].replicas = replicas_of(joining, answer);
+            if (slice_equal(plan->topics[i].name, outcome->name))
+                apply_validation(joining, &plan->topics[i], outcome);
+            else if (slice_equal_text(outcome->name, PROBE_TOPIC) && plan->topics[i].exists)
+                plan->topics[i].replicas = replicas_of(joining, outcome);
     }
     return result;
 }
@@ -231,27 +231,28 @@ static bool create_here(struct joining *joining, struct cli_join_topic *topic)
     struct cli *cli = joining->cli;
     struct kafka_create_topics_request request;
     struct kafka_create_topics_response response;
-    struct kafka_create_topics_request_topic asked;
+    struct kafka_create_topics_request_topic wanted;
     size_t count = (size_t)topic->partitions;
     int32_t *node = cli_alloc(cli, 1, sizeof(*node));
     *node = (int32_t)joining->plan.node;
     kafka_create_topics_request_init(&request);
-    request.topics = &asked;
+    request.topics = &wanted;
     request.topics_count = 1;
-    topic_ask(joining, topic, &asked);
-    asked.num_partitions = -1;
-    asked.replication_factor = -1;
-    asked.assignments = cli_alloc(cli, count, sizeof(*asked.assignments));
-    asked.assignments_count = count;
+    topic_request_init(joining, topic, &wanted);
+    wanted.num_partitions = -1;
+    wanted.replication_factor = -1;
+    wanted.assignments = cli_alloc(cli, count, sizeof(*wanted.assignments));
+    wanted.assignments_count = count;
     for (size_t i = 0; i < count; i++)
-        asked.assignments[i] = (struct kafka_create_topics_request_assignment){
+        wanted.assignments[i] = (struct kafka_create_topics_request_assignment){
             .partition_index = (int32_t)i, .broker_ids = node, .broker_ids_count = 1};
     if (create(joining, &request, &response) || response.topics_count != 1) {
         topic->why = "no controller responded";
         return false;
     }
     if (response.topics[0].error_code)
-        topic->why = words_of(cli, response.topics[0].error_code, response.topics[0].error_message);
+        topic->why =
+            error_message(cli, response.topics[0].error_code, response.topics[0].error_message);
     return !response.topics[0].error_code;
 }
 
@@ -271,21 +272,21 @@ static void replicas_choose(const struct joining *joining, int64_t partition, in
     }
 }
 
-static bool spread(struct joining *joining, struct cli_join_topic *topic)
+static bool assign_replicas(struct joining *joining, struct cli_join_topic *topic)
 {
     struct cli *cli = joining->cli;
     struct kafka_alter_partition_reassignments_request request;
     struct kafka_alter_partition_reassignments_response response;
-    struct kafka_alter_partition_reassignments_request_topic asked = {.name = topic->name};
+    struct kafka_alter_partition_reassignments_request_topic wanted = {.name = topic->name};
     if (topic->replicas <= 1)
         return true;
     kafka_alter_partition_reassignments_request_init(&request);
-    request.topics = &asked;
+    request.topics = &wanted;
     request.topics_count = 1;
-    asked.partitions_count = (size_t)topic->partitions;
-    asked.partitions = cli_alloc(cli, asked.partitions_count, sizeof(*asked.partitions));
-    for (size_t i = 0; i < asked.partitions_count; i++)
-        replicas_choose(joining, (int64_t)i, topic->replicas, &asked.partitions[i]);
+    wanted.partitions_count = (size_t)topic->partitions;
+    wanted.partitions = cli_alloc(cli, wanted.partitions_count, sizeof(*wanted.partitions));
+    for (size_t i = 0; i < wanted.partitions_count; i++)
+        replicas_choose(joining, (int64_t)i, topic->replicas, &wanted.partitions[i]);
     struct cli_cluster_call call = {.node = CLI_CLUSTER_CONTROLLER,
                                     .key = KAFKA_API_ALTER_PARTITION_REASSIGNMENTS,
                                     .request = &request,
@@ -295,12 +296,12 @@ static bool spread(struct joining *joining, struct cli_join_topic *topic)
         return false;
     }
     if (response.error_code)
-        topic->why = words_of(cli, response.error_code, response.error_message);
+        topic->why = error_message(cli, response.error_code, response.error_message);
     for (size_t t = 0; t < response.responses_count; t++)
         for (size_t p = 0; p < response.responses[t].partitions_count; p++)
             if (response.responses[t].partitions[p].error_code)
-                topic->why = words_of(cli, response.responses[t].partitions[p].error_code,
-                                      response.responses[t].partitions[p].error_message);
+                topic->why = error_message(cli, response.responses[t].partitions[p].error_code,
+                                           response.responses[t].partitions[p].error_message);
     return !topic->why;
 }
 
@@ -308,16 +309,16 @@ static bool spread(struct joining *joining, struct cli_join_topic *topic)
 static bool move(struct joining *joining, struct cli_join_topic *topic)
 {
     struct cli *cli = joining->cli;
-    int64_t until_ms = cli_link_now_ms() + cli->timeout_ms;
+    int64_t until_ms = cli_conn_now_ms() + cli->timeout_ms;
     struct slice json;
-    while (!tell_node(joining, "move", topic, &json, &topic->why)) {
-        struct slice state = cli_web_text(cli, json, "state");
+    while (!node_step(joining, "move", topic, &json, &topic->why)) {
+        struct slice state = cli_http_json_member(cli, json, "state");
         if (slice_equal_text(state, "moved"))
             return true;
         if (slice_equal_text(state, "copies"))
-            until_ms = cli_link_now_ms() + cli->timeout_ms;
-        if (cli_link_now_ms() >= until_ms) {
-            topic->why = cli_string(cli, cli_web_text(cli, json, "why"));
+            until_ms = cli_conn_now_ms() + cli->timeout_ms;
+        if (cli_conn_now_ms() >= until_ms) {
+            topic->why = cli_string(cli, cli_http_json_member(cli, json, "why"));
             return false;
         }
         cli_pause(POLL_MS);
@@ -328,10 +329,10 @@ static bool move(struct joining *joining, struct cli_join_topic *topic)
 static void join(struct joining *joining, struct cli_join_topic *topic)
 {
     struct slice json;
-    bool is_fine = !tell_node(joining, "announce", topic, &json, &topic->why) &&
-                   (topic->is_there || create_here(joining, topic)) &&
+    bool is_fine = !node_step(joining, "announce", topic, &json, &topic->why) &&
+                   (topic->exists || create_here(joining, topic)) &&
                    cli_join_offsets(joining->cli, &joining->plan, topic) &&
-                   spread(joining, topic) && move(joining, topic);
+                   assign_replicas(joining, topic) && move(joining, topic);
     topic->state = is_fine ? "joined" : "failed";
     joining->joined += is_fine;
     joining->failed += !is_fine;
@@ -366,7 +367,7 @@ static enum cli_exit print(const struct joining *joining)
     return cli_doc_print(cli, list);
 }
 
-static enum cli_exit replicas_take(struct joining *joining)
+static enum cli_exit replicas_parse(struct joining *joining)
 {
     const char *text = cli_flags_text(&joining->cli->flags, CLI_FLAG_REPLICAS, NULL);
     joining->replicas = -1;
@@ -397,9 +398,9 @@ enum cli_exit cli_join_run(struct cli *cli)
 {
     struct joining joining = {.cli = cli};
     size_t count = 0;
-    enum cli_exit result = replicas_take(&joining);
+    enum cli_exit result = replicas_parse(&joining);
     if (!result)
-        result = cli_web_find(cli, &joining.web);
+        result = cli_http_init(cli, &joining.http);
     if (!result)
         result = plan_fetch(&joining);
     if (!result)
@@ -423,7 +424,8 @@ enum cli_exit cli_join_run(struct cli *cli)
                                count, count == 1 ? "" : "s", joining.plan.node)))
         return CLI_USAGE;
     for (size_t i = 0; i < joining.plan.topic_count; i++) {
-        joining.failed += joining.plan.topics[i].why && joining.plan.topics[i].stays.size == 0;
+        joining.failed +=
+            joining.plan.topics[i].why && joining.plan.topics[i].stay_reason.size == 0;
         if (!joining.plan.topics[i].why)
             join(&joining, &joining.plan.topics[i]);
     }

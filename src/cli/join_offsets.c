@@ -3,8 +3,8 @@
 #include "cli/join_offsets.h"
 
 #include "cli/cluster.h"
+#include "cli/conn.h"
 #include "cli/error.h"
-#include "cli/link.h"
 #include "wire/kafka_find_coordinator.h"
 #include "wire/kafka_offset_commit.h"
 
@@ -26,7 +26,7 @@ enum {
 
 /* Returns true for a transient error: the first request creates __consumer_offsets, and the
  * metadata of a new topic takes time to propagate. */
-static bool is_passing(int16_t code)
+static bool is_transient(int16_t code)
 {
     return code == UNKNOWN_TOPIC || code == LOADING || code == NOT_AVAILABLE ||
            code == NOT_COORDINATOR;
@@ -86,26 +86,26 @@ static bool commit(struct cli *cli, struct cli_join_topic *topic,
                    const struct cli_join_offset *offsets, size_t count)
 {
     struct kafka_offset_commit_request request;
-    struct kafka_offset_commit_request_topic asked;
-    int64_t until_ms = cli_link_now_ms() + cli->timeout_ms;
+    struct kafka_offset_commit_request_topic wanted;
+    int64_t until_ms = cli_conn_now_ms() + cli->timeout_ms;
     int16_t code;
     kafka_offset_commit_request_init(&request);
-    kafka_offset_commit_request_topic_init(&asked);
+    kafka_offset_commit_request_topic_init(&wanted);
     request.group_id = offsets[0].group;
     request.member_id = slice_text("");
     request.generation_id_or_member_epoch = -1;
-    request.topics = &asked;
+    request.topics = &wanted;
     request.topics_count = 1;
-    asked.name = topic->name;
-    asked.partitions = cli_alloc(cli, count, sizeof(*asked.partitions));
-    asked.partitions_count = count;
+    wanted.name = topic->name;
+    wanted.partitions = cli_alloc(cli, count, sizeof(*wanted.partitions));
+    wanted.partitions_count = count;
     for (size_t i = 0; i < count; i++) {
-        kafka_offset_commit_request_partition_init(&asked.partitions[i]);
-        asked.partitions[i].partition_index = (int32_t)offsets[i].partition;
-        asked.partitions[i].committed_offset = offsets[i].offset;
-        asked.partitions[i].committed_metadata = offsets[i].metadata;
+        kafka_offset_commit_request_partition_init(&wanted.partitions[i]);
+        wanted.partitions[i].partition_index = (int32_t)offsets[i].partition;
+        wanted.partitions[i].committed_offset = offsets[i].offset;
+        wanted.partitions[i].committed_metadata = offsets[i].metadata;
     }
-    while (is_passing(code = send(cli, &request)) && cli_link_now_ms() < until_ms)
+    while (is_transient(code = send(cli, &request)) && cli_conn_now_ms() < until_ms)
         cli_pause(WAIT_MS);
     const char *group = cli_string(cli, offsets[0].group);
     if (has_members(code)) {

@@ -48,9 +48,9 @@ static const struct member topic_members[] = {
     MEMBER(cli_join_topic, "partitions", NUMBER, partitions),
     MEMBER(cli_join_topic, "records", NUMBER, records),
     MEMBER(cli_join_topic, "bytes", NUMBER, bytes),
-    MEMBER(cli_join_topic, "is_there", FLAG, is_there),
+    MEMBER(cli_join_topic, "is_there", FLAG, exists),
     MEMBER(cli_join_topic, "is_taken", FLAG, is_taken),
-    MEMBER(cli_join_topic, "stays", TEXT, stays),
+    MEMBER(cli_join_topic, "stays", TEXT, stay_reason),
     LIST_OF(cli_join_topic, "settings", settings, setting_count, &setting),
     LIST_OF(cli_join_topic, "left_out", left_out, left_out_count, &setting),
 };

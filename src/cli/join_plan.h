@@ -14,9 +14,9 @@ struct cli_join_topic {
     int64_t partitions;
     int64_t records;
     int64_t bytes;
-    bool is_there;      /* the cluster has a topic with this name */
-    bool is_taken;      /* the cluster's topic with this name is a different topic */
-    struct slice stays; /* reason why the topic cannot join; empty if it can */
+    bool exists;              /* the cluster has a topic with this name */
+    bool is_taken;            /* the cluster's topic with this name is a different topic */
+    struct slice stay_reason; /* reason why the topic cannot join; empty if it can */
     struct cli_join_setting *settings;
     size_t setting_count;
     struct cli_join_setting *left_out; /* settings that the cluster does not support */

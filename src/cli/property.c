@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/property.h"
 
-const char *cli_property_next(struct cli *cli, struct cli_property_walk *walk)
+const char *cli_property_next(struct cli *cli, struct cli_property_iter *walk)
 {
     const char *rest = cli->properties ? cli->properties + walk->used : "";
     size_t blanks = strspn(rest, " \t\n");
@@ -15,7 +15,7 @@ const char *cli_property_next(struct cli *cli, struct cli_property_walk *walk)
 
 const char *cli_property_get(struct cli *cli, const char *name, const char *otherwise)
 {
-    struct cli_property_walk walk = {0};
+    struct cli_property_iter walk = {0};
     size_t size = strlen(name);
     const char *text;
     while ((text = cli_property_next(cli, &walk)) != NULL)

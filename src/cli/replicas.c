@@ -23,7 +23,7 @@ struct lag {
     bool is_damaged;
 };
 
-struct place {
+struct entry {
     const struct kafka_metadata_response_topic *topic;
     const struct kafka_metadata_response_partition *partition;
     int64_t in_sync_min;
@@ -34,12 +34,12 @@ struct place {
 struct status {
     struct cli *cli;
     struct kafka_metadata_response topics;
-    struct place *places;
+    struct entry *entries;
     size_t count;
     struct cli_lookup lookup;
 };
 
-static bool lists(const int32_t *ids, size_t count, int32_t id)
+static bool contains(const int32_t *ids, size_t count, int32_t id)
 {
     for (size_t i = 0; i < count; i++)
         if (ids[i] == id)
@@ -47,12 +47,12 @@ static bool lists(const int32_t *ids, size_t count, int32_t id)
     return false;
 }
 
-static bool is_in_sync(const struct place *place, int32_t broker)
+static bool is_in_sync(const struct entry *entry, int32_t broker)
 {
-    return lists(place->partition->isr_nodes, place->partition->isr_nodes_count, broker);
+    return contains(entry->partition->isr_nodes, entry->partition->isr_nodes_count, broker);
 }
 
-static bool is_there(const struct status *status, int32_t broker)
+static bool is_live(const struct status *status, int32_t broker)
 {
     for (size_t i = 0; i < status->cli->cluster->node_count; i++)
         if (status->cli->cluster->nodes[i].id == broker)
@@ -62,24 +62,24 @@ static bool is_there(const struct status *status, int32_t broker)
 
 /* --- requests --------------------------------------------------------------------------------- */
 
-static void places_fill(struct status *status)
+static void entries_fill(struct status *status)
 {
     struct cli *cli = status->cli;
     size_t count = 0;
     for (size_t t = 0; t < status->topics.topics_count; t++)
         count += status->topics.topics[t].partitions_count;
-    status->places = cli_alloc(cli, MAX(count, 1), sizeof(*status->places));
+    status->entries = cli_alloc(cli, MAX(count, 1), sizeof(*status->entries));
     for (size_t t = 0; t < status->topics.topics_count; t++) {
         const struct kafka_metadata_response_topic *topic = &status->topics.topics[t];
         for (size_t p = 0; p < topic->partitions_count; p++) {
-            struct place *place = &status->places[status->count];
+            struct entry *entry = &status->entries[status->count];
             size_t replicas = topic->partitions[p].replica_nodes_count;
-            *place = (struct place){.topic = topic,
+            *entry = (struct entry){.topic = topic,
                                     .partition = &topic->partitions[p],
                                     .in_sync_min = 1,
                                     .lags = cli_alloc(cli, MAX(replicas, 1), sizeof(struct lag))};
             for (size_t r = 0; r < replicas; r++)
-                place->lags[r] = (struct lag){.records = -1, .behind_ms = -1};
+                entry->lags[r] = (struct lag){.records = -1, .behind_ms = -1};
             cli_lookup_put(&status->lookup, topic->name, topic->partitions[p].partition_index,
                            status->count++);
         }
@@ -91,15 +91,15 @@ static void setting_take(struct status *status, size_t at, struct slice name, st
 {
     int64_t value;
     if (slice_equal_text(name, "remote.storage.enable"))
-        (void)!text_parse_bool(text, &status->places[at].is_tiered);
+        (void)!text_parse_bool(text, &status->entries[at].is_tiered);
     if (!slice_equal_text(name, "min.insync.replicas") || !text_parse_i64(text, &value))
         return;
-    for (size_t i = 0; i < status->places[at].topic->partitions_count; i++)
-        status->places[at + i].in_sync_min = value;
+    for (size_t i = 0; i < status->entries[at].topic->partitions_count; i++)
+        status->entries[at + i].in_sync_min = value;
 }
 
 /* min.insync.replicas is taken as 1 if a server does not report it. */
-static void settings_ask(struct status *status)
+static void settings_fetch(struct status *status)
 {
     struct slice keys[] = {SLICE_LITERAL("min.insync.replicas"),
                            SLICE_LITERAL("remote.storage.enable")};
@@ -139,14 +139,14 @@ static void lag_take(struct status *status, int32_t broker, struct slice topic,
     if (found->is_future_key ||
         !cli_lookup_find(&status->lookup, topic, found->partition_index, &at))
         return;
-    const struct place *place = &status->places[at];
-    for (size_t r = 0; r < place->partition->replica_nodes_count; r++)
-        if (place->partition->replica_nodes[r] == broker)
-            place->lags[r] = (struct lag){found->offset_lag, found->behind_ms, found->fetch_error,
+    const struct entry *entry = &status->entries[at];
+    for (size_t r = 0; r < entry->partition->replica_nodes_count; r++)
+        if (entry->partition->replica_nodes[r] == broker)
+            entry->lags[r] = (struct lag){found->offset_lag, found->behind_ms, found->fetch_error,
                                           found->damage_next > found->damage_first};
 }
 
-static void lags_ask(struct status *status, int32_t broker)
+static void lags_fetch(struct status *status, int32_t broker)
 {
     struct kafka_describe_log_dirs_request request;
     struct kafka_describe_log_dirs_response response;
@@ -168,22 +168,22 @@ static void lags_ask(struct status *status, int32_t broker)
 /* --- safety of stopping a broker -------------------------------------------------------------- */
 
 /* Returns the number of other in-sync replicas, or -1 if the broker is not in the ISR. */
-static int64_t others_in_sync(const struct place *place, int32_t broker)
+static int64_t others_in_sync(const struct entry *entry, int32_t broker)
 {
-    return is_in_sync(place, broker) ? (int64_t)place->partition->isr_nodes_count - 1 : -1;
+    return is_in_sync(entry, broker) ? (int64_t)entry->partition->isr_nodes_count - 1 : -1;
 }
 
 /* Returns why stopping the broker is unsafe, or NULL if it is safe. A partition that would go
  * offline is reported in preference to one that would only reject writes. */
-static const char *stop_judge(const struct status *status, int32_t broker)
+static const char *stop_check(const struct status *status, int32_t broker)
 {
     const char *why = NULL;
     for (size_t i = 0; i < status->count; i++) {
-        const struct place *place = &status->places[i];
-        int64_t others = others_in_sync(place, broker);
-        int64_t wanted = MIN(place->in_sync_min, (int64_t)place->partition->replica_nodes_count);
-        struct slice name = place->topic->name;
-        int32_t index = place->partition->partition_index;
+        const struct entry *entry = &status->entries[i];
+        int64_t others = others_in_sync(entry, broker);
+        int64_t wanted = MIN(entry->in_sync_min, (int64_t)entry->partition->replica_nodes_count);
+        struct slice name = entry->topic->name;
+        int32_t index = entry->partition->partition_index;
         if (others == 0)
             return cli_words(status->cli, "no other broker has an in-sync replica of %.*s-%d",
                              (int)name.size, (const char *)name.data, index);
@@ -191,7 +191,7 @@ static const char *stop_judge(const struct status *status, int32_t broker)
             why = cli_words(
                 status->cli,
                 "%.*s-%d would have %" PRId64 " in sync, but min.insync.replicas is %" PRId64,
-                (int)name.size, (const char *)name.data, index, others, place->in_sync_min);
+                (int)name.size, (const char *)name.data, index, others, entry->in_sync_min);
     }
     return why;
 }
@@ -210,14 +210,14 @@ static void add_broker(const struct status *status, const struct cli_cluster_nod
     struct cli_doc *row = cli_doc_row(cli, list);
     int64_t leads = 0, replicas = 0, in_sync = 0, behind = -1;
     for (size_t i = 0; i < status->count; i++) {
-        const struct kafka_metadata_response_partition *partition = status->places[i].partition;
+        const struct kafka_metadata_response_partition *partition = status->entries[i].partition;
         leads += partition->leader_id == node->id;
-        in_sync += is_in_sync(&status->places[i], node->id);
+        in_sync += is_in_sync(&status->entries[i], node->id);
         for (size_t r = 0; r < partition->replica_nodes_count; r++) {
             if (partition->replica_nodes[r] != node->id)
                 continue;
             replicas++;
-            behind = MAX(behind, status->places[i].lags[r].records);
+            behind = MAX(behind, status->entries[i].lags[r].records);
         }
     }
     cli_doc_add(cli, row, "broker", CLI_DOC_NUMBER, node->id);
@@ -247,19 +247,19 @@ static const char *lag_explain(struct cli *cli, struct lag lag)
                               : "the broker does not report its lag";
 }
 
-static void add_missing(const struct status *status, const struct place *place, int32_t broker,
+static void add_missing(const struct status *status, const struct entry *entry, int32_t broker,
                         struct lag lag, struct cli_doc *list)
 {
     struct cli *cli = status->cli;
     struct cli_doc *row = cli_doc_row(cli, list);
-    bool has_leader = place->partition->leader_id >= 0;
-    const char *why = !is_there(status, broker) ? "the broker is down"
-                      : !has_leader             ? "there is no leader to fetch from"
-                                                : lag_explain(cli, lag);
-    cli_doc_add_text(cli, row, "topic", place->topic->name);
-    cli_doc_add(cli, row, "partition", CLI_DOC_NUMBER, place->partition->partition_index);
-    cli_doc_add(cli, row, "leader", known(place->partition->leader_id, CLI_DOC_NUMBER),
-                place->partition->leader_id);
+    bool has_leader = entry->partition->leader_id >= 0;
+    const char *why = !is_live(status, broker) ? "the broker is down"
+                      : !has_leader            ? "there is no leader to fetch from"
+                                               : lag_explain(cli, lag);
+    cli_doc_add_text(cli, row, "topic", entry->topic->name);
+    cli_doc_add(cli, row, "partition", CLI_DOC_NUMBER, entry->partition->partition_index);
+    cli_doc_add(cli, row, "leader", known(entry->partition->leader_id, CLI_DOC_NUMBER),
+                entry->partition->leader_id);
     cli_doc_add(cli, row, "broker", CLI_DOC_NUMBER, broker);
     cli_doc_add(cli, row, "lag", known(lag.records, CLI_DOC_NUMBER), lag.records);
     cli_doc_add(cli, row, "behind_ms", known(lag.behind_ms, CLI_DOC_DURATION), lag.behind_ms);
@@ -268,17 +268,17 @@ static void add_missing(const struct status *status, const struct place *place, 
 
 /* All replicas of a leaderless partition are listed: it needs a member of its last ISR to
  * return. */
-static void add_places(const struct status *status, struct cli_doc *record)
+static void add_out_of_sync(const struct status *status, struct cli_doc *record)
 {
     struct cli *cli = status->cli;
     struct cli_doc *list = cli_doc_add_list(cli, record, "not_in_sync");
     list->no_rows = "All replicas are in sync.";
     for (size_t i = 0; i < status->count; i++) {
-        const struct place *place = &status->places[i];
-        for (size_t r = 0; r < place->partition->replica_nodes_count; r++) {
-            int32_t broker = place->partition->replica_nodes[r];
-            if (place->partition->leader_id < 0 || !is_in_sync(place, broker))
-                add_missing(status, place, broker, place->lags[r], list);
+        const struct entry *entry = &status->entries[i];
+        for (size_t r = 0; r < entry->partition->replica_nodes_count; r++) {
+            int32_t broker = entry->partition->replica_nodes[r];
+            if (entry->partition->leader_id < 0 || !is_in_sync(entry, broker))
+                add_missing(status, entry, broker, entry->lags[r], list);
         }
     }
 }
@@ -289,39 +289,39 @@ static void add_warnings(const struct status *status, struct cli_doc *record)
     struct cli *cli = status->cli;
     struct cli_doc *list = NULL;
     for (size_t i = 0; i < status->count; i++) {
-        if (!status->places[i].is_tiered)
+        if (!status->entries[i].is_tiered)
             continue;
         if (!list)
             list = cli_doc_add_list(cli, record, "warnings");
         struct cli_doc *row = cli_doc_row(cli, list);
-        cli_doc_add_text(cli, row, "topic", status->places[i].topic->name);
+        cli_doc_add_text(cli, row, "topic", status->entries[i].topic->name);
         cli_doc_add_text(
             cli, row, "warning",
             SLICE_LITERAL("Leat brokers ignore remote.storage.enable and local.retention.*"));
     }
 }
 
-static enum cli_exit answer(const struct status *status, int64_t only)
+static enum cli_exit print_status(const struct status *status, int64_t only)
 {
     struct cli *cli = status->cli;
     struct cli_doc *record = cli_doc_record(cli);
     const char *why_not = NULL;
-    int64_t without_leader = 0, thin = 0;
+    int64_t without_leader = 0, under_replicated = 0;
     bool is_known = only < 0;
     for (size_t i = 0; i < status->count; i++) {
-        const struct kafka_metadata_response_partition *partition = status->places[i].partition;
+        const struct kafka_metadata_response_partition *partition = status->entries[i].partition;
         without_leader += partition->leader_id < 0;
-        thin += partition->isr_nodes_count < partition->replica_nodes_count;
+        under_replicated += partition->isr_nodes_count < partition->replica_nodes_count;
     }
     cli_doc_add(cli, record, "partitions", CLI_DOC_NUMBER, (int64_t)status->count);
     cli_doc_add(cli, record, "without_leader", CLI_DOC_NUMBER, without_leader);
-    cli_doc_add(cli, record, "under_replicated", CLI_DOC_NUMBER, thin);
+    cli_doc_add(cli, record, "under_replicated", CLI_DOC_NUMBER, under_replicated);
     struct cli_doc *list = cli_doc_add_list(cli, record, "brokers");
     for (size_t i = 0; i < cli->cluster->node_count; i++) {
         const struct cli_cluster_node *node = &cli->cluster->nodes[i];
         if (only >= 0 && node->id != only)
             continue;
-        const char *why = stop_judge(status, node->id);
+        const char *why = stop_check(status, node->id);
         add_broker(status, node, why, list);
         is_known = true;
         why_not = only >= 0 ? why : NULL;
@@ -329,7 +329,7 @@ static enum cli_exit answer(const struct status *status, int64_t only)
     if (!is_known)
         return cli_fail(cli, CLI_NOT_FOUND, "leat cluster status lists the live brokers",
                         "broker %" PRId64 " was not found", only);
-    add_places(status, record);
+    add_out_of_sync(status, record);
     add_warnings(status, record);
     enum cli_exit result = cli_doc_print(cli, record);
     return result || !why_not ? result : CLI_FAILED;
@@ -346,11 +346,11 @@ enum cli_exit cli_replicas_status(struct cli *cli)
     if (result)
         return result;
     cli_lookup_init(&status.lookup, (uint64_t)cli_now_ms());
-    places_fill(&status);
-    settings_ask(&status);
+    entries_fill(&status);
+    settings_fetch(&status);
     for (size_t i = 0; i < cli->cluster->node_count; i++)
-        lags_ask(&status, cli->cluster->nodes[i].id);
-    result = answer(&status, only);
+        lags_fetch(&status, cli->cluster->nodes[i].id);
+    result = print_status(&status, only);
     cli_lookup_deinit(&status.lookup);
     return result;
 }

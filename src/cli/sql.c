@@ -8,9 +8,9 @@
 
 #include "cli/editor.h"
 #include "cli/escape.h"
+#include "cli/http.h"
+#include "cli/sql_complete.h"
 #include "cli/sql_table.h"
-#include "cli/sql_words.h"
-#include "cli/web.h"
 
 #define QUERY_SIZE_MAX ((size_t)1 << 20)
 
@@ -27,15 +27,15 @@ const char cli_sql_details[] =
     "  leat sql 'SELECT * FROM sys.lag WHERE lag > 0'\n"
     "  leat sql \"SELECT id, total FROM orders WHERE status = 'paid' EMIT CHANGES\"\n";
 
-struct asking {
+struct session {
     struct cli *cli;
-    struct cli_web web;
+    struct cli_http http;
     struct cli_sql_table table;
     bool is_table;
-    bool is_first; /* JSON: no row has been printed yet */
-    bool is_read;  /* stdout still has a reader */
+    bool is_first;   /* JSON: no row has been printed yet */
+    bool has_reader; /* stdout still has a reader */
     bool is_interactive;
-    bool is_endless;    /* EMIT CHANGES: print rows as they arrive */
+    bool is_continuous; /* EMIT CHANGES: print rows as they arrive */
     const char *limits; /* the "limits" member of each request, or "" */
     struct diag error;  /* an error that arrived after some rows */
 };
@@ -64,13 +64,13 @@ static void point_at(struct cli *cli, struct slice query, uint64_t offset)
 }
 
 /* Prints the error from the body of an error response. */
-static enum cli_exit explain(struct asking *asking, struct slice query, struct slice body)
+static enum cli_exit explain(struct session *session, struct slice query, struct slice body)
 {
-    struct cli *cli = asking->cli;
+    struct cli *cli = session->cli;
     uint64_t offset;
-    struct slice message = cli_web_text(cli, body, "message");
-    struct slice place = cli_web_text(cli, body, "offset");
-    int status = asking->web.status;
+    struct slice message = cli_http_json_member(cli, body, "message");
+    struct slice place = cli_http_json_member(cli, body, "offset");
+    int status = session->http.status;
     if (status == 401)
         return cli_fail(cli, CLI_DENIED, "-X sasl.username=NAME -X sasl.password=PASSWORD",
                         "the server requires a login");
@@ -83,164 +83,165 @@ static enum cli_exit explain(struct asking *asking, struct slice query, struct s
                     cli_string(cli, message));
 }
 
-static enum cli_exit refused(struct asking *asking, struct slice query)
+static enum cli_exit read_error(struct session *session, struct slice query)
 {
     struct text body;
-    bool is_over = false;
+    bool is_eof = false;
     text_init(&body);
     enum cli_exit result = CLI_OK;
-    while (!result && !is_over)
-        result = cli_web_read(&asking->web, &body, &is_over);
+    while (!result && !is_eof)
+        result = cli_http_read(&session->http, &body, &is_eof);
     if (!result)
-        result = explain(asking, query, text_slice(&body));
+        result = explain(session, query, text_slice(&body));
     text_deinit(&body);
     return result;
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
 
-static void print_json(struct asking *asking, struct slice row)
+static void print_json(struct session *session, struct slice row)
 {
-    enum cli_format format = asking->cli->format;
+    enum cli_format format = session->cli->format;
     const char *before = format == CLI_FORMAT_YAML    ? "- "
                          : format == CLI_FORMAT_JSONL ? ""
-                         : asking->is_first           ? "[\n"
+                         : session->is_first          ? "[\n"
                                                       : ",\n";
-    asking->is_first = false;
-    asking->is_read = cli_write(slice_text(before)) && cli_write(row) &&
-                      (format == CLI_FORMAT_JSON || cli_write(SLICE_LITERAL("\n")));
+    session->is_first = false;
+    session->has_reader = cli_write(slice_text(before)) && cli_write(row) &&
+                          (format == CLI_FORMAT_JSON || cli_write(SLICE_LITERAL("\n")));
 }
 
-static void take_line(struct asking *asking, struct slice line)
+static void take_line(struct session *session, struct slice line)
 {
     static const char error[] = "{\"@error\"", end[] = "{\"@end\"";
     static const char columns[] = "{\"@columns\"";
     if (line.size > sizeof(error) && memcmp(line.data, error, sizeof(error) - 1) == 0) {
-        struct slice words = cli_web_text(asking->cli, line, "message");
-        diag_set(&asking->error, "%.*s", (int)words.size, (const char *)words.data);
+        struct slice words = cli_http_json_member(session->cli, line, "message");
+        diag_set(&session->error, "%.*s", (int)words.size, (const char *)words.data);
     } else if (line.size > sizeof(end) && memcmp(line.data, end, sizeof(end) - 1) == 0) {
-        if (asking->is_read && asking->is_table)
-            asking->is_read = cli_sql_table_print(&asking->table);
-        struct slice note = cli_web_text(asking->cli, line, "note");
+        if (session->has_reader && session->is_table)
+            session->has_reader = cli_sql_table_print(&session->table);
+        struct slice note = cli_http_json_member(session->cli, line, "note");
         if (note.data)
-            cli_note(asking->cli, "%s", cli_string(asking->cli, note));
-        if (asking->is_interactive)
-            cli_note(asking->cli, "rows: %s, milliseconds: %s",
-                     cli_string(asking->cli, cli_web_text(asking->cli, line, "rows")),
-                     cli_string(asking->cli, cli_web_text(asking->cli, line, "milliseconds")));
-    } else if (!asking->is_table) {
+            cli_note(session->cli, "%s", cli_string(session->cli, note));
+        if (session->is_interactive)
+            cli_note(
+                session->cli, "rows: %s, milliseconds: %s",
+                cli_string(session->cli, cli_http_json_member(session->cli, line, "rows")),
+                cli_string(session->cli, cli_http_json_member(session->cli, line, "milliseconds")));
+    } else if (!session->is_table) {
         if (line.size <= sizeof(columns) || memcmp(line.data, columns, sizeof(columns) - 1) != 0)
-            print_json(asking, line);
-    } else if (!cli_sql_table_add(&asking->table, line)) {
-        diag_set(&asking->error, "the response contains an invalid row");
-    } else if (asking->table.count == CLI_SQL_TABLE_ROWS) {
-        asking->is_read = cli_sql_table_print(&asking->table);
+            print_json(session, line);
+    } else if (!cli_sql_table_add(&session->table, line)) {
+        diag_set(&session->error, "the response contains an invalid row");
+    } else if (session->table.count == CLI_SQL_TABLE_ROWS) {
+        session->has_reader = cli_sql_table_print(&session->table);
     }
 }
 
 /* Processes the complete lines and leaves a trailing partial line in text. */
-static void take_lines(struct asking *asking, struct text *text)
+static void take_lines(struct session *session, struct text *text)
 {
     size_t at = 0;
     const char *end;
-    while (asking->is_read && (end = memchr(text->data + at, '\n', text->size - at))) {
+    while (session->has_reader && (end = memchr(text->data + at, '\n', text->size - at))) {
         size_t next = (size_t)(end - text->data);
-        take_line(asking, slice_make(text->data + at, next - at));
+        take_line(session, slice_make(text->data + at, next - at));
         at = next + 1;
     }
     memmove(text->data, text->data + at, text->size - at);
     text->size -= at;
 }
 
-static enum cli_exit read_rows(struct asking *asking)
+static enum cli_exit read_rows(struct session *session)
 {
     struct text text;
-    bool is_over = false;
+    bool is_eof = false;
     enum cli_exit result = CLI_OK;
     text_init(&text);
-    while (!result && !is_over && asking->is_read) {
-        result = cli_web_read(&asking->web, &text, &is_over);
-        if (asking->cli->format == CLI_FORMAT_CSV) {
-            if (asking->cli->out_is_terminal)
+    while (!result && !is_eof && session->has_reader) {
+        result = cli_http_read(&session->http, &text, &is_eof);
+        if (session->cli->format == CLI_FORMAT_CSV) {
+            if (session->cli->out_is_terminal)
                 cli_escape_csv(&text);
             if (text.failed)
                 cli_out_of_memory();
-            asking->is_read = cli_write(text_slice(&text));
+            session->has_reader = cli_write(text_slice(&text));
             text_clear(&text);
         } else if (text.size > 0) {
-            take_lines(asking, &text);
-            if (asking->is_read && asking->is_endless && asking->is_table)
-                asking->is_read = cli_sql_table_print(&asking->table);
+            take_lines(session, &text);
+            if (session->has_reader && session->is_continuous && session->is_table)
+                session->has_reader = cli_sql_table_print(&session->table);
             (void)fflush(stdout);
         }
     }
     text_deinit(&text);
-    if (asking->is_read && asking->is_table)
-        asking->is_read = cli_sql_table_print(&asking->table);
-    if (asking->is_read && asking->cli->format == CLI_FORMAT_JSON)
-        (void)cli_write(asking->is_first ? SLICE_LITERAL("[]\n") : SLICE_LITERAL("\n]\n"));
+    if (session->has_reader && session->is_table)
+        session->has_reader = cli_sql_table_print(&session->table);
+    if (session->has_reader && session->cli->format == CLI_FORMAT_JSON)
+        (void)cli_write(session->is_first ? SLICE_LITERAL("[]\n") : SLICE_LITERAL("\n]\n"));
     (void)fflush(stdout);
-    if (asking->web.error.data)
-        diag_set(&asking->error, "%s", cli_string(asking->cli, asking->web.error));
-    if (!result && asking->error.text[0])
-        result = cli_fail(asking->cli, CLI_PARTIAL, NULL, "%s", asking->error.text);
+    if (session->http.error.data)
+        diag_set(&session->error, "%s", cli_string(session->cli, session->http.error));
+    if (!result && session->error.text[0])
+        result = cli_fail(session->cli, CLI_PARTIAL, NULL, "%s", session->error.text);
     return result;
 }
 
 /* --- limits ----------------------------------------------------------------------------------- */
 
 /* Builds the "limits" member of a request, with a leading comma, or "" if there are no limits. */
-static enum cli_exit take_limits(struct asking *asking)
+static enum cli_exit take_limits(struct session *session)
 {
     static const struct {
         enum cli_flag flag;
         const char *name;
     } limits[] = {{CLI_FLAG_MAX_ROWS, "rows"}, {CLI_FLAG_MAX_BYTES, "bytes"}};
-    struct cli *cli = asking->cli;
+    struct cli *cli = session->cli;
     const char *members = "";
     for (size_t i = 0; i < COUNT_OF(limits); i++) {
         uint64_t number;
-        const char *told = cli_flags_text(&cli->flags, limits[i].flag, NULL);
-        if (!told)
+        const char *given = cli_flags_text(&cli->flags, limits[i].flag, NULL);
+        if (!given)
             continue;
-        if (!text_parse_u64(slice_text(told), &number) || number == 0 || number > INT64_MAX)
+        if (!text_parse_u64(slice_text(given), &number) || number == 0 || number > INT64_MAX)
             return cli_fail(cli, CLI_USAGE, NULL, "--max-%s must be a positive integer, not %s",
-                            limits[i].name, told);
+                            limits[i].name, given);
         members = cli_words(cli, "%s%s\"%s\":%" PRIu64, members, members[0] ? "," : "",
                             limits[i].name, number);
     }
-    asking->limits = members[0] ? cli_words(cli, ",\"limits\":{%s}", members) : "";
+    session->limits = members[0] ? cli_words(cli, ",\"limits\":{%s}", members) : "";
     return CLI_OK;
 }
 
 /* --- queries ---------------------------------------------------------------------------------- */
 
-static enum cli_exit ask(struct asking *asking, struct slice query)
+static enum cli_exit run_query(struct session *session, struct slice query)
 {
-    struct cli *cli = asking->cli;
+    struct cli *cli = session->cli;
     struct text body;
-    asking->is_first = asking->is_read = true;
-    asking->is_table = cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE;
-    asking->error.text[0] = 0;
-    asking->is_endless = strcasestr(cli_string(cli, query), "emit changes") != NULL;
+    session->is_first = session->has_reader = true;
+    session->is_table = cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE;
+    session->error.text[0] = 0;
+    session->is_continuous = strcasestr(cli_string(cli, query), "emit changes") != NULL;
     text_init(&body);
     text_add_text(&body, "{\"sql\":");
     text_add_json(&body, query);
-    text_add_format(&body, "%s,\"format\":\"%s\",\"stats\":true}", asking->limits,
+    text_add_format(&body, "%s,\"format\":\"%s\",\"stats\":true}", session->limits,
                     cli->format == CLI_FORMAT_CSV ? "csv" : "json");
     if (body.failed)
         cli_out_of_memory();
-    cli_sql_table_init(&asking->table, cli);
-    enum cli_exit result = cli_web_post(&asking->web, "/api/v1/sql", text_slice(&body));
+    cli_sql_table_init(&session->table, cli);
+    enum cli_exit result = cli_http_post(&session->http, "/api/v1/sql", text_slice(&body));
     if (!result)
-        result = asking->web.status == 200 ? read_rows(asking) : refused(asking, query);
-    cli_sql_table_deinit(&asking->table);
-    cli_web_close(&asking->web);
+        result = session->http.status == 200 ? read_rows(session) : read_error(session, query);
+    cli_sql_table_deinit(&session->table);
+    cli_http_close(&session->http);
     text_deinit(&body);
     return result;
 }
 
-static enum cli_exit ask_stdin(struct asking *asking)
+static enum cli_exit run_stdin(struct session *session)
 {
     struct text text;
     char part[4096];
@@ -248,9 +249,9 @@ static enum cli_exit ask_stdin(struct asking *asking)
     text_init(&text);
     while (text.size <= QUERY_SIZE_MAX && (got = fread(part, 1, sizeof(part), stdin)) > 0)
         text_add(&text, slice_make(part, got));
-    enum cli_exit result = text.size > QUERY_SIZE_MAX ? cli_fail(asking->cli, CLI_USAGE, NULL,
+    enum cli_exit result = text.size > QUERY_SIZE_MAX ? cli_fail(session->cli, CLI_USAGE, NULL,
                                                                  "the query is larger than 1 MiB")
-                                                      : ask(asking, text_slice(&text));
+                                                      : run_query(session, text_slice(&text));
     text_deinit(&text);
     return result;
 }
@@ -272,24 +273,24 @@ static void note_help(struct cli *cli)
                   "orders LIMIT 5.\nEnter one query per line. Tab completes names; Ctrl-D exits.");
 }
 
-static enum cli_exit talk(struct asking *asking)
+static enum cli_exit run_interactive(struct session *session)
 {
     static const char *const leave[] = {"exit", "quit", "\\q", ".quit", ".exit", NULL};
     static const char *const help[] = {"help", "\\?", "\\dt", ".help", ".tables", NULL};
     struct cli_editor editor;
-    struct cli_sql_words words;
+    struct cli_sql_complete words;
     struct text line;
     text_init(&line);
     cli_editor_open(&editor, "sql_history");
-    cli_sql_words_open(&words, &asking->web, &editor);
-    asking->is_interactive = true;
-    cli_note(asking->cli,
+    cli_sql_complete_open(&words, &session->http, &editor);
+    session->is_interactive = true;
+    cli_note(session->cli,
              "Enter one query per line. Tab completes names. Type help for help, or exit to quit.");
     while (cli_editor_read(&editor, "sql> ", &line) && !is_any(text_slice(&line), leave)) {
         if (is_any(text_slice(&line), help))
-            note_help(asking->cli);
+            note_help(session->cli);
         else if (line.size > 0)
-            (void)ask(asking, text_slice(&line));
+            (void)run_query(session, text_slice(&line));
     }
     cli_editor_close(&editor);
     text_deinit(&line);
@@ -298,13 +299,14 @@ static enum cli_exit talk(struct asking *asking)
 
 enum cli_exit cli_sql_run(struct cli *cli)
 {
-    struct asking asking = {.cli = cli};
-    enum cli_exit result = take_limits(&asking);
+    struct session session = {.cli = cli};
+    enum cli_exit result = take_limits(&session);
     if (!result)
-        result = cli_web_find(cli, &asking.web);
+        result = cli_http_init(cli, &session.http);
     if (result)
         return result;
     if (cli->argument_count > 0)
-        return ask(&asking, slice_text(cli->arguments[0]));
-    return cli->in_is_terminal && cli->out_is_terminal ? talk(&asking) : ask_stdin(&asking);
+        return run_query(&session, slice_text(cli->arguments[0]));
+    return cli->in_is_terminal && cli->out_is_terminal ? run_interactive(&session)
+                                                       : run_stdin(&session);
 }

@@ -12,7 +12,7 @@
 #include "wire/kafka_expire_delegation_token.h"
 #include "wire/kafka_renew_delegation_token.h"
 
-static enum cli_exit ask(struct cli *cli, int16_t key, const void *request, void *response)
+static enum cli_exit send_request(struct cli *cli, int16_t key, const void *request, void *response)
 {
     struct cli_cluster_call call = {
         .node = CLI_CLUSTER_CONTROLLER, .key = key, .request = request, .response = response};
@@ -30,7 +30,7 @@ static enum cli_exit describe(struct cli *cli, struct kafka_describe_delegation_
 {
     struct kafka_describe_delegation_token_request request;
     kafka_describe_delegation_token_request_init(&request);
-    enum cli_exit result = ask(cli, KAFKA_API_DESCRIBE_DELEGATION_TOKEN, &request, out);
+    enum cli_exit result = send_request(cli, KAFKA_API_DESCRIBE_DELEGATION_TOKEN, &request, out);
     return !result && out->error_code ? cli_error_say(cli, "tokens", out->error_code, SLICE_NULL)
                                       : result;
 }
@@ -67,7 +67,8 @@ enum cli_exit cli_token_create(struct cli *cli)
             (struct kafka_create_delegation_token_request_renewer){
                 .principal_type = SLICE_LITERAL("User"),
                 .principal_name = slice_text(cli->arguments[i])};
-    enum cli_exit result = ask(cli, KAFKA_API_CREATE_DELEGATION_TOKEN, &request, &response);
+    enum cli_exit result =
+        send_request(cli, KAFKA_API_CREATE_DELEGATION_TOKEN, &request, &response);
     if (!result && response.error_code)
         result = cli_error_say(cli, "the token", response.error_code, SLICE_NULL);
     if (result)
@@ -87,7 +88,7 @@ static enum cli_exit renew(struct cli *cli, const char *name, struct slice hmac)
 {
     struct kafka_renew_delegation_token_request request = {.hmac = hmac, .renew_period_ms = -1};
     struct kafka_renew_delegation_token_response response;
-    enum cli_exit result = ask(cli, KAFKA_API_RENEW_DELEGATION_TOKEN, &request, &response);
+    enum cli_exit result = send_request(cli, KAFKA_API_RENEW_DELEGATION_TOKEN, &request, &response);
     return !result && response.error_code
                ? cli_error_say(cli, name, response.error_code, SLICE_NULL)
                : result;
@@ -98,7 +99,8 @@ static enum cli_exit expire(struct cli *cli, const char *name, struct slice hmac
     struct kafka_expire_delegation_token_request request = {.hmac = hmac,
                                                             .expiry_time_period_ms = -1};
     struct kafka_expire_delegation_token_response response;
-    enum cli_exit result = ask(cli, KAFKA_API_EXPIRE_DELEGATION_TOKEN, &request, &response);
+    enum cli_exit result =
+        send_request(cli, KAFKA_API_EXPIRE_DELEGATION_TOKEN, &request, &response);
     return !result && response.error_code
                ? cli_error_say(cli, name, response.error_code, SLICE_NULL)
                : result;

@@ -6,11 +6,11 @@
 #include "cluster/state.h"
 #include "wire/kafka_produce.h"
 
-#define PRODUCE_MIN  13 /* the first version with topic ids */
-#define ALL_IN_SYNC  (-1)
-#define IN_SYNC_MS   10000 /* timeout for in-sync replicas */
-#define ASK_MS       15000
-#define REQUEST_SIZE ((size_t)16 << 20) /* batch bytes per request; a soft limit */
+#define PRODUCE_MIN        13 /* the first version with topic ids */
+#define ALL_IN_SYNC        (-1)
+#define IN_SYNC_MS         10000 /* timeout for in-sync replicas */
+#define REQUEST_TIMEOUT_MS 15000
+#define REQUEST_SIZE       ((size_t)16 << 20) /* batch bytes per request; a soft limit */
 
 /* Error codes that only Produce responses use. */
 enum produce_code {
@@ -77,14 +77,14 @@ static enum err err_of(int16_t code)
     }
 }
 
-static void appends_take(const void *message, struct list *under_way)
+static void appends_take(const void *message, struct list *in_flight)
 {
     const struct kafka_produce_response *response = message;
     for (size_t i = 0; i < response->responses_count; i++)
         for (size_t j = 0; j < response->responses[i].partition_responses_count; j++) {
             const struct kafka_produce_response_partition *partition =
                 &response->responses[i].partition_responses[j];
-            list_for_each_safe (node, following, under_way) {
+            list_for_each_safe (node, following, in_flight) {
                 struct cluster_append *append = append_of(node);
                 if (append->partition != partition->index ||
                     !uuid_equal(&append->topic, &response->responses[i].topic_id))
@@ -92,7 +92,8 @@ static void appends_take(const void *message, struct list *under_way)
                 list_remove(node);
                 append->base_offset = partition->base_offset;
                 if (partition->error_message.data)
-                    diag_set(&append->words, "%.*s", (int)MIN(partition->error_message.size, 200),
+                    diag_set(&append->error_text, "%.*s",
+                             (int)MIN(partition->error_message.size, 200),
                              (const char *)partition->error_message.data);
                 append_finish(append, err_of(partition->error_code));
                 break;
@@ -101,7 +102,7 @@ static void appends_take(const void *message, struct list *under_way)
 }
 
 static void appends_fill(void *message, struct arena *arena, struct list *waiting,
-                         struct list *under_way)
+                         struct list *in_flight)
 {
     struct kafka_produce_request *request = message;
     size_t count = 0, size = 0;
@@ -123,15 +124,15 @@ static void appends_fill(void *message, struct arena *arena, struct list *waitin
         request->topic_data[request->topic_data_count++] = (struct kafka_produce_request_topic){
             .topic_id = append->topic, .partition_data = partition, .partition_data_count = 1};
         size += append->batch.size;
-        list_push_back(under_way, node);
+        list_push_back(in_flight, node);
     }
 }
 
-const struct cluster_mail_ops cluster_appends_ops = {
+const struct cluster_broker_batcher_ops cluster_appends_ops = {
     .request = &kafka_produce_request_codec,
     .response = &kafka_produce_response_codec,
     .version_min = PRODUCE_MIN,
-    .timeout_ms = ASK_MS,
+    .timeout_ms = REQUEST_TIMEOUT_MS,
     .fill = appends_fill,
     .take = appends_take,
     .fail = append_fail,
@@ -142,12 +143,12 @@ void cluster_appends_send(struct cluster *cluster, struct cluster_append *append
     int32_t leader = cluster_routing_leader(cluster, &append->topic, append->partition);
     append->cluster = cluster;
     append->base_offset = -1;
-    append->words.text[0] = 0;
+    append->error_text.text[0] = 0;
     list_init(&append->node);
     if (!cluster->appends || leader < 0)
         append_finish(append, ERR_OFFLINE);
     else if (leader == cluster->options.node_id)
         append_finish(append, ERR_MOVED); /* this node is about to take over as leader */
     else
-        cluster_mails_add(cluster->appends, leader, &append->node);
+        cluster_broker_batcher_add(cluster->appends, leader, &append->node);
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/mails.h"
+#include "cluster/broker_batcher.h"
 
 struct cluster;
 
@@ -18,8 +18,8 @@ struct cluster_append {
      * node may not write to the topic), SEQUENCE, LIMIT (below min.insync.replicas) or OFFLINE (no
      * leader). After MOVED or TIMEOUT it may have been written, and can be retried. */
     enum err err;
-    struct diag words;   /* out: the leader's error message; may be empty */
-    int64_t base_offset; /* out */
+    struct diag error_text; /* out: the leader's error message; may be empty */
+    int64_t base_offset;    /* out */
     /* private */
     struct cluster *cluster;
     struct core_message message;
@@ -28,4 +28,4 @@ struct cluster_append {
 /* Core 0 only. */
 void cluster_appends_send(struct cluster *cluster, struct cluster_append *append);
 
-extern const struct cluster_mail_ops cluster_appends_ops;
+extern const struct cluster_broker_batcher_ops cluster_appends_ops;

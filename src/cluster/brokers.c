@@ -3,12 +3,12 @@
 #include "cluster/brokers.h"
 
 /* Metadata encoding: 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL. */
-static int16_t protocol_of(const struct cluster_secure *secure)
+static int16_t protocol_of(const struct cluster_security *secure)
 {
     return (int16_t)((secure->tls ? 1 : 0) + (secure->login ? 2 : 0));
 }
 
-static bool endpoint_find(const struct cluster_between *between,
+static bool endpoint_find(const struct cluster_inter_broker *between,
                           const struct kafka_register_broker_record *broker,
                           struct cluster_address *out)
 {
@@ -16,7 +16,7 @@ static bool endpoint_find(const struct cluster_between *between,
         const struct kafka_register_broker_record_broker_endpoint *each = &broker->end_points[i];
         if (!slice_equal_text(each->name, between->listener) ||
             each->security_protocol != protocol_of(&between->secure) ||
-            each->host.size > NAMES_HOST_SIZE_MAX)
+            each->host.size > DNS_CACHE_HOST_SIZE_MAX)
             continue;
         memcpy(out->host, each->host.data, each->host.size);
         out->host[each->host.size] = 0;
@@ -27,7 +27,7 @@ static bool endpoint_find(const struct cluster_between *between,
     return false;
 }
 
-bool cluster_brokers_find(const struct cluster_between *between, int32_t id,
+bool cluster_brokers_find(const struct cluster_inter_broker *between, int32_t id,
                           struct cluster_address *out)
 {
     const struct cluster_image *image = cluster_observer_image(between->observer);
@@ -40,13 +40,13 @@ bool cluster_brokers_find(const struct cluster_between *between, int32_t id,
     return is_found;
 }
 
-bool cluster_brokers_renew(const struct cluster_between *between, int32_t id,
+bool cluster_brokers_renew(const struct cluster_inter_broker *between, int32_t id,
                            struct cluster_channel *channel)
 {
     struct cluster_address address;
     bool is_new = cluster_channel_is_busy(channel) && cluster_brokers_find(between, id, &address) &&
                   address.epoch != cluster_channel_epoch(channel);
     if (is_new)
-        cluster_channel_break(channel, "it has restarted");
+        cluster_channel_abort(channel, "it has restarted");
     return is_new;
 }

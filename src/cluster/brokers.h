@@ -4,16 +4,16 @@
 
 #include "cluster/observer.h"
 
-struct cluster_between {
+struct cluster_inter_broker {
     const struct cluster_observer *observer;
     const char *listener; /* name of the inter-broker listener */
-    struct cluster_secure secure;
+    struct cluster_security secure;
 };
 
 /* Returns false if the metadata has no address for the broker with a matching security protocol. */
-NODISCARD bool cluster_brokers_find(const struct cluster_between *between, int32_t id,
+NODISCARD bool cluster_brokers_find(const struct cluster_inter_broker *between, int32_t id,
                                     struct cluster_address *out);
 /* Aborts the channel's pending request if the broker has restarted since it was sent. A broker that
  * lost power neither responds nor closes the connection. Returns true if it aborted. */
-bool cluster_brokers_renew(const struct cluster_between *between, int32_t id,
+bool cluster_brokers_renew(const struct cluster_inter_broker *between, int32_t id,
                            struct cluster_channel *channel);

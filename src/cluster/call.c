@@ -23,7 +23,7 @@ void cluster_call_finish(struct cluster_call *call, enum err err)
 static void call_arrive(struct core *core, struct core_message *message)
 {
     struct cluster_call *call = CONTAINER_OF(message, struct cluster_call, message);
-    if (call->cluster->errands)
+    if (call->cluster->controller)
         call->serve(call);
     else
         cluster_call_finish(call, ERR_CANCELLED);
@@ -46,7 +46,7 @@ static void call_fail(struct cluster_call *call)
 
 /* --- served from the metadata ----------------------------------------------------------------- */
 
-static void answer_serve(struct cluster_call *call)
+static void describe_serve(struct cluster_call *call)
 {
     const struct cluster_image *image = cluster_observer_image(call->cluster->observer);
     call->answer = arena_alloc(call->arena, call->response->size);
@@ -56,13 +56,13 @@ static void answer_serve(struct cluster_call *call)
         cluster_call_finish(call, ERR_NO_MEMORY);
     } else {
         call->response->init(call->answer);
-        cluster_answer_fill(call, image);
+        cluster_describe_fill(call, image);
     }
 }
 
-void cluster_call_answer(struct cluster *cluster, struct core *core, struct cluster_call *call)
+void cluster_call_describe(struct cluster *cluster, struct core *core, struct cluster_call *call)
 {
-    call_send(cluster, core, call, answer_serve);
+    call_send(cluster, core, call, describe_serve);
 }
 
 /* --- forwarded on behalf of the client -------------------------------------------------------- */
@@ -133,9 +133,10 @@ int16_t cluster_call_envelope_code(const void *response)
     return ((const struct kafka_envelope_response *)response)->error_code;
 }
 
-static void forwarded(struct cluster_errand *errand, const void *message, const char *why)
+static void forwarded(struct cluster_controller_request *pending, const void *message,
+                      const char *why)
 {
-    struct cluster_call *call = CONTAINER_OF(errand, struct cluster_call, errand);
+    struct cluster_call *call = CONTAINER_OF(pending, struct cluster_call, pending);
     const struct kafka_envelope_response *response = message;
     if (!response) {
         call_fail(call);
@@ -161,14 +162,14 @@ static void forward_serve(struct cluster_call *call)
         cluster_call_finish(call, ERR_NO_MEMORY);
         return;
     }
-    call->errand = (struct cluster_errand){
+    call->pending = (struct cluster_controller_request){
         .request = &kafka_envelope_request_codec,
         .message = &call->envelope,
         .response = &kafka_envelope_response_codec,
         .code = cluster_call_envelope_code,
         .done = forwarded,
     };
-    cluster_errands_add(call->cluster->errands, &call->errand);
+    cluster_controller_client_send(call->cluster->controller, &call->pending);
 }
 
 void cluster_call_forward(struct cluster *cluster, struct core *core, struct cluster_call *call)
@@ -186,9 +187,10 @@ static int16_t no_code(const void *response)
 
 /* The response is freed on return, so it is deep-copied into the caller's arena by encoding and
  * decoding it. */
-static void relayed(struct cluster_errand *errand, const void *response, const char *why)
+static void relayed(struct cluster_controller_request *pending, const void *response,
+                    const char *why)
 {
-    struct cluster_call *call = CONTAINER_OF(errand, struct cluster_call, errand);
+    struct cluster_call *call = CONTAINER_OF(pending, struct cluster_call, pending);
     const struct kafka_codec *codec = call->response;
     struct wire_writer w;
     if (!response) {
@@ -210,14 +212,14 @@ static void relayed(struct cluster_errand *errand, const void *response, const c
 
 static void relay_serve(struct cluster_call *call)
 {
-    call->errand = (struct cluster_errand){
+    call->pending = (struct cluster_controller_request){
         .request = call->request,
         .message = call->asked,
         .response = call->response,
         .code = no_code,
         .done = relayed,
     };
-    cluster_errands_add(call->cluster->errands, &call->errand);
+    cluster_controller_client_send(call->cluster->controller, &call->pending);
 }
 
 void cluster_call_relay(struct cluster *cluster, struct core *core, struct cluster_call *call)

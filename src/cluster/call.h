@@ -5,7 +5,7 @@
 // done; the response is allocated in the caller's arena.
 #pragma once
 
-#include "cluster/errands.h"
+#include "cluster/controller_client.h"
 #include "wire/kafka_envelope.h"
 
 struct cluster;
@@ -31,7 +31,7 @@ struct cluster_call {
     /* ERR_LOADING: the metadata is not loaded yet. ERR_TIMEOUT: no controller responded.
      * ERR_CANCELLED: the node is leaving the cluster. */
     enum err err;
-    void *answer; /* response struct, from cluster_call_answer() or cluster_call_relay() */
+    void *answer; /* response struct, from cluster_call_describe() or cluster_call_relay() */
     /* From cluster_call_forward(): the encoded response, including its header. Null if the
      * controller does not support the request's version. */
     struct slice output;
@@ -40,7 +40,7 @@ struct cluster_call {
     struct core *origin;
     struct core_message message;
     void (*serve)(struct cluster_call *call);
-    struct cluster_errand errand;
+    struct cluster_controller_request pending;
     struct kafka_envelope_request envelope;
 };
 
@@ -48,7 +48,7 @@ struct cluster_call {
  * ListConfigResources, DescribeClientQuotas, DescribeUserScramCredentials and the features of
  * ApiVersions from the metadata, and InitProducerId with ids from the controllers. Unknown topics
  * are created if the request allows it. */
-void cluster_call_answer(struct cluster *cluster, struct core *core, struct cluster_call *call);
+void cluster_call_describe(struct cluster *cluster, struct core *core, struct cluster_call *call);
 /* Forwards the request to the active controller on behalf of the client. */
 void cluster_call_forward(struct cluster *cluster, struct core *core, struct cluster_call *call);
 /* Sends the request to the active controller as this node. The caller has authorized the client. */
@@ -69,5 +69,5 @@ struct slice cluster_call_write(const struct kafka_codec *codec, const void *mes
 void *cluster_call_unwrap(const struct kafka_envelope_response *envelope,
                           const struct kafka_codec *codec, int16_t version, struct arena *arena);
 int16_t cluster_call_envelope_code(const void *response);
-/* In cluster/answer.c. Fills the call's response, which has been initialized to its defaults. */
-void cluster_answer_fill(struct cluster_call *call, const struct cluster_image *image);
+/* In cluster/describe.c. Fills the call's response, which has been initialized to its defaults. */
+void cluster_describe_fill(struct cluster_call *call, const struct cluster_image *image);

@@ -12,26 +12,26 @@
 #include "wire/kafka_sasl_authenticate.h"
 #include "wire/kafka_sasl_handshake.h"
 
-#define NS_PER_MS        UINT64_C(1000000)
-#define DIAL_MS          5000 /* short, so that a restarted node is reached soon */
-#define LENGTH_SIZE      4
-#define ANSWER_SIZE_MAX  ((size_t)128 << 20) /* Kafka sends 1 MiB, or one larger batch */
-#define HANDSHAKE_API    1
-#define AUTHENTICATE_API 2
-#define VERSIONS_API     3 /* ApiVersions version; supported since Kafka 2.4 */
+#define NS_PER_MS         UINT64_C(1000000)
+#define DIAL_MS           5000 /* short, so that a restarted node is reached soon */
+#define LENGTH_SIZE       4
+#define RESPONSE_SIZE_MAX ((size_t)128 << 20) /* Kafka sends 1 MiB, or one larger batch */
+#define HANDSHAKE_API     1
+#define AUTHENTICATE_API  2
+#define VERSIONS_API      3 /* ApiVersions version; supported since Kafka 2.4 */
 
 struct cluster_channel {
     struct core *core;
     const char *client_id;
-    struct cluster_secure secure;
-    struct cluster_talk *talk;      /* the SASL exchange in progress, or NULL */
-    bool is_chosen;                 /* the SASL handshake has completed */
-    struct cluster_address address; /* address of dial or conn */
-    struct dial *dial;              /* dial and conn are never both set */
+    struct cluster_security secure;
+    struct cluster_sasl_exchange *sasl; /* the SASL exchange in progress, or NULL */
+    bool has_handshake;                 /* the SASL handshake has completed */
+    struct cluster_address address;     /* address of dial or conn */
+    struct dial *dial;                  /* dial and conn are never both set */
     struct conn *conn;
     struct kafka_api_versions_response versions; /* api_keys is NULL until received */
     struct arena versions_arena;
-    struct cluster_ask ask; /* the pending request; done is NULL if idle */
+    struct cluster_request outgoing; /* the pending request; done is NULL if idle */
     int32_t correlation_id;
     int16_t version; /* version of the request in flight */
     struct core_timer timer;
@@ -48,8 +48,8 @@ static void disconnect(struct cluster_channel *channel)
         conn_set_state(channel->conn, NULL);
         conn_abort(channel->conn, CONN_CLOSED_BY_US);
     }
-    cluster_login_free(channel->talk);
-    channel->talk = NULL;
+    cluster_login_free(channel->sasl);
+    channel->sasl = NULL;
     channel->dial = NULL;
     channel->conn = NULL;
     channel->versions.api_keys = NULL;
@@ -58,15 +58,15 @@ static void disconnect(struct cluster_channel *channel)
 
 static void finish(struct cluster_channel *channel, const void *response)
 {
-    struct cluster_ask ask = channel->ask;
+    struct cluster_request outgoing = channel->outgoing;
     struct diag why = channel->why;
     core_timer_cancel(channel->core, &channel->timer);
     core_task_cancel(&channel->task);
     if (!response)
         disconnect(channel);
-    channel->ask.done = NULL;
-    if (ask.done)
-        ask.done(ask.arg, response, response ? NULL : why.text);
+    channel->outgoing.done = NULL;
+    if (outgoing.done)
+        outgoing.done(outgoing.arg, response, response ? NULL : why.text);
 }
 
 static void fail(struct cluster_channel *channel, const char *why)
@@ -107,8 +107,8 @@ static bool message_write(struct cluster_channel *channel, const struct kafka_co
 /* Returns the newest version that both sides support, or -1 with a message in channel->why. */
 static int16_t version_common(struct cluster_channel *channel)
 {
-    const struct kafka_codec *codec = channel->ask.request;
-    int16_t low = MAX(codec->version_min, channel->ask.version_min), high = -1;
+    const struct kafka_codec *codec = channel->outgoing.request;
+    int16_t low = MAX(codec->version_min, channel->outgoing.version_min), high = -1;
     for (size_t i = 0; i < channel->versions.api_keys_count; i++) {
         const struct kafka_api_versions_response_api_version *each = &channel->versions.api_keys[i];
         if (each->api_key == codec->key && each->min_version <= codec->version_max)
@@ -126,11 +126,11 @@ static void request_send(struct cluster_channel *channel)
     int16_t version = version_common(channel);
     if (version < 0)
         finish(channel, NULL);
-    else if (!message_write(channel, channel->ask.request, channel->ask.message, version))
+    else if (!message_write(channel, channel->outgoing.request, channel->outgoing.message, version))
         fail(channel, err_text(ERR_NO_MEMORY));
 }
 
-static void versions_ask(struct cluster_channel *channel)
+static void versions_request(struct cluster_channel *channel)
 {
     struct kafka_api_versions_request request = {
         .client_software_name = SLICE_LITERAL("leat"),
@@ -146,21 +146,21 @@ static void login_begin(struct cluster_channel *channel)
 {
     struct kafka_sasl_handshake_request request = {
         .mechanism = slice_text(channel->secure.login->mechanism)};
-    channel->talk = cluster_login_new(channel->core, channel->secure.login);
-    channel->is_chosen = false;
-    if (!channel->talk ||
+    channel->sasl = cluster_login_new(channel->core, channel->secure.login);
+    channel->has_handshake = false;
+    if (!channel->sasl ||
         !message_write(channel, &kafka_sasl_handshake_request_codec, &request, HANDSHAKE_API))
         fail(channel, err_text(ERR_NO_MEMORY));
 }
 
-static void login_go_on(struct cluster_channel *channel, struct slice answer)
+static void login_continue(struct cluster_channel *channel, struct slice challenge)
 {
     struct kafka_sasl_authenticate_request request;
-    if (cluster_login_next(channel->talk, answer, &request.auth_bytes, &channel->why)) {
+    if (cluster_login_next(channel->sasl, challenge, &request.auth_bytes, &channel->why)) {
         finish(channel, NULL);
     } else if (!request.auth_bytes.data) {
-        cluster_login_free(channel->talk);
-        channel->talk = NULL;
+        cluster_login_free(channel->sasl);
+        channel->sasl = NULL;
         request_send(channel);
     } else if (!message_write(channel, &kafka_sasl_authenticate_request_codec, &request,
                               AUTHENTICATE_API)) {
@@ -200,32 +200,34 @@ static void versions_take(struct cluster_channel *channel, struct slice frame)
 
 static void login_take(struct cluster_channel *channel, struct slice frame)
 {
-    struct kafka_sasl_handshake_response chosen;
-    struct kafka_sasl_authenticate_response said = {0};
+    struct kafka_sasl_handshake_response handshake;
+    struct kafka_sasl_authenticate_response authenticate = {0};
     struct arena arena;
     arena_init(&arena, 0);
-    enum err err =
-        channel->is_chosen
-            ? message_read(channel, &kafka_sasl_authenticate_response_codec, frame, &arena, &said)
-            : message_read(channel, &kafka_sasl_handshake_response_codec, frame, &arena, &chosen);
-    int16_t code = channel->is_chosen || err ? said.error_code : chosen.error_code;
-    channel->is_chosen = true;
+    enum err err = channel->has_handshake
+                       ? message_read(channel, &kafka_sasl_authenticate_response_codec, frame,
+                                      &arena, &authenticate)
+                       : message_read(channel, &kafka_sasl_handshake_response_codec, frame, &arena,
+                                      &handshake);
+    int16_t code = channel->has_handshake || err ? authenticate.error_code : handshake.error_code;
+    channel->has_handshake = true;
     if (err || code != CLUSTER_CODE_NONE) {
         diag_set(&channel->why, "authentication of %.*s with %s failed: error %d %.*s",
                  (int)channel->secure.login->name.size,
                  (const char *)channel->secure.login->name.data, channel->secure.login->mechanism,
-                 code, (int)MIN(said.error_message.size, (size_t)200),
-                 said.error_message.data ? (const char *)said.error_message.data : "");
+                 code, (int)MIN(authenticate.error_message.size, (size_t)200),
+                 authenticate.error_message.data ? (const char *)authenticate.error_message.data
+                                                 : "");
         finish(channel, NULL);
     } else {
-        login_go_on(channel, said.auth_bytes);
+        login_continue(channel, authenticate.auth_bytes);
     }
     arena_deinit(&arena);
 }
 
-static void answer_take(struct cluster_channel *channel, struct slice frame)
+static void response_take(struct cluster_channel *channel, struct slice frame)
 {
-    const struct kafka_codec *codec = channel->ask.response;
+    const struct kafka_codec *codec = channel->outgoing.response;
     struct arena arena;
     arena_init(&arena, 0);
     void *response = arena_alloc(&arena, codec->size);
@@ -248,7 +250,7 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
     if (input.size < LENGTH_SIZE)
         return (struct conn_taken){0, LENGTH_SIZE};
     size_t size = be32_get(input.data);
-    if (size > ANSWER_SIZE_MAX || !channel->ask.done) {
+    if (size > RESPONSE_SIZE_MAX || !channel->outgoing.done) {
         fail(channel, "it sent data that is not a Kafka response");
         return (struct conn_taken){range.size, 0};
     }
@@ -259,10 +261,10 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
     channel->traffic.bytes_in += LENGTH_SIZE + size;
     if (!channel->versions.api_keys)
         versions_take(channel, frame);
-    else if (channel->talk)
+    else if (channel->sasl)
         login_take(channel, frame);
     else
-        answer_take(channel, frame);
+        response_take(channel, frame);
     return (struct conn_taken){LENGTH_SIZE + size, 0};
 }
 
@@ -292,7 +294,7 @@ static void on_connection(void *arg, struct conn *conn, const char *why)
     }
     channel->conn = conn;
     conn_set_state(conn, channel);
-    versions_ask(channel);
+    versions_request(channel);
 }
 
 /* Connects, or sends on the open connection. A task, so that failures are never synchronous. */
@@ -307,7 +309,7 @@ static void task_run(struct core *core, struct core_task *task)
         .host = channel->address.host,
         .port = channel->address.port,
         .take_context = channel->secure.tls ? security_tls_context(channel->secure.tls) : NULL,
-        .timeout_ms = MIN(channel->ask.timeout_ms, DIAL_MS),
+        .timeout_ms = MIN(channel->outgoing.timeout_ms, DIAL_MS),
         .ops = &ops,
         .limits = &limits,
         .done = on_connection,
@@ -321,12 +323,12 @@ static void task_run(struct core *core, struct core_task *task)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct cluster_channel *channel = CONTAINER_OF(timer, struct cluster_channel, timer);
-    diag_set(&channel->why, "no response within %u ms", channel->ask.timeout_ms);
+    diag_set(&channel->why, "no response within %u ms", channel->outgoing.timeout_ms);
     finish(channel, NULL);
 }
 
 struct cluster_channel *cluster_channel_new(struct core *core, const char *client_id,
-                                            struct cluster_secure secure)
+                                            struct cluster_security secure)
 {
     struct cluster_channel *channel = calloc(1, sizeof(*channel));
     if (!channel)
@@ -351,21 +353,21 @@ void cluster_channel_free(struct cluster_channel *channel)
     free(channel);
 }
 
-void cluster_channel_ask(struct cluster_channel *channel, const struct cluster_address *address,
-                         const struct cluster_ask *ask)
+void cluster_channel_send(struct cluster_channel *channel, const struct cluster_address *address,
+                          const struct cluster_request *outgoing)
 {
-    CHECK(!channel->ask.done);
+    CHECK(!channel->outgoing.done);
     if (strcmp(channel->address.host, address->host) != 0 ||
         channel->address.port != address->port || channel->address.epoch != address->epoch)
         disconnect(channel);
     channel->address = *address;
-    channel->ask = *ask;
+    channel->outgoing = *outgoing;
     core_timer_set(channel->core, &channel->timer,
-                   core_now_ns(channel->core) + ask->timeout_ms * NS_PER_MS);
+                   core_now_ns(channel->core) + outgoing->timeout_ms * NS_PER_MS);
     core_task_post(channel->core, &channel->task);
 }
 
-void cluster_channel_break(struct cluster_channel *channel, const char *why)
+void cluster_channel_abort(struct cluster_channel *channel, const char *why)
 {
     fail(channel, why);
 }
@@ -377,7 +379,7 @@ int64_t cluster_channel_epoch(const struct cluster_channel *channel)
 
 bool cluster_channel_is_busy(const struct cluster_channel *channel)
 {
-    return channel->ask.done != NULL;
+    return channel->outgoing.done != NULL;
 }
 
 struct cluster_traffic cluster_channel_traffic(const struct cluster_channel *channel)

@@ -53,13 +53,13 @@ enum cluster_code {
     CLUSTER_CODE_FENCED_STATE_EPOCH = 124,
 };
 
-struct cluster_ask {
+struct cluster_request {
     const struct kafka_codec *request;
     const void *message; /* unchanged until done is called */
     const struct kafka_codec *response;
     int16_t version_min; /* the oldest version that can express the request */
     unsigned timeout_ms; /* includes the time to connect */
-    /* Called once, never inside cluster_channel_ask(). response is valid during the call; if it is
+    /* Called once, never inside cluster_channel_send(). response is valid during the call; if it is
      * NULL, why is the error message. The callback may send another request or free the channel. */
     void (*done)(void *arg, const void *response, const char *why);
     void *arg;
@@ -75,14 +75,14 @@ struct cluster_traffic {
 
 /* client_id and the objects in secure must outlive the channel. Returns NULL if out of memory. */
 struct cluster_channel *cluster_channel_new(struct core *core, const char *client_id,
-                                            struct cluster_secure secure);
+                                            struct cluster_security secure);
 /* A pending request's done callback is not called. Accepts NULL. */
 void cluster_channel_free(struct cluster_channel *channel);
 /* Sends a request to address, closing any connection to another node. The channel must be idle. */
-void cluster_channel_ask(struct cluster_channel *channel, const struct cluster_address *address,
-                         const struct cluster_ask *ask);
+void cluster_channel_send(struct cluster_channel *channel, const struct cluster_address *address,
+                          const struct cluster_request *outgoing);
 /* Fails the pending request immediately. */
-void cluster_channel_break(struct cluster_channel *channel, const char *why);
+void cluster_channel_abort(struct cluster_channel *channel, const char *why);
 /* Returns the broker epoch of the node that was last contacted. */
 int64_t cluster_channel_epoch(const struct cluster_channel *channel);
 bool cluster_channel_is_busy(const struct cluster_channel *channel);

@@ -9,11 +9,11 @@
 #include "cluster/state.h"
 #include "wire/kafka_describe_cluster.h"
 
-#define NS_PER_MS      UINT64_C(1000000)
-#define ASK_TIMEOUT_MS 2000
-#define RETRY_MS       500
-#define CORDON_LEVEL   30 /* metadata.version 4.3 adds cordoning (KIP-1066) */
-#define CONTROLLERS    2  /* endpoint_type of DescribeCluster (KIP-919) */
+#define NS_PER_MS          UINT64_C(1000000)
+#define REQUEST_TIMEOUT_MS 2000
+#define RETRY_MS           500
+#define CORDON_LEVEL       30 /* metadata.version 4.3 adds cordoning (KIP-1066) */
+#define CONTROLLERS        2  /* endpoint_type of DescribeCluster (KIP-919) */
 
 static struct logger *logger_of(const struct cluster *cluster)
 {
@@ -36,7 +36,7 @@ static void begin(struct cluster *cluster)
     if (!cluster->is_observing)
         cluster_observer_start(cluster->observer, id);
     cluster->is_observing = true;
-    cluster_membership_start(cluster->membership, id);
+    cluster_lifecycle_start(cluster->lifecycle, id);
 }
 
 /* A write of cluster.properties on a worker thread; it may outlive the cluster. */
@@ -73,7 +73,7 @@ static void writing_done(struct core *core, struct core_work *work)
     retry(cluster);
 }
 
-static void identity_keep(struct cluster *cluster)
+static void identity_store(struct cluster *cluster)
 {
     struct writing *writing = calloc(1, sizeof(*writing));
     if (!writing) {
@@ -107,7 +107,7 @@ static void identity_take(struct cluster *cluster, struct slice id)
     cluster->identity.cluster_id[id.size] = 0;
     log_info(logger_of(cluster), "cluster", "joining the cluster %s as broker %d",
              cluster->identity.cluster_id, cluster->options.node_id);
-    identity_keep(cluster);
+    identity_store(cluster);
 }
 
 /* Controllers send metadata only to a node that gives the right cluster id. The id is stored only
@@ -146,9 +146,9 @@ static void described(void *arg, const void *message, const char *why)
         enum refusal kind = !response              ? REFUSAL_SILENT
                             : response->error_code ? REFUSAL_ERROR
                                                    : REFUSAL_OTHER;
-        if (!(cluster->refusals_told & kind))
+        if (!(cluster->errors_logged & kind))
             log_warn(logger_of(cluster), "cluster", "%s", refusal.text);
-        cluster->refusals_told |= kind;
+        cluster->errors_logged |= kind;
         cluster->why = refusal;
         cluster_quorum_lose(&cluster->quorum);
         retry(cluster);
@@ -170,25 +170,25 @@ static void timer_run(struct core *core, struct core_timer *timer)
     }
     kafka_describe_cluster_request_init(&cluster->request);
     cluster->request.endpoint_type = CONTROLLERS;
-    struct cluster_ask ask = {
+    struct cluster_request outgoing = {
         .request = &kafka_describe_cluster_request_codec,
         .message = &cluster->request,
         .response = &kafka_describe_cluster_response_codec,
         .version_min = 1,
-        .timeout_ms = ASK_TIMEOUT_MS,
+        .timeout_ms = REQUEST_TIMEOUT_MS,
         .done = described,
         .arg = cluster,
     };
-    cluster_channel_ask(cluster->channel, cluster_quorum_target(&cluster->quorum), &ask);
+    cluster_channel_send(cluster->channel, cluster_quorum_target(&cluster->quorum), &outgoing);
 }
 
 /* --- components ------------------------------------------------------------------------------- */
 
 static void fence(struct cluster *cluster)
 {
-    bool is_idle = cluster->is_assigned && !cluster->leads;
-    cluster_membership_fence(cluster->membership, cluster->has_stopped || cluster->has_failed ||
-                                                      cluster->lacks_acls || is_idle);
+    bool is_idle = cluster->is_assigned && !cluster->leaders;
+    cluster_lifecycle_fence(cluster->lifecycle, cluster->has_stopped || cluster->has_failed ||
+                                                    cluster->lacks_acls || is_idle);
 }
 
 /* Fences this node, so that other brokers take over and the operator can investigate. */
@@ -214,12 +214,12 @@ static void replicas_follow(struct cluster *cluster, const struct cluster_image 
     cluster->here_changes = cluster_image_here_changes(image);
     cluster->topic_changes = cluster_image_topic_changes(image);
     cluster_replicas_update(cluster->options.replicas, image,
-                            cluster_membership_is_in(cluster->membership, image), &dirty);
-    if (cluster->leads) {
-        cluster_leads_update(cluster->leads, image, &dirty);
-        cluster_folders_update(cluster->folders, image, &dirty);
+                            cluster_lifecycle_is_in_image(cluster->lifecycle, image), &dirty);
+    if (cluster->leaders) {
+        cluster_leaders_update(cluster->leaders, image, &dirty);
+        cluster_log_dirs_update(cluster->log_dirs, image, &dirty);
     }
-    cluster_followers_update(cluster->followers, &dirty);
+    cluster_fetcher_update(cluster->fetcher, &dirty);
     cluster_dirty_deinit(&dirty);
 }
 
@@ -232,7 +232,7 @@ static void acls_follow(struct cluster *cluster, const struct cluster_image *ima
     cluster->image_adopted =
         cluster->options.adopt_acls(cluster->options.adopt_arg, image) ? image : NULL;
     if (!cluster->image_adopted)
-        cluster_replicas_again(cluster->options.replicas);
+        cluster_replicas_recheck(cluster->options.replicas);
     /* A node without the current ACLs must not lead: it would deny clients or apply stale ACLs. */
     cluster->lacks_acls = !cluster->image_adopted;
     fence(cluster);
@@ -246,10 +246,10 @@ static void quotas_follow(struct cluster *cluster, const struct cluster_image *i
     if (cluster->options.adopt_quotas(cluster->core, image))
         cluster->quota_changes = changes;
     else
-        cluster_replicas_again(cluster->options.replicas);
+        cluster_replicas_recheck(cluster->options.replicas);
 }
 
-static void on_copies(void *arg)
+static void on_replicas(void *arg)
 {
     struct cluster *cluster = arg;
     const struct cluster_image *image = cluster_observer_image(cluster->observer);
@@ -261,46 +261,46 @@ static void on_copies(void *arg)
 }
 
 /* Each batcher has its own connections, so that one request type cannot block another. */
-static struct cluster_mails **mails_at(struct cluster *cluster, size_t index,
-                                       const struct cluster_mail_ops **out_ops)
+static struct cluster_broker_batcher **batcher_at(struct cluster *cluster, size_t index,
+                                                  const struct cluster_broker_batcher_ops **out_ops)
 {
-    static const struct cluster_mail_ops *const ops[] = {
+    static const struct cluster_broker_batcher_ops *const ops[] = {
         &cluster_coordinators_ops, &cluster_markers_ops,   &cluster_appends_ops,
         &cluster_reads_fetch_ops,  &cluster_reads_end_ops, &cluster_reads_prompt_ops,
         &cluster_sizes_ops,
     };
-    struct cluster_mails **const mails[] = {
+    struct cluster_broker_batcher **const batcher[] = {
         &cluster->coordinators, &cluster->markers,      &cluster->appends, &cluster->reads,
         &cluster->read_ends,    &cluster->prompt_reads, &cluster->sizes,
     };
-    if (index >= COUNT_OF(mails) + CLUSTER_SHARE_VERBS)
+    if (index >= COUNT_OF(batcher) + CLUSTER_SHARE_VERBS)
         return NULL;
-    if (index >= COUNT_OF(mails)) {
-        *out_ops = &cluster_shares_ops[index - COUNT_OF(mails)];
-        return &cluster->shares[index - COUNT_OF(mails)];
+    if (index >= COUNT_OF(batcher)) {
+        *out_ops = &cluster_shares_ops[index - COUNT_OF(batcher)];
+        return &cluster->shares[index - COUNT_OF(batcher)];
     }
     *out_ops = ops[index];
-    return mails[index];
+    return batcher[index];
 }
 
 static void connections_follow(struct cluster *cluster)
 {
-    const struct cluster_mail_ops *ops;
-    struct cluster_mails **mails;
-    cluster_followers_renew(cluster->followers);
-    if (cluster->inquiries)
-        cluster_inquiries_renew(cluster->inquiries);
-    for (size_t i = 0; (mails = mails_at(cluster, i, &ops)); i++)
-        if (*mails)
-            cluster_mails_renew(*mails);
+    const struct cluster_broker_batcher_ops *ops;
+    struct cluster_broker_batcher **batcher;
+    cluster_fetcher_renew(cluster->fetcher);
+    if (cluster->broker_client)
+        cluster_broker_client_renew(cluster->broker_client);
+    for (size_t i = 0; (batcher = batcher_at(cluster, i, &ops)); i++)
+        if (*batcher)
+            cluster_broker_batcher_renew(*batcher);
 }
 
 static void cordon_check(struct cluster *cluster, const struct cluster_image *image)
 {
-    if (!cluster->options.is_cordoned || cluster->is_cordon_told ||
+    if (!cluster->options.is_cordoned || cluster->is_cordon_logged ||
         cluster_image_feature(image, "metadata.version") >= CORDON_LEVEL)
         return;
-    cluster->is_cordon_told = true;
+    cluster->is_cordon_logged = true;
     log_warn(
         logger_of(cluster), "cluster",
         "the controllers ignore cordoned log directories below metadata.version 4.3, so they may "
@@ -315,7 +315,7 @@ static void on_change(void *arg)
     struct cluster *cluster = arg;
     const struct cluster_image *image = cluster_observer_image(cluster->observer);
     size_t count = image ? cluster_image_here(image) : 0;
-    if (count > 0 && !cluster->is_assigned && !cluster->leads)
+    if (count > 0 && !cluster->is_assigned && !cluster->leaders)
         log_warn(logger_of(cluster), "cluster",
                  "%zu partitions have a replica on broker %d, which copies them and fences itself: "
                  "with leat.cluster.member=live it does not lead, and is never in sync",
@@ -352,7 +352,7 @@ static enum err identity_open(struct cluster *cluster, struct diag *diag)
     const struct cluster_options *options = &cluster->options;
     struct cluster_identity *identity = &cluster->identity;
     struct os *os = core_os(cluster->core);
-    uint8_t random[sizeof(identity->folder_id.bytes)];
+    uint8_t random[sizeof(identity->directory_id.bytes)];
     if (options->cluster_id && strlen(options->cluster_id) > CLUSTER_ID_SIZE_MAX) {
         diag_set(diag, "leat.cluster.id is longer than %d bytes", CLUSTER_ID_SIZE_MAX);
         return ERR_INVALID;
@@ -360,7 +360,7 @@ static enum err identity_open(struct cluster *cluster, struct diag *diag)
     enum err err = cluster_identity_read(os, options->data_dir, identity, diag);
     if (err == ERR_NOT_FOUND) {
         os->ops->random(os, random, sizeof(random));
-        identity->folder_id = uuid_from_random(random);
+        identity->directory_id = uuid_from_random(random);
         identity->node_id = options->node_id;
         return ERR_OK;
     }
@@ -377,87 +377,87 @@ static enum err identity_open(struct cluster *cluster, struct diag *diag)
     return ERR_INVALID;
 }
 
-static bool mails_open(struct cluster *cluster, const struct cluster_between *between)
+static bool broker_clients_open(struct cluster *cluster, const struct cluster_inter_broker *between)
 {
-    const struct cluster_mail_ops *ops;
-    struct cluster_mails **mails;
+    const struct cluster_broker_batcher_ops *ops;
+    struct cluster_broker_batcher **batcher;
     bool is_fine = true;
-    for (size_t i = 0; (mails = mails_at(cluster, i, &ops)); i++) {
-        *mails = cluster_mails_new(cluster->core, cluster->name, between, ops);
-        is_fine &= *mails != NULL;
+    for (size_t i = 0; (batcher = batcher_at(cluster, i, &ops)); i++) {
+        *batcher = cluster_broker_batcher_new(cluster->core, cluster->name, between, ops);
+        is_fine &= *batcher != NULL;
     }
-    cluster->inquiries = cluster_inquiries_new(cluster->core, cluster->name, between);
-    return is_fine && cluster->inquiries;
+    cluster->broker_client = cluster_broker_client_new(cluster->core, cluster->name, between);
+    return is_fine && cluster->broker_client;
 }
 
-static void mails_close(struct cluster *cluster)
+static void broker_clients_close(struct cluster *cluster)
 {
-    const struct cluster_mail_ops *ops;
-    struct cluster_mails **mails;
-    for (size_t i = 0; (mails = mails_at(cluster, i, &ops)); i++) {
-        cluster_mails_free(*mails);
-        *mails = NULL;
+    const struct cluster_broker_batcher_ops *ops;
+    struct cluster_broker_batcher **batcher;
+    for (size_t i = 0; (batcher = batcher_at(cluster, i, &ops)); i++) {
+        cluster_broker_batcher_free(*batcher);
+        *batcher = NULL;
     }
-    struct cluster_inquiries *inquiries = cluster->inquiries;
-    cluster->inquiries = NULL; /* the callbacks of failed requests may send new ones */
-    cluster_inquiries_free(inquiries);
+    struct cluster_broker_client *broker_client = cluster->broker_client;
+    cluster->broker_client = NULL; /* the callbacks of failed requests may send new ones */
+    cluster_broker_client_free(broker_client);
 }
 
 /* Creates the components that a node needs to lead partitions. */
-static bool leads_open(struct cluster *cluster, const struct cluster_between *between)
+static bool leaders_open(struct cluster *cluster, const struct cluster_inter_broker *between)
 {
     const struct cluster_options *options = &cluster->options;
-    struct cluster_leads_options leads = {
+    struct cluster_leaders_options leaders = {
         .core = cluster->core,
         .replicas = options->replicas,
         .observer = cluster->observer,
-        .membership = cluster->membership,
-        .errands = cluster->errands,
+        .lifecycle = cluster->lifecycle,
+        .controller = cluster->controller,
         .node_id = options->node_id,
         .lag_ms = options->lag_ms,
         .in_sync_min = options->in_sync_min,
-        .ops = options->leads,
-        .arg = options->leads_arg,
+        .ops = options->leaders,
+        .arg = options->leaders_arg,
         .on_offline = on_offline,
         .offline_arg = cluster,
     };
-    struct cluster_folders_options folders = {
+    struct cluster_log_dirs_options log_dirs = {
         .core = cluster->core,
         .replicas = options->replicas,
         .observer = cluster->observer,
-        .membership = cluster->membership,
-        .errands = cluster->errands,
+        .lifecycle = cluster->lifecycle,
+        .controller = cluster->controller,
         .node_id = options->node_id,
-        .folder_id = cluster->identity.folder_id,
+        .directory_id = cluster->identity.directory_id,
     };
-    cluster->leads = cluster_leads_new(&leads);
-    cluster->folders = cluster_folders_new(&folders);
-    return cluster->leads && cluster->folders && mails_open(cluster, between);
+    cluster->leaders = cluster_leaders_new(&leaders);
+    cluster->log_dirs = cluster_log_dirs_new(&log_dirs);
+    return cluster->leaders && cluster->log_dirs && broker_clients_open(cluster, between);
 }
 
 /* The components that keep this node's replicas up to date. */
-static bool followers_open(struct cluster *cluster, const struct cluster_between *between)
+static bool fetcher_open(struct cluster *cluster, const struct cluster_inter_broker *between)
 {
     const struct cluster_options *options = &cluster->options;
-    struct cluster_followers_options followers = {
+    struct cluster_fetcher_options fetcher = {
         .core = cluster->core,
         .replicas = options->replicas,
         .between = *between,
-        .membership = cluster->membership,
+        .lifecycle = cluster->lifecycle,
         .node_id = options->node_id,
     };
-    cluster->followers = cluster_followers_new(&followers);
+    cluster->fetcher = cluster_fetcher_new(&fetcher);
     struct cluster_repairs_options repairs = {
         .core = cluster->core,
         .replicas = options->replicas,
-        .followers = cluster->followers,
+        .fetcher = cluster->fetcher,
         .observer = cluster->observer,
         .node_id = options->node_id,
-        .may_lead = options->leads != NULL,
+        .may_lead = options->leaders != NULL,
     };
     cluster->repairs = cluster_repairs_new(&repairs);
     cluster_replicas_configure(options->replicas, options->log_config, options->log_config_arg);
-    return cluster->followers && cluster->repairs;
+    return cluster->fetcher && cluster->repairs;
 }
 
 static int64_t epoch_load(void *replicas)
@@ -467,10 +467,10 @@ static int64_t epoch_load(void *replicas)
 
 static bool epoch_store(void *replicas, int64_t epoch)
 {
-    return cluster_replicas_epoch_keep(replicas, epoch);
+    return cluster_replicas_epoch_store(replicas, epoch);
 }
 
-static const struct cluster_membership_epoch_ops epoch_ops = {epoch_load, epoch_store};
+static const struct cluster_lifecycle_epoch_ops epoch_ops = {epoch_load, epoch_store};
 
 static bool parts_open(struct cluster *cluster)
 {
@@ -480,41 +480,42 @@ static bool parts_open(struct cluster *cluster)
         .quorum = &cluster->quorum,
         .client_id = cluster->observer_name,
         .node_id = options->node_id,
-        .folder_id = cluster->identity.folder_id,
+        .directory_id = cluster->identity.directory_id,
         .on_change = on_change,
         .on_stop = on_stop,
         .arg = cluster,
     };
     cluster->observer = cluster_observer_new(&observer);
-    struct cluster_membership_options membership = {
+    struct cluster_lifecycle_options lifecycle = {
         .core = cluster->core,
         .quorum = &cluster->quorum,
         .observer = cluster->observer,
         .client_id = cluster->name,
         .node_id = options->node_id,
-        .folder_id = cluster->identity.folder_id,
+        .directory_id = cluster->identity.directory_id,
         .rack = options->rack,
         .endpoints = options->endpoints,
         .endpoint_count = options->endpoint_count,
         .session_ms = options->session_ms,
         .heartbeat_ms = options->heartbeat_ms,
-        .epoch_ops = options->leads ? &epoch_ops : NULL,
+        .epoch_ops = options->leaders ? &epoch_ops : NULL,
         .epoch_arg = options->replicas,
         .stays_fenced = options->stays_fenced,
         .is_cordoned = options->is_cordoned,
     };
-    cluster->membership = cluster_membership_new(&membership);
-    struct cluster_between between = {
+    cluster->lifecycle = cluster_lifecycle_new(&lifecycle);
+    struct cluster_inter_broker between = {
         cluster->observer, options->between, {options->take_between_tls, options->between_login}};
-    if (!followers_open(cluster, &between))
+    if (!fetcher_open(cluster, &between))
         return false;
     cluster->strays = cluster_strays_new(cluster->core, options->data_dir, options->replicas);
-    cluster_replicas_watch(options->replicas, on_copies, cluster);
-    cluster->errands = cluster_errands_new(cluster->core, &cluster->quorum, cluster->name);
+    cluster_replicas_watch(options->replicas, on_replicas, cluster);
+    cluster->controller =
+        cluster_controller_client_new(cluster->core, &cluster->quorum, cluster->name);
     cluster->channel = cluster_channel_new(cluster->core, cluster->name, cluster->quorum.secure);
-    if (options->leads && !leads_open(cluster, &between))
+    if (options->leaders && !leaders_open(cluster, &between))
         return false;
-    return cluster->observer && cluster->membership && cluster->errands && cluster->channel &&
+    return cluster->observer && cluster->lifecycle && cluster->controller && cluster->channel &&
            cluster->strays;
 }
 
@@ -534,23 +535,23 @@ static void parts_close(struct cluster *cluster)
     cluster_channel_free(cluster->channel);
     cluster_replicas_watch(cluster->options.replicas, NULL, NULL);
     cluster_repairs_free(cluster->repairs);
-    cluster_followers_free(cluster->followers);
+    cluster_fetcher_free(cluster->fetcher);
     cluster_strays_free(cluster->strays);
-    cluster_folders_free(cluster->folders);
-    cluster_leads_free(cluster->leads);
-    mails_close(cluster);
-    cluster_errands_free(cluster->errands);
+    cluster_log_dirs_free(cluster->log_dirs);
+    cluster_leaders_free(cluster->leaders);
+    broker_clients_close(cluster);
+    cluster_controller_client_free(cluster->controller);
     cluster_create_close(cluster);
-    cluster_membership_free(cluster->membership);
+    cluster_lifecycle_free(cluster->lifecycle);
     cluster_observer_free(cluster->observer);
-    cluster->errands = NULL;
-    cluster->followers = NULL;
+    cluster->controller = NULL;
+    cluster->fetcher = NULL;
     cluster->repairs = NULL;
     cluster->strays = NULL;
-    cluster->leads = NULL;
-    cluster->folders = NULL;
+    cluster->leaders = NULL;
+    cluster->log_dirs = NULL;
     cluster->channel = NULL;
-    cluster->membership = NULL;
+    cluster->lifecycle = NULL;
     cluster->observer = NULL;
 }
 
@@ -564,9 +565,9 @@ static void marks_saved(void *arg, enum err err)
 static void leaving_run(struct core *core, struct core_task *task)
 {
     struct cluster *cluster = CONTAINER_OF(task, struct cluster, leaving);
-    cluster_errands_end(cluster->errands);
-    if (cluster->leads)
-        cluster_leads_end(cluster->leads);
+    cluster_controller_client_end(cluster->controller);
+    if (cluster->leaders)
+        cluster_leaders_end(cluster->leaders);
     parts_close(cluster);
     cluster_marks_flush(cluster_replicas_marks(cluster->options.replicas), marks_saved, cluster);
 }
@@ -590,7 +591,7 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
     cluster_producer_ids_init(&cluster->producer_ids);
     cluster_quorum_init(&cluster->quorum, options->controllers, options->controller_count);
     cluster->quorum.secure =
-        (struct cluster_secure){options->take_controller_tls, options->controller_login};
+        (struct cluster_security){options->take_controller_tls, options->controller_login};
     (void)snprintf(cluster->name, sizeof(cluster->name), "%d", options->node_id);
     (void)snprintf(cluster->observer_name, sizeof(cluster->observer_name), "raft-client-%d",
                    options->node_id);
@@ -618,18 +619,18 @@ struct cluster_replicas *cluster_replicas_of(const struct cluster *cluster)
     return cluster->options.replicas;
 }
 
-const struct cluster_work cluster_work = {
+const struct cluster_ops cluster_ops = {
     .metadata = metadata,
     .write_marker = cluster_markers_write,
-    .get_producer_id = cluster_producer_ids_ask,
-    .create_topic = cluster_create_wanted,
+    .get_producer_id = cluster_producer_ids_allocate,
+    .create_topic = cluster_create_topic,
     .delete_topic = cluster_remove,
     .append = cluster_appends_send,
-    .read = cluster_reads_ask,
-    .ask_size = cluster_sizes_ask,
-    .ask_groups = cluster_groups_ask,
+    .read = cluster_reads_send,
+    .get_size = cluster_sizes_get,
+    .list_groups = cluster_groups_list,
     .commit = cluster_commits_send,
-    .ask_share = cluster_shares_ask,
+    .send_share = cluster_shares_send,
 };
 
 static void left(void *arg)
@@ -643,7 +644,7 @@ void cluster_leave(struct cluster *cluster, void (*done)(void *arg), void *arg)
     cluster->is_leaving = true;
     cluster->done = done;
     cluster->done_arg = arg;
-    cluster_membership_leave(cluster->membership, left, cluster);
+    cluster_lifecycle_leave(cluster->lifecycle, left, cluster);
 }
 
 void cluster_close(struct cluster *cluster)

@@ -3,12 +3,12 @@
 #pragma once
 
 #include "base/text.h"
-#include "cluster/membership.h"
+#include "cluster/lifecycle.h"
 #include "cluster/replicas.h"
 
 struct cluster; /* lives on core 0 */
 struct cluster_image;
-struct cluster_leads_ops;
+struct cluster_leaders_ops;
 struct cluster_replicas;
 
 /* The settings for creating one of Kafka's internal topics, if this node needs it first. */
@@ -39,10 +39,10 @@ struct cluster_options {
     struct security_tls *take_between_tls;
     const struct cluster_login *controller_login; /* NULL: no SASL */
     const struct cluster_login *between_login;
-    /* Callbacks that serve the partitions this node leads; see cluster/leads.h. If NULL, the node
+    /* Callbacks that serve the partitions this node leads; see cluster/leaders.h. If NULL, the node
      * leads no partitions and fences itself when it is assigned replicas. */
-    const struct cluster_leads_ops *leads;
-    void *leads_arg;
+    const struct cluster_leaders_ops *leaders;
+    void *leaders_arg;
     /* Called when the metadata is loaded and after each ACL change. If it returns false, it is
      * retried soon. */
     bool (*adopt_acls)(void *arg, const struct cluster_image *image);
@@ -89,25 +89,25 @@ struct cluster_read;
 struct cluster_removal;
 struct cluster_share;
 struct cluster_size;
-struct cluster_wanted;
+struct cluster_create_request;
 
 /* Cluster operations for this node's coordinators and NATS clients, on core 0. They are passed as a
  * table, so their users also work without a cluster. */
-struct cluster_work {
+struct cluster_ops {
     /* Returns the metadata image, valid until it changes, or NULL if it is not loaded. */
     const struct cluster_image *(*metadata)(const struct cluster *cluster);
     void (*write_marker)(struct cluster *cluster, struct cluster_marker *marker);
     void (*get_producer_id)(struct cluster *cluster, struct cluster_producer_id *asked);
-    void (*create_topic)(struct cluster *cluster, struct cluster_wanted *wanted);
+    void (*create_topic)(struct cluster *cluster, struct cluster_create_request *wanted);
     void (*delete_topic)(struct cluster *cluster, struct cluster_removal *removal);
     void (*append)(struct cluster *cluster, struct cluster_append *append);
     void (*read)(struct cluster *cluster, struct cluster_read *read);
-    void (*ask_size)(struct cluster *cluster, struct cluster_size *size);
-    void (*ask_groups)(struct cluster *cluster, struct cluster_groups *groups);
+    void (*get_size)(struct cluster *cluster, struct cluster_size *size);
+    void (*list_groups)(struct cluster *cluster, struct cluster_groups *groups);
     void (*commit)(struct cluster *cluster, struct cluster_commit *commit);
-    void (*ask_share)(struct cluster *cluster, struct cluster_share *share);
+    void (*send_share)(struct cluster *cluster, struct cluster_share *share);
 };
-extern const struct cluster_work cluster_work;
+extern const struct cluster_ops cluster_ops;
 
 /* Returns cluster_options.replicas. */
 struct cluster_replicas *cluster_replicas_of(const struct cluster *cluster);

@@ -32,18 +32,18 @@ static void commit_end(struct cluster_commit *commit, enum err err)
     commit->done(commit);
 }
 
-static void committed(struct cluster_inquiry *inquiry, const void *message, const char *why)
+static void committed(struct cluster_broker_request *pending, const void *message, const char *why)
 {
     const struct kafka_offset_commit_response *response = message;
     enum err err = response ? ERR_OK : ERR_MOVED;
     for (size_t t = 0; response && t < response->topics_count; t++)
         for (size_t p = 0; p < response->topics[t].partitions_count && !err; p++)
             err = err_of(response->topics[t].partitions[p].error_code);
-    commit_end(CONTAINER_OF(inquiry, struct cluster_commit, inquiry), err);
+    commit_end(CONTAINER_OF(pending, struct cluster_commit, pending), err);
 }
 
 /* Returns NULL if out of memory. */
-static struct kafka_offset_commit_request *request_make(struct cluster_commit *commit)
+static struct kafka_offset_commit_request *request_build(struct cluster_commit *commit)
 {
     struct arena *arena = &commit->arena;
     size_t count = commit->place_count;
@@ -77,12 +77,12 @@ void cluster_commits_send(struct cluster *cluster, struct cluster_commit *commit
     int32_t broker =
         cluster_routing_coordinator(cluster, SLICE_LITERAL("__consumer_offsets"), commit->group);
     arena_init(&commit->arena, 0);
-    const void *request = request_make(commit);
-    if (!request || broker < 0 || !cluster->inquiries) {
+    const void *request = request_build(commit);
+    if (!request || broker < 0 || !cluster->broker_client) {
         commit_end(commit, request ? ERR_MOVED : ERR_NO_MEMORY);
         return;
     }
-    commit->inquiry = (struct cluster_inquiry){
+    commit->pending = (struct cluster_broker_request){
         .broker = broker,
         .request = &kafka_offset_commit_request_codec,
         .message = request,
@@ -90,5 +90,5 @@ void cluster_commits_send(struct cluster *cluster, struct cluster_commit *commit
         .version_min = VERSION_MIN,
         .done = committed,
     };
-    cluster_inquiries_add(cluster->inquiries, &commit->inquiry);
+    cluster_broker_client_send(cluster->broker_client, &commit->pending);
 }

@@ -3,11 +3,11 @@
 #pragma once
 
 #include "base/arena.h"
-#include "cluster/inquiries.h"
+#include "cluster/broker_client.h"
 
 struct cluster;
 
-struct cluster_commit_place {
+struct cluster_commit_offset {
     int32_t partition;
     int64_t offset;
 };
@@ -18,13 +18,13 @@ struct cluster_commit {
     struct slice group;
     struct slice topic;
     struct uuid topic_id;
-    const struct cluster_commit_place *places;
+    const struct cluster_commit_offset *places;
     size_t place_count;
     /* Result. MEMBER_UNKNOWN: the group has members. ACCESS: this node may not commit for it.
      * MOVED: the group has no coordinator, or the coordinator does not respond. */
     enum err err;
     /* private */
-    struct cluster_inquiry inquiry;
+    struct cluster_broker_request pending;
     struct arena arena;
 };
 /* Core 0 only. */

@@ -2,15 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/mails.h"
+#include "cluster/broker_batcher.h"
 
 struct cluster;
 
 /* Verifies that a transaction includes a partition that this node leads (KIP-890). The struct and
  * its slices must stay valid until done. */
-struct cluster_join {
+struct cluster_txn_verify {
     /* called once on the calling core, never synchronously */
-    void (*done)(struct cluster_join *join);
+    void (*done)(struct cluster_txn_verify *verify);
     struct slice transactional_id;
     int64_t producer_id;
     int16_t producer_epoch;
@@ -25,7 +25,7 @@ struct cluster_join {
     struct list node;
 };
 /* May be called on any core. */
-void cluster_coordinators_ask(struct cluster *cluster, struct core *core,
-                              struct cluster_join *join);
+void cluster_coordinators_verify(struct cluster *cluster, struct core *core,
+                                 struct cluster_txn_verify *verify);
 
-extern const struct cluster_mail_ops cluster_coordinators_ops;
+extern const struct cluster_broker_batcher_ops cluster_coordinators_ops;

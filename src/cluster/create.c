@@ -19,14 +19,14 @@
 struct creation {
     struct list node;
     struct cluster *cluster;
-    struct cluster_errand errand;
+    struct cluster_controller_request pending;
     struct cluster_call call; /* the requester; used only for the envelope */
     struct kafka_envelope_request envelope;
     struct kafka_create_topics_request request;
     struct kafka_create_topics_request_topic topic;
     struct kafka_create_topics_request_config configs[CONFIGS_MAX];
     char in_sync_min[8];
-    struct cluster_wanted *wanted; /* NULL if no caller is waiting */
+    struct cluster_create_request *wanted; /* NULL if no caller is waiting */
     struct arena arena;
 };
 
@@ -73,25 +73,25 @@ static void creation_end(struct creation *creation,
                          const struct kafka_create_topics_response *response, const char *why)
 {
     struct slice name = creation->topic.name;
-    struct slice words = slice_text(why ? why : "cannot decode the response");
+    struct slice error_text = slice_text(why ? why : "cannot decode the response");
     int16_t code = -1;
     if (response && response->topics_count == 1) {
         code = response->topics[0].error_code;
-        words = slice_or_empty(response->topics[0].error_message);
+        error_text = slice_or_empty(response->topics[0].error_message);
     }
-    struct diag *told = &creation->cluster->creation_told;
-    struct diag told_before = *told;
-    told->text[0] = 0;
+    struct diag *error = &creation->cluster->creation_error;
+    struct diag error_before = *error;
+    error->text[0] = 0;
     if (code != CLUSTER_CODE_NONE && code != ALREADY_EXISTS)
-        diag_set(told, "cannot create topic %.*s: error %d: %.*s", (int)name.size,
-                 (const char *)name.data, code, (int)MIN(words.size, 300),
-                 (const char *)words.data);
-    if (told->text[0] && strcmp(told->text, told_before.text) != 0) /* clients keep retrying */
-        log_warn(core_logger(creation->cluster->core), "cluster", "%s", told->text);
-    struct cluster_wanted *wanted = creation->wanted;
+        diag_set(error, "cannot create topic %.*s: error %d: %.*s", (int)name.size,
+                 (const char *)name.data, code, (int)MIN(error_text.size, 300),
+                 (const char *)error_text.data);
+    if (error->text[0] && strcmp(error->text, error_before.text) != 0) /* clients keep retrying */
+        log_warn(core_logger(creation->cluster->core), "cluster", "%s", error->text);
+    struct cluster_create_request *wanted = creation->wanted;
     if (wanted) {
-        wanted->is_made = code == CLUSTER_CODE_NONE || code == ALREADY_EXISTS;
-        wanted->words = words;
+        wanted->is_created = code == CLUSTER_CODE_NONE || code == ALREADY_EXISTS;
+        wanted->error_text = error_text;
         wanted->done(wanted);
     }
     creation_free(creation);
@@ -105,9 +105,10 @@ static int16_t code_of(const void *message)
     return response->topics_count == 1 ? response->topics[0].error_code : 0;
 }
 
-static void internal_done(struct cluster_errand *errand, const void *response, const char *why)
+static void internal_done(struct cluster_controller_request *pending, const void *response,
+                          const char *why)
 {
-    creation_end(CONTAINER_OF(errand, struct creation, errand), response, why);
+    creation_end(CONTAINER_OF(pending, struct creation, pending), response, why);
 }
 
 static void config_add(struct creation *creation, const char *name, const char *value)
@@ -135,7 +136,7 @@ void cluster_create_internal(struct cluster *cluster, struct slice name,
                        wanted->in_sync_min);
         config_add(creation, "min.insync.replicas", creation->in_sync_min);
     }
-    creation->errand = (struct cluster_errand){
+    creation->pending = (struct cluster_controller_request){
         .request = &kafka_create_topics_request_codec,
         .message = &creation->request,
         .response = &kafka_create_topics_response_codec,
@@ -143,14 +144,15 @@ void cluster_create_internal(struct cluster *cluster, struct slice name,
         .code = code_of,
         .done = internal_done,
     };
-    cluster_errands_add(cluster->errands, &creation->errand);
+    cluster_controller_client_send(cluster->controller, &creation->pending);
 }
 
 /* --- topics requested by clients -------------------------------------------------------------- */
 
-static void client_done(struct cluster_errand *errand, const void *message, const char *why)
+static void client_done(struct cluster_controller_request *pending, const void *message,
+                        const char *why)
 {
-    struct creation *creation = CONTAINER_OF(errand, struct creation, errand);
+    struct creation *creation = CONTAINER_OF(pending, struct creation, pending);
     creation_end(creation,
                  cluster_call_unwrap(message, &kafka_create_topics_response_codec, VERSION,
                                      &creation->arena),
@@ -167,14 +169,14 @@ static bool creation_send(struct creation *creation, const struct cluster_call *
                                             VERSION, call->client_id, &creation->arena);
     if (!bytes.data || !cluster_call_envelope(&creation->call, bytes, &creation->envelope))
         return false;
-    creation->errand = (struct cluster_errand){
+    creation->pending = (struct cluster_controller_request){
         .request = &kafka_envelope_request_codec,
         .message = &creation->envelope,
         .response = &kafka_envelope_response_codec,
         .code = cluster_call_envelope_code,
         .done = client_done,
     };
-    cluster_errands_add(creation->cluster->errands, &creation->errand);
+    cluster_controller_client_send(creation->cluster->controller, &creation->pending);
     return true;
 }
 
@@ -187,7 +189,7 @@ void cluster_create_for_client(struct cluster_call *call, struct slice name)
 
 static bool settings_take(struct creation *creation)
 {
-    const struct cluster_wanted *wanted = creation->wanted;
+    const struct cluster_create_request *wanted = creation->wanted;
     struct kafka_create_topics_request_topic *topic = &creation->topic;
     topic->configs =
         arena_alloc_array(&creation->arena, wanted->setting_count, sizeof(*topic->configs));
@@ -197,11 +199,11 @@ static bool settings_take(struct creation *creation)
     return topic->configs != NULL;
 }
 
-void cluster_create_wanted(struct cluster *cluster, struct cluster_wanted *wanted)
+void cluster_create_topic(struct cluster *cluster, struct cluster_create_request *wanted)
 {
-    struct creation *creation = cluster->errands ? creation_new(cluster, wanted->name) : NULL;
+    struct creation *creation = cluster->controller ? creation_new(cluster, wanted->name) : NULL;
     const struct cluster_call call = {.user = wanted->user, .address = wanted->address};
-    wanted->is_made = false;
+    wanted->is_created = false;
     if (creation) {
         creation->wanted = wanted;
         creation->topic.num_partitions = wanted->partition_count;
@@ -210,7 +212,7 @@ void cluster_create_wanted(struct cluster *cluster, struct cluster_wanted *wante
             return;
         creation_free(creation);
     }
-    wanted->words =
+    wanted->error_text =
         SLICE_LITERAL("The topic is already being created, or the server is out of memory.");
     wanted->done(wanted);
 }

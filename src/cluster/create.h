@@ -8,21 +8,21 @@
 /* Does not wait for the topic, since clients retry. Does nothing if its creation is pending. */
 void cluster_create_for_client(struct cluster_call *call, struct slice name);
 /* A topic that a local coordinator creates on behalf of a client. */
-struct cluster_wanted {
-    void (*done)(struct cluster_wanted *wanted); /* called once, possibly synchronously */
+struct cluster_create_request {
+    void (*done)(struct cluster_create_request *wanted); /* called once, possibly synchronously */
     struct slice user;
     struct slice address; /* 16 bytes */
     struct slice name;
     int32_t partition_count;
     int16_t replication_factor; /* -1 for the cluster's default */
     size_t setting_count;
-    void (*setting)(const struct cluster_wanted *wanted, size_t index, struct slice *out_name,
-                    struct slice *out_value);
-    bool is_made;       /* out: the topic exists now */
-    struct slice words; /* out: the error message; valid during done */
+    void (*setting)(const struct cluster_create_request *wanted, size_t index,
+                    struct slice *out_name, struct slice *out_value);
+    bool is_created;         /* out: the topic exists now */
+    struct slice error_text; /* out: the error message; valid during done */
 };
 /* Core 0 only. */
-void cluster_create_wanted(struct cluster *cluster, struct cluster_wanted *wanted);
+void cluster_create_topic(struct cluster *cluster, struct cluster_create_request *wanted);
 /* name is __consumer_offsets, __transaction_state or __share_group_state. */
 void cluster_create_internal(struct cluster *cluster, struct slice name,
                              const struct cluster_internal_topic *wanted);

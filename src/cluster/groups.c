@@ -15,11 +15,11 @@
 #include "wire/kafka_share_group_describe.h"
 #include "wire/kafka_streams_group_describe.h"
 
-#define ASKED_MAX 100 /* groups in one request */
+#define REQUEST_ITEMS_MAX 100 /* groups in one request */
 
-struct cluster_visit {
+struct cluster_coordinator_query {
     struct cluster_groups *groups;
-    struct cluster_inquiry inquiry;
+    struct cluster_broker_request pending;
     void *request;
     struct arena arena; /* holds the request */
     unsigned stage;
@@ -37,17 +37,17 @@ struct stage {
     const char *type; /* the group type it applies to; NULL: all but share groups */
     bool is_of_members;
     bool (*fill)(void *request, struct arena *arena, struct slice *ids, size_t count);
-    void (*take)(struct cluster_visit *visit, const void *response);
+    void (*take)(struct cluster_coordinator_query *query, const void *response);
 };
 
 /* Responses are in request order, so the search resumes at the last match. May return NULL. */
-static struct cluster_group *group_find(struct cluster_visit *visit, struct slice id)
+static struct cluster_group *group_find(struct cluster_coordinator_query *query, struct slice id)
 {
-    for (size_t i = 0; i < visit->count; i++) {
-        size_t at = (visit->found + i) % visit->count;
-        if (slice_equal(visit->list[at].id, id)) {
-            visit->found = at;
-            return &visit->list[at];
+    for (size_t i = 0; i < query->count; i++) {
+        size_t at = (query->found + i) % query->count;
+        if (slice_equal(query->list[at].id, id)) {
+            query->found = at;
+            return &query->list[at];
         }
     }
     return NULL;
@@ -56,9 +56,10 @@ static struct cluster_group *group_find(struct cluster_visit *visit, struct slic
 /* --- members ---------------------------------------------------------------------------------- */
 
 /* Returns false if the response has an error or the group is not in the list. */
-static bool members_take(struct cluster_visit *visit, struct slice id, int16_t code, size_t count)
+static bool members_take(struct cluster_coordinator_query *query, struct slice id, int16_t code,
+                         size_t count)
 {
-    struct cluster_group *group = code == CLUSTER_CODE_NONE ? group_find(visit, id) : NULL;
+    struct cluster_group *group = code == CLUSTER_CODE_NONE ? group_find(query, id) : NULL;
     if (group)
         group->member_count = (int64_t)count;
     return group != NULL;
@@ -67,50 +68,50 @@ static bool members_take(struct cluster_visit *visit, struct slice id, int16_t c
 /* Adds a topic to the group that was last found. */
 static void topic_add(void *arg, struct slice name, int32_t partition)
 {
-    struct cluster_visit *visit = arg;
-    struct cluster_group *group = &visit->list[visit->found];
+    struct cluster_coordinator_query *query = arg;
+    struct cluster_group *group = &query->list[query->found];
     if (group->topics && slice_equal(group->topics->name, name))
         return;
-    struct cluster_group_topic *topic = arena_alloc(&visit->groups->arena, sizeof(*topic));
-    struct slice copy = arena_copy(&visit->groups->arena, name);
+    struct cluster_group_topic *topic = arena_alloc(&query->groups->arena, sizeof(*topic));
+    struct slice copy = arena_copy(&query->groups->arena, name);
     if (!topic || !copy.data) {
-        visit->groups->fault.failed = true;
+        query->groups->fault.failed = true;
         return;
     }
     *topic = (struct cluster_group_topic){group->topics, copy};
     group->topics = topic;
 }
 
-static void describe_groups_topics(struct cluster_visit *visit,
+static void describe_groups_topics(struct cluster_coordinator_query *query,
                                    const struct kafka_describe_groups_response_group *from)
 {
     for (size_t i = 0; slice_equal_text(from->protocol_type, "consumer") && i < from->members_count;
          i++) {
-        (void)wire_kafka_consumer_subscription(from->members[i].member_metadata, topic_add, visit);
-        (void)wire_kafka_consumer_assignment(from->members[i].member_assignment, topic_add, visit);
+        (void)wire_kafka_consumer_subscription(from->members[i].member_metadata, topic_add, query);
+        (void)wire_kafka_consumer_assignment(from->members[i].member_assignment, topic_add, query);
     }
 }
 
 static void
-consumer_group_describe_topics(struct cluster_visit *visit,
+consumer_group_describe_topics(struct cluster_coordinator_query *query,
                                const struct kafka_consumer_group_describe_response_group *from)
 {
     for (size_t i = 0; i < from->members_count; i++) {
         const struct kafka_consumer_group_describe_response_member *member = &from->members[i];
         for (size_t t = 0; t < member->subscribed_topic_names_count; t++)
-            topic_add(visit, member->subscribed_topic_names[t], -1);
+            topic_add(query, member->subscribed_topic_names[t], -1);
         for (size_t t = 0; t < member->assignment.topic_partitions_count; t++)
-            topic_add(visit, member->assignment.topic_partitions[t].topic_name, -1);
+            topic_add(query, member->assignment.topic_partitions[t].topic_name, -1);
     }
 }
 
 /* A share group has no lag in a partition until it has a start offset there. */
-static void share_group_describe_topics(struct cluster_visit *visit, const void *from)
+static void share_group_describe_topics(struct cluster_coordinator_query *query, const void *from)
 {
 }
 
 static void
-streams_group_describe_topics(struct cluster_visit *visit,
+streams_group_describe_topics(struct cluster_coordinator_query *query,
                               const struct kafka_streams_group_describe_response_group *from)
 {
     size_t count = from->topology && from->members_count ? from->topology->subtopologies_count : 0;
@@ -118,9 +119,9 @@ streams_group_describe_topics(struct cluster_visit *visit,
         const struct kafka_streams_group_describe_response_subtopology *part =
             &from->topology->subtopologies[i];
         for (size_t t = 0; t < part->source_topics_count; t++)
-            topic_add(visit, part->source_topics[t], -1);
+            topic_add(query, part->source_topics[t], -1);
         for (size_t t = 0; t < part->repartition_source_topics_count; t++)
-            topic_add(visit, part->repartition_source_topics[t].name, -1);
+            topic_add(query, part->repartition_source_topics[t].name, -1);
     }
 }
 
@@ -133,13 +134,13 @@ streams_group_describe_topics(struct cluster_visit *visit,
         request->ids_count = count;                                                                \
         return true;                                                                               \
     }                                                                                              \
-    static void api##_take(struct cluster_visit *visit, const void *message)                       \
+    static void api##_take(struct cluster_coordinator_query *query, const void *message)           \
     {                                                                                              \
         const struct kafka_##api##_response *response = message;                                   \
         for (size_t i = 0; i < response->groups_count; i++)                                        \
-            if (members_take(visit, response->groups[i].group_id, response->groups[i].error_code,  \
+            if (members_take(query, response->groups[i].group_id, response->groups[i].error_code,  \
                              response->groups[i].members_count))                                   \
-                api##_topics(visit, &response->groups[i]);                                         \
+                api##_topics(query, &response->groups[i]);                                         \
     }
 
 DESCRIBE(describe_groups, groups, groups_count)
@@ -150,9 +151,10 @@ DESCRIBE(streams_group_describe, group_ids, group_ids_count)
 /* --- offsets ---------------------------------------------------------------------------------- */
 
 /* Returns false if out of memory. */
-static bool places_make(struct cluster_visit *visit, struct cluster_group *group, size_t count)
+static bool places_make(struct cluster_coordinator_query *query, struct cluster_group *group,
+                        size_t count)
 {
-    group->places = arena_alloc_array(&visit->groups->arena, count, sizeof(*group->places));
+    group->places = arena_alloc_array(&query->groups->arena, count, sizeof(*group->places));
     group->has_places = group->places;
     return group->places;
 }
@@ -160,16 +162,18 @@ static bool places_make(struct cluster_visit *visit, struct cluster_group *group
 static void place_add(struct cluster_group *group, struct slice topic, int32_t partition,
                       int64_t committed)
 {
-    group->places[group->place_count++] = (struct cluster_group_place){topic, partition, committed};
+    group->places[group->place_count++] =
+        (struct cluster_group_offset){topic, partition, committed};
 }
 
 /* Copies the topic's name. Returns null if the topic no longer exists or if out of memory. */
-static struct slice topic_of(struct cluster_visit *visit, struct slice name, const struct uuid *id)
+static struct slice topic_of(struct cluster_coordinator_query *query, struct slice name,
+                             const struct uuid *id)
 {
-    const struct cluster_image *image = cluster_observer_image(visit->groups->cluster->observer);
+    const struct cluster_image *image = cluster_observer_image(query->groups->cluster->observer);
     if (name.size == 0 && (!image || !cluster_image_topic_name(image, id, &name)))
         return SLICE_NULL;
-    return arena_copy(&visit->groups->arena, name);
+    return arena_copy(&query->groups->arena, name);
 }
 
 static bool offset_fetch_fill(void *message, struct arena *arena, struct slice *ids, size_t count)
@@ -184,20 +188,20 @@ static bool offset_fetch_fill(void *message, struct arena *arena, struct slice *
     return request->groups;
 }
 
-static void offset_fetch_take(struct cluster_visit *visit, const void *message)
+static void offset_fetch_take(struct cluster_coordinator_query *query, const void *message)
 {
     const struct kafka_offset_fetch_response *response = message;
     for (size_t g = 0; g < response->groups_count; g++) {
         const struct kafka_offset_fetch_response_group *from = &response->groups[g];
-        struct cluster_group *group = group_find(visit, from->group_id);
+        struct cluster_group *group = group_find(query, from->group_id);
         size_t count = 0;
         for (size_t t = 0; t < from->topics_count; t++)
             count += from->topics[t].partitions_count;
-        if (!group || from->error_code != CLUSTER_CODE_NONE || !places_make(visit, group, count))
+        if (!group || from->error_code != CLUSTER_CODE_NONE || !places_make(query, group, count))
             continue;
         for (size_t t = 0; t < from->topics_count; t++) {
             const struct kafka_offset_fetch_response_group_topic *topic = &from->topics[t];
-            struct slice name = topic_of(visit, topic->name, &topic->topic_id);
+            struct slice name = topic_of(query, topic->name, &topic->topic_id);
             for (size_t p = 0; name.data && p < topic->partitions_count; p++)
                 place_add(group, name, topic->partitions[p].partition_index,
                           topic->partitions[p].committed_offset);
@@ -216,21 +220,21 @@ static bool share_offsets_fill(void *message, struct arena *arena, struct slice 
     return request->groups;
 }
 
-static void share_offsets_take(struct cluster_visit *visit, const void *message)
+static void share_offsets_take(struct cluster_coordinator_query *query, const void *message)
 {
     const struct kafka_describe_share_group_offsets_response *response = message;
     for (size_t g = 0; g < response->groups_count; g++) {
         const struct kafka_describe_share_group_offsets_response_group *from = &response->groups[g];
-        struct cluster_group *group = group_find(visit, from->group_id);
+        struct cluster_group *group = group_find(query, from->group_id);
         size_t count = 0;
         for (size_t t = 0; t < from->topics_count; t++)
             count += from->topics[t].partitions_count;
-        if (!group || from->error_code != CLUSTER_CODE_NONE || !places_make(visit, group, count))
+        if (!group || from->error_code != CLUSTER_CODE_NONE || !places_make(query, group, count))
             continue;
         for (size_t t = 0; t < from->topics_count; t++) {
             const struct kafka_describe_share_group_offsets_response_topic *topic =
                 &from->topics[t];
-            struct slice name = topic_of(visit, topic->topic_name, &topic->topic_id);
+            struct slice name = topic_of(query, topic->topic_name, &topic->topic_id);
             for (size_t p = 0; name.data && p < topic->partitions_count; p++)
                 if (topic->partitions[p].error_code == CLUSTER_CODE_NONE)
                     place_add(group, name, topic->partitions[p].partition_index,
@@ -260,19 +264,19 @@ static const struct stage stages[] = {
 static void groups_end(struct cluster_groups *groups)
 {
     size_t count = 0;
-    for (size_t i = 0; i < groups->visit_count; i++)
-        count += groups->visits[i].count;
+    for (size_t i = 0; i < groups->query_count; i++)
+        count += groups->queries[i].count;
     groups->list = arena_alloc_array(&groups->arena, count, sizeof(*groups->list));
-    for (size_t i = 0; i < groups->visit_count; i++) {
-        struct cluster_visit *visit = &groups->visits[i];
-        if (groups->list && visit->count > 0)
-            memcpy(groups->list + groups->count, visit->list, visit->count * sizeof(*visit->list));
-        groups->count += groups->list ? visit->count : 0;
-        arena_deinit(&visit->arena);
+    for (size_t i = 0; i < groups->query_count; i++) {
+        struct cluster_coordinator_query *query = &groups->queries[i];
+        if (groups->list && query->count > 0)
+            memcpy(groups->list + groups->count, query->list, query->count * sizeof(*query->list));
+        groups->count += groups->list ? query->count : 0;
+        arena_deinit(&query->arena);
     }
     groups->fault.failed |= !groups->list;
-    free(groups->visits);
-    groups->visits = NULL;
+    free(groups->queries);
+    groups->queries = NULL;
     groups->done(groups);
 }
 
@@ -282,12 +286,12 @@ static void groups_drop(struct cluster_groups *groups)
         groups_end(groups);
 }
 
-static void visit_fail(struct cluster_visit *visit, const char *why)
+static void query_fail(struct cluster_coordinator_query *query, const char *why)
 {
-    struct text *fault = &visit->groups->fault;
+    struct text *fault = &query->groups->fault;
     text_add_format(fault, "%sGroups that broker %d coordinates are missing or incomplete: %s.",
-                    fault->size > 0 ? " " : "", visit->inquiry.broker, why);
-    groups_drop(visit->groups);
+                    fault->size > 0 ? " " : "", query->pending.broker, why);
+    groups_drop(query->groups);
 }
 
 /* --- running the stages ----------------------------------------------------------------------- */
@@ -300,116 +304,121 @@ static bool concerns(const struct stage *stage, const struct cluster_group *grou
                        : !slice_equal_text(group->type, "share");
 }
 
-static void stage_answered(struct cluster_inquiry *inquiry, const void *response, const char *why);
+static void stage_done(struct cluster_broker_request *pending, const void *response,
+                       const char *why);
 
 /* Builds the stage's request for the next groups. Returns false if none are left or out of
  * memory. */
-static bool stage_fill(struct cluster_visit *visit, const struct stage *stage)
+static bool stage_fill(struct cluster_coordinator_query *query, const struct stage *stage)
 {
     size_t count = 0;
-    arena_reset(&visit->arena);
-    struct slice *ids = arena_alloc_array(&visit->arena, ASKED_MAX, sizeof(*ids));
-    visit->request = arena_alloc(&visit->arena, stage->request->size);
-    if (!ids || !visit->request)
+    arena_reset(&query->arena);
+    struct slice *ids = arena_alloc_array(&query->arena, REQUEST_ITEMS_MAX, sizeof(*ids));
+    query->request = arena_alloc(&query->arena, stage->request->size);
+    if (!ids || !query->request)
         return false;
-    for (; visit->next < visit->count && count < ASKED_MAX; visit->next++)
-        if (concerns(stage, &visit->list[visit->next]))
-            ids[count++] = visit->list[visit->next].id;
-    stage->request->init(visit->request);
-    return count > 0 && stage->fill(visit->request, &visit->arena, ids, count);
+    for (; query->next < query->count && count < REQUEST_ITEMS_MAX; query->next++)
+        if (concerns(stage, &query->list[query->next]))
+            ids[count++] = query->list[query->next].id;
+    stage->request->init(query->request);
+    return count > 0 && stage->fill(query->request, &query->arena, ids, count);
 }
 
-static void visit_ask(struct cluster_visit *visit, const struct kafka_codec *request,
-                      const struct kafka_codec *response, int16_t version_min)
+static void query_send(struct cluster_coordinator_query *query, const struct kafka_codec *request,
+                       const struct kafka_codec *response, int16_t version_min)
 {
-    visit->inquiry.request = request;
-    visit->inquiry.message = visit->request;
-    visit->inquiry.response = response;
-    visit->inquiry.version_min = version_min;
-    cluster_inquiries_add(visit->groups->cluster->inquiries, &visit->inquiry);
+    query->pending.request = request;
+    query->pending.message = query->request;
+    query->pending.response = response;
+    query->pending.version_min = version_min;
+    cluster_broker_client_send(query->groups->cluster->broker_client, &query->pending);
 }
 
-static void visit_go_on(struct cluster_visit *visit)
+static void query_continue(struct cluster_coordinator_query *query)
 {
-    for (; visit->stage < COUNT_OF(stages); visit->stage++, visit->next = 0) {
-        const struct stage *stage = &stages[visit->stage];
-        if (!stage_fill(visit, stage))
+    for (; query->stage < COUNT_OF(stages); query->stage++, query->next = 0) {
+        const struct stage *stage = &stages[query->stage];
+        if (!stage_fill(query, stage))
             continue;
-        visit->inquiry.done = stage_answered;
-        visit_ask(visit, stage->request, stage->response, stage->version_min);
+        query->pending.done = stage_done;
+        query_send(query, stage->request, stage->response, stage->version_min);
         return;
     }
-    groups_drop(visit->groups);
+    groups_drop(query->groups);
 }
 
-static void stage_answered(struct cluster_inquiry *inquiry, const void *response, const char *why)
+static void stage_done(struct cluster_broker_request *pending, const void *response,
+                       const char *why)
 {
-    struct cluster_visit *visit = CONTAINER_OF(inquiry, struct cluster_visit, inquiry);
+    struct cluster_coordinator_query *query =
+        CONTAINER_OF(pending, struct cluster_coordinator_query, pending);
     if (!response) {
-        visit_fail(visit, why);
+        query_fail(query, why);
         return;
     }
-    stages[visit->stage].take(visit, response);
-    visit_go_on(visit);
+    stages[query->stage].take(query, response);
+    query_continue(query);
 }
 
 /* --- ListGroups ------------------------------------------------------------------------------- */
 
-static void list_take(struct cluster_visit *visit, const struct kafka_list_groups_response *from)
+static void list_take(struct cluster_coordinator_query *query,
+                      const struct kafka_list_groups_response *from)
 {
-    struct arena *arena = &visit->groups->arena;
-    visit->list = arena_alloc_array(arena, from->groups_count, sizeof(*visit->list));
-    for (size_t i = 0; visit->list && i < from->groups_count; i++) {
+    struct arena *arena = &query->groups->arena;
+    query->list = arena_alloc_array(arena, from->groups_count, sizeof(*query->list));
+    for (size_t i = 0; query->list && i < from->groups_count; i++) {
         bool is_empty = slice_equal_text(from->groups[i].group_state, "Empty") ||
                         slice_equal_text(from->groups[i].group_state, "Dead");
-        visit->list[i] = (struct cluster_group){
+        query->list[i] = (struct cluster_group){
             .id = arena_copy(arena, from->groups[i].group_id),
             .type = arena_copy(arena, from->groups[i].group_type),
             .state = arena_copy(arena, from->groups[i].group_state),
             .member_count = is_empty ? 0 : -1,
         };
-        if (visit->list[i].id.data && visit->list[i].type.data && visit->list[i].state.data)
-            visit->count++;
+        if (query->list[i].id.data && query->list[i].type.data && query->list[i].state.data)
+            query->count++;
         else
             break;
     }
 }
 
-static void list_answered(struct cluster_inquiry *inquiry, const void *message, const char *why)
+static void list_done(struct cluster_broker_request *pending, const void *message, const char *why)
 {
-    struct cluster_visit *visit = CONTAINER_OF(inquiry, struct cluster_visit, inquiry);
+    struct cluster_coordinator_query *query =
+        CONTAINER_OF(pending, struct cluster_coordinator_query, pending);
     const struct kafka_list_groups_response *response = message;
     if (!response) {
-        visit_fail(visit, why);
+        query_fail(query, why);
         return;
     }
-    list_take(visit, response);
-    if (visit->count < response->groups_count)
-        visit_fail(visit, err_text(ERR_NO_MEMORY));
+    list_take(query, response);
+    if (query->count < response->groups_count)
+        query_fail(query, err_text(ERR_NO_MEMORY));
     else if (response->error_code != CLUSTER_CODE_NONE)
-        visit_fail(visit, "it is still loading them");
+        query_fail(query, "it is still loading them");
     else
-        visit_go_on(visit);
+        query_continue(query);
 }
 
-static void visit_start(struct cluster_visit *visit)
+static void query_start(struct cluster_coordinator_query *query)
 {
-    visit->request = arena_alloc(&visit->arena, sizeof(struct kafka_list_groups_request));
-    visit->inquiry.done = list_answered;
-    if (!visit->request) {
-        visit_fail(visit, err_text(ERR_NO_MEMORY));
+    query->request = arena_alloc(&query->arena, sizeof(struct kafka_list_groups_request));
+    query->pending.done = list_done;
+    if (!query->request) {
+        query_fail(query, err_text(ERR_NO_MEMORY));
         return;
     }
-    kafka_list_groups_request_init(visit->request);
-    visit_ask(visit, &kafka_list_groups_request_codec, &kafka_list_groups_response_codec, 5);
+    kafka_list_groups_request_init(query->request);
+    query_send(query, &kafka_list_groups_request_codec, &kafka_list_groups_response_codec, 5);
 }
 
 /* --- finding the coordinators ----------------------------------------------------------------- */
 
-static bool is_visited(const struct cluster_groups *groups, int32_t broker)
+static bool is_queried(const struct cluster_groups *groups, int32_t broker)
 {
-    for (size_t i = 0; i < groups->visit_count; i++)
-        if (groups->visits[i].inquiry.broker == broker)
+    for (size_t i = 0; i < groups->query_count; i++)
+        if (groups->queries[i].pending.broker == broker)
             return true;
     return broker == groups->cluster->options.node_id;
 }
@@ -424,17 +433,17 @@ static void coordinators_find(struct cluster_groups *groups, const struct cluste
     for (const struct cluster_entry *each = cluster_image_partition_first(image, &topic); each;
          each = cluster_image_partition_next(each))
         count++;
-    groups->visits = calloc(count + 1, sizeof(*groups->visits));
-    groups->fault.failed |= !groups->visits;
-    for (size_t i = 0; groups->visits && i < count; i++) {
+    groups->queries = calloc(count + 1, sizeof(*groups->queries));
+    groups->fault.failed |= !groups->queries;
+    for (size_t i = 0; groups->queries && i < count; i++) {
         int32_t leader = cluster_routing_leader(groups->cluster, &topic, (int32_t)i);
         lost += leader < 0;
-        if (leader < 0 || is_visited(groups, leader))
+        if (leader < 0 || is_queried(groups, leader))
             continue;
-        struct cluster_visit *visit = &groups->visits[groups->visit_count++];
-        visit->groups = groups;
-        visit->inquiry.broker = leader;
-        arena_init(&visit->arena, 0);
+        struct cluster_coordinator_query *query = &groups->queries[groups->query_count++];
+        query->groups = groups;
+        query->pending.broker = leader;
+        arena_init(&query->arena, 0);
     }
     if (lost > 0)
         text_add_format(&groups->fault,
@@ -443,19 +452,19 @@ static void coordinators_find(struct cluster_groups *groups, const struct cluste
                         lost, count);
 }
 
-void cluster_groups_ask(struct cluster *cluster, struct cluster_groups *groups)
+void cluster_groups_list(struct cluster *cluster, struct cluster_groups *groups)
 {
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
     groups->cluster = cluster;
     groups->list = NULL;
-    groups->count = groups->visit_count = 0;
-    groups->visits = NULL;
+    groups->count = groups->query_count = 0;
+    groups->queries = NULL;
     text_init(&groups->fault);
-    if (image && cluster->inquiries)
+    if (image && cluster->broker_client)
         coordinators_find(groups, image);
-    groups->left = groups->visit_count + 1;
-    for (size_t i = 0; i < groups->visit_count; i++)
-        visit_start(&groups->visits[i]);
+    groups->left = groups->query_count + 1;
+    for (size_t i = 0; i < groups->query_count; i++)
+        query_start(&groups->queries[i]);
     groups_drop(groups);
 }

@@ -4,11 +4,11 @@
 
 #include "base/arena.h"
 #include "base/text.h"
-#include "cluster/inquiries.h"
+#include "cluster/broker_client.h"
 
 struct cluster;
 
-struct cluster_group_place {
+struct cluster_group_offset {
     struct slice topic;
     int32_t partition;
     int64_t committed; /* the start offset for a share group; -1 if unset */
@@ -26,7 +26,7 @@ struct cluster_group {
     int64_t member_count;               /* -1 if unknown */
     struct cluster_group_topic *topics; /* subscribed topics; may contain duplicates */
     bool has_places;                    /* false if the coordinator did not report offsets */
-    struct cluster_group_place *places;
+    struct cluster_group_offset *places;
     size_t place_count;
 };
 
@@ -39,9 +39,9 @@ struct cluster_groups {
     struct text fault; /* out, freed by the caller: which groups are missing and why, or empty */
     /* private */
     struct cluster *cluster;
-    struct cluster_visit *visits;
-    size_t visit_count;
+    struct cluster_coordinator_query *queries;
+    size_t query_count;
     size_t left;
 };
 /* Core 0 only. */
-void cluster_groups_ask(struct cluster *cluster, struct cluster_groups *groups);
+void cluster_groups_list(struct cluster *cluster, struct cluster_groups *groups);

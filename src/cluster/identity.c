@@ -38,7 +38,7 @@ static bool parse(struct slice file, struct cluster_identity *out)
     if (!slice_equal_text(value_of(file, "version"), "1") || id.size == 0 ||
         id.size > CLUSTER_ID_SIZE_MAX || !text_parse_i64(value_of(file, "node.id"), &node_id) ||
         node_id < 0 || node_id > INT32_MAX ||
-        !uuid_from_text(value_of(file, "directory.id"), &out->folder_id))
+        !uuid_from_text(value_of(file, "directory.id"), &out->directory_id))
         return false;
     memcpy(out->cluster_id, id.data, id.size);
     out->cluster_id[id.size] = 0;
@@ -89,14 +89,14 @@ static enum err file_write(struct os *os, const char *path, struct slice bytes)
 enum err cluster_identity_write(struct os *os, const char *data_dir,
                                 const struct cluster_identity *identity)
 {
-    char path[PATH_SIZE_MAX], fresh[PATH_SIZE_MAX], folder_id[UUID_TEXT_SIZE + 1];
+    char path[PATH_SIZE_MAX], fresh[PATH_SIZE_MAX], directory_id[UUID_TEXT_SIZE + 1];
     char bytes[FILE_SIZE_MAX];
     path_of(data_dir, "", path);
     path_of(data_dir, ".new", fresh);
-    uuid_to_text(&identity->folder_id, folder_id);
+    uuid_to_text(&identity->directory_id, directory_id);
     int size =
         snprintf(bytes, sizeof(bytes), "version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
-                 identity->cluster_id, identity->node_id, folder_id);
+                 identity->cluster_id, identity->node_id, directory_id);
     enum err err = file_write(os, fresh, slice_make(bytes, (size_t)size));
     int error = err ? 0 : os->ops->rename(os, fresh, path);
     int fd = err || error < 0 ? -1 : os->ops->open(os, data_dir, OS_OPEN_READ | OS_OPEN_DIRECTORY);

@@ -15,7 +15,7 @@
 struct cluster_identity {
     char cluster_id[CLUSTER_ID_SIZE_MAX + 1]; /* empty until the directory joins a cluster */
     int32_t node_id;
-    struct uuid folder_id;
+    struct uuid directory_id;
 };
 
 /* Blocks. Returns ERR_NOT_FOUND if there is no file; ERR_CORRUPT and disk errors set a message. */

@@ -6,7 +6,7 @@
 #include "cluster/image_state.h"
 
 /* The directory id of a replica that its broker has not assigned yet (KIP-858). */
-static const struct uuid folder_unassigned = {{[15] = 1}};
+static const struct uuid directory_unassigned = {{[15] = 1}};
 
 #define LEADER_UNCHANGED   (-2)
 #define RECOVERY_UNCHANGED (-1)
@@ -236,20 +236,21 @@ static bool lists_replica(const int32_t *replicas, size_t count, int32_t replica
 }
 
 /* Each replica keeps its directory from old, which may be NULL; new replicas are unassigned. */
-static enum err folders_fill(struct cluster_image *image, const struct kafka_partition_record *old,
-                             struct kafka_partition_record *partition)
+static enum err directories_fill(struct cluster_image *image,
+                                 const struct kafka_partition_record *old,
+                                 struct kafka_partition_record *partition)
 {
-    struct uuid *folders =
-        arena_alloc_array(&image->arena, partition->replicas_count, sizeof(*folders));
-    if (!folders)
+    struct uuid *directories =
+        arena_alloc_array(&image->arena, partition->replicas_count, sizeof(*directories));
+    if (!directories)
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < partition->replicas_count; i++) {
         size_t at;
         bool is_kept =
             old && lists_replica(old->replicas, old->replicas_count, partition->replicas[i], &at);
-        folders[i] = is_kept ? old->directories[at] : folder_unassigned;
+        directories[i] = is_kept ? old->directories[at] : directory_unassigned;
     }
-    partition->directories = folders;
+    partition->directories = directories;
     partition->directories_count = partition->replicas_count;
     return ERR_OK;
 }
@@ -286,7 +287,7 @@ static enum err partition(struct cluster_image *image, struct cluster_record *re
     struct cluster_record its_topic;
     enum err err = topic_find(image, record->partition.topic_id, &its_topic, diag);
     if (!err && record->partition.directories_count == 0)
-        err = folders_fill(image, NULL, &record->partition);
+        err = directories_fill(image, NULL, &record->partition);
     return err ? err : partition_put(image, record, diag);
 }
 
@@ -321,7 +322,7 @@ static enum err partition_merge(struct cluster_image *image,
         merged->directories_count = change->directories_count;
         return ERR_OK;
     }
-    return change->replicas ? folders_fill(image, &old, merged) : ERR_OK;
+    return change->replicas ? directories_fill(image, &old, merged) : ERR_OK;
 }
 
 static enum err partition_change(struct cluster_image *image, struct cluster_record *record,
@@ -499,7 +500,7 @@ static enum err zk_migration_state(struct cluster_image *image, struct cluster_r
     return ERR_OK;
 }
 
-/* cluster/feed.c handles transaction records, so they should never reach the image. */
+/* cluster/image_loader.c handles transaction records, so they should never reach the image. */
 static enum err misplaced(struct diag *diag)
 {
     diag_set(diag, "unexpected metadata transaction record");

@@ -14,9 +14,9 @@
 static void test_heartbeats_keep_it(void **state)
 {
     struct cluster_lease lease = {.session_ns = SESSION};
-    cluster_lease_heard(&lease, 100 * SECOND, 101 * SECOND);
+    cluster_lease_renew(&lease, 100 * SECOND, 101 * SECOND);
     assert_true(cluster_lease_holds(&lease, 90 * SECOND, 101 * SECOND));
-    cluster_lease_heard(&lease, 103 * SECOND, 103 * SECOND);
+    cluster_lease_renew(&lease, 103 * SECOND, 103 * SECOND);
     assert_true(cluster_lease_holds(&lease, 90 * SECOND, 111 * SECOND));
     assert_false(cluster_lease_holds(&lease, 111 * SECOND, 112 * SECOND));
 }
@@ -25,13 +25,13 @@ static void test_heartbeats_keep_it(void **state)
 static void test_a_silence_wants_newer_metadata(void **state)
 {
     struct cluster_lease lease = {.session_ns = SESSION};
-    cluster_lease_heard(&lease, 100 * SECOND, 100 * SECOND);
+    cluster_lease_renew(&lease, 100 * SECOND, 100 * SECOND);
     assert_false(cluster_lease_holds(&lease, 100 * SECOND, 110 * SECOND));
-    cluster_lease_heard(&lease, 110 * SECOND, 111 * SECOND);
+    cluster_lease_renew(&lease, 110 * SECOND, 111 * SECOND);
     assert_false(cluster_lease_holds(&lease, 100 * SECOND, 111 * SECOND));
     assert_false(cluster_lease_holds(&lease, 110 * SECOND, 111 * SECOND));
     assert_true(cluster_lease_holds(&lease, 111 * SECOND, 112 * SECOND));
-    cluster_lease_heard(&lease, 113 * SECOND, 113 * SECOND);
+    cluster_lease_renew(&lease, 113 * SECOND, 113 * SECOND);
     assert_true(cluster_lease_holds(&lease, 111 * SECOND, 114 * SECOND));
 }
 
@@ -39,8 +39,8 @@ static void test_a_silence_wants_newer_metadata(void **state)
 static void test_a_late_answer_is_a_silence(void **state)
 {
     struct cluster_lease lease = {.session_ns = SESSION};
-    cluster_lease_heard(&lease, 100 * SECOND, 100 * SECOND);
-    cluster_lease_heard(&lease, 102 * SECOND, 109 * SECOND);
+    cluster_lease_renew(&lease, 100 * SECOND, 100 * SECOND);
+    cluster_lease_renew(&lease, 102 * SECOND, 109 * SECOND);
     assert_false(cluster_lease_holds(&lease, 108 * SECOND, 109 * SECOND));
     assert_true(cluster_lease_holds(&lease, 109 * SECOND, 110 * SECOND));
 }

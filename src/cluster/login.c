@@ -10,7 +10,7 @@
 #define NONCE_BYTES 18
 #define NONCE_SIZE  32
 
-struct cluster_talk {
+struct cluster_sasl_exchange {
     const struct cluster_login *login;
     unsigned step;
     uint8_t nonce[NONCE_SIZE];
@@ -19,72 +19,73 @@ struct cluster_talk {
     struct security_scram_client scram;
 };
 
-struct cluster_talk *cluster_login_new(struct core *core, const struct cluster_login *login)
+struct cluster_sasl_exchange *cluster_login_new(struct core *core,
+                                                const struct cluster_login *login)
 {
-    struct cluster_talk *talk = calloc(1, sizeof(*talk));
+    struct cluster_sasl_exchange *sasl = calloc(1, sizeof(*sasl));
     struct os *os = core_os(core);
     uint8_t random[NONCE_BYTES];
-    if (!talk)
+    if (!sasl)
         return NULL;
     os->ops->random(os, random, sizeof(random));
-    talk->login = login;
-    talk->nonce_size = base64_write(slice_make(random, sizeof(random)), BASE64_PADDED, talk->nonce);
-    talk->plain = calloc(1, login->name.size + login->password.size + 2);
-    if (talk->plain)
-        return talk;
-    free(talk);
+    sasl->login = login;
+    sasl->nonce_size = base64_write(slice_make(random, sizeof(random)), BASE64_PADDED, sasl->nonce);
+    sasl->plain = calloc(1, login->name.size + login->password.size + 2);
+    if (sasl->plain)
+        return sasl;
+    free(sasl);
     return NULL;
 }
 
-void cluster_login_free(struct cluster_talk *talk)
+void cluster_login_free(struct cluster_sasl_exchange *sasl)
 {
-    if (!talk)
+    if (!sasl)
         return;
-    free(talk->plain);
-    free(talk);
+    free(sasl->plain);
+    free(sasl);
 }
 
 /* NUL, name, NUL, password (RFC 4616). */
-static struct slice plain_message(struct cluster_talk *talk)
+static struct slice plain_message(struct cluster_sasl_exchange *sasl)
 {
-    const struct cluster_login *login = talk->login;
+    const struct cluster_login *login = sasl->login;
     if (login->name.size > 0)
-        memcpy(talk->plain + 1, login->name.data, login->name.size);
+        memcpy(sasl->plain + 1, login->name.data, login->name.size);
     if (login->password.size > 0)
-        memcpy(talk->plain + login->name.size + 2, login->password.data, login->password.size);
-    return slice_make(talk->plain, login->name.size + login->password.size + 2);
+        memcpy(sasl->plain + login->name.size + 2, login->password.data, login->password.size);
+    return slice_make(sasl->plain, login->name.size + login->password.size + 2);
 }
 
-static struct slice scram_first(struct cluster_talk *talk)
+static struct slice scram_first(struct cluster_sasl_exchange *sasl)
 {
-    bool is_long = strcmp(talk->login->mechanism, "SCRAM-SHA-512") == 0;
+    bool is_long = strcmp(sasl->login->mechanism, "SCRAM-SHA-512") == 0;
     struct security_scram_login login = {
         .hash = is_long ? SECURITY_SCRAM_SHA_512 : SECURITY_SCRAM_SHA_256,
-        .name = talk->login->name,
-        .password = talk->login->password,
-        .nonce = slice_make(talk->nonce, talk->nonce_size),
+        .name = sasl->login->name,
+        .password = sasl->login->password,
+        .nonce = slice_make(sasl->nonce, sasl->nonce_size),
     };
-    return security_scram_client_first(&talk->scram, &login);
+    return security_scram_client_first(&sasl->scram, &login);
 }
 
-enum err cluster_login_next(struct cluster_talk *talk, struct slice answer,
+enum err cluster_login_next(struct cluster_sasl_exchange *sasl, struct slice challenge,
                             struct slice *out_message, struct diag *why)
 {
-    bool is_plain = strcmp(talk->login->mechanism, "PLAIN") == 0;
-    unsigned step = talk->step++;
+    bool is_plain = strcmp(sasl->login->mechanism, "PLAIN") == 0;
+    unsigned step = sasl->step++;
     *out_message = SLICE_NULL;
     if (is_plain && step > 0)
         return ERR_OK;
     if (is_plain)
-        *out_message = plain_message(talk);
+        *out_message = plain_message(sasl);
     else if (step == 0)
-        *out_message = scram_first(talk);
+        *out_message = scram_first(sasl);
     else if (step == 1)
-        *out_message = security_scram_client_final(&talk->scram, answer);
-    else if (security_scram_client_trusts(&talk->scram, answer))
+        *out_message = security_scram_client_final(&sasl->scram, challenge);
+    else if (security_scram_client_verify(&sasl->scram, challenge))
         return ERR_OK;
     if (out_message->data)
         return ERR_OK;
-    diag_set(why, "its %s authentication message is invalid", talk->login->mechanism);
+    diag_set(why, "its %s authentication message is invalid", sasl->login->mechanism);
     return ERR_ACCESS;
 }

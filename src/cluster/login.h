@@ -11,13 +11,14 @@ struct cluster_login {
     struct slice password;
 };
 
-struct cluster_talk; /* one SASL exchange */
+struct cluster_sasl_exchange; /* one SASL exchange */
 
 /* login must outlive the exchange. Returns NULL if out of memory. */
-struct cluster_talk *cluster_login_new(struct core *core, const struct cluster_login *login);
-void cluster_login_free(struct cluster_talk *talk); /* accepts NULL */
+struct cluster_sasl_exchange *cluster_login_new(struct core *core,
+                                                const struct cluster_login *login);
+void cluster_login_free(struct cluster_sasl_exchange *sasl); /* accepts NULL */
 /* Processes the server's message, which is null in the first call. *out_message is the next message
  * to send, valid until the next call, or null when authentication is complete. Returns ERR_ACCESS
  * with a message if the server cannot be verified. */
-NODISCARD enum err cluster_login_next(struct cluster_talk *talk, struct slice answer,
+NODISCARD enum err cluster_login_next(struct cluster_sasl_exchange *sasl, struct slice challenge,
                                       struct slice *out_message, struct diag *why);

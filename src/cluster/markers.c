@@ -46,12 +46,12 @@ static enum err err_of(int16_t code)
 }
 
 /* A response may have one entry per producer or one per marker. */
-static void answer_take(int64_t producer_id,
-                        const struct kafka_write_txn_markers_response_topic *topic,
-                        struct list *under_way)
+static void response_take(int64_t producer_id,
+                          const struct kafka_write_txn_markers_response_topic *topic,
+                          struct list *in_flight)
 {
     for (size_t i = 0; i < topic->partitions_count; i++)
-        list_for_each_safe (node, following, under_way) {
+        list_for_each_safe (node, following, in_flight) {
             struct cluster_marker *marker = marker_of(node);
             if (marker->producer_id != producer_id ||
                 marker->partition != topic->partitions[i].partition_index ||
@@ -62,13 +62,13 @@ static void answer_take(int64_t producer_id,
         }
 }
 
-static void markers_take(const void *message, struct list *under_way)
+static void markers_take(const void *message, struct list *in_flight)
 {
     const struct kafka_write_txn_markers_response *response = message;
     for (size_t i = 0; i < response->markers_count; i++)
         for (size_t j = 0; j < response->markers[i].topics_count; j++)
-            answer_take(response->markers[i].producer_id, &response->markers[i].topics[j],
-                        under_way);
+            response_take(response->markers[i].producer_id, &response->markers[i].topics[j],
+                          in_flight);
 }
 
 static bool request_add(struct kafka_write_txn_markers_request *request, struct arena *arena,
@@ -96,7 +96,7 @@ static bool request_add(struct kafka_write_txn_markers_request *request, struct 
 }
 
 static void markers_fill(void *message, struct arena *arena, struct list *waiting,
-                         struct list *under_way)
+                         struct list *in_flight)
 {
     struct kafka_write_txn_markers_request *request = message;
     struct list *node;
@@ -104,11 +104,11 @@ static void markers_fill(void *message, struct arena *arena, struct list *waitin
     while (request->markers && request->markers_count < MARKERS_MAX &&
            (node = list_first(waiting)) && request_add(request, arena, marker_of(node))) {
         list_remove(node);
-        list_push_back(under_way, node);
+        list_push_back(in_flight, node);
     }
 }
 
-const struct cluster_mail_ops cluster_markers_ops = {
+const struct cluster_broker_batcher_ops cluster_markers_ops = {
     .request = &kafka_write_txn_markers_request_codec,
     .response = &kafka_write_txn_markers_response_codec,
     .timeout_ms = 30000, /* the leader waits for its in-sync replicas */
@@ -137,6 +137,6 @@ void cluster_markers_write(struct cluster *cluster, struct cluster_marker *marke
     arena_init(&arena, 0);
     bool is_led = cluster_image_partition(image, &topic, marker->partition, &arena, &partition) &&
                   partition.leader != cluster->options.node_id;
-    cluster_mails_add(cluster->markers, is_led ? partition.leader : -1, &marker->node);
+    cluster_broker_batcher_add(cluster->markers, is_led ? partition.leader : -1, &marker->node);
     arena_deinit(&arena);
 }

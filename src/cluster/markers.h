@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/mails.h"
+#include "cluster/broker_batcher.h"
 
 struct cluster;
 
@@ -27,4 +27,4 @@ struct cluster_marker {
 /* Core 0 only. */
 void cluster_markers_write(struct cluster *cluster, struct cluster_marker *marker);
 
-extern const struct cluster_mail_ops cluster_markers_ops;
+extern const struct cluster_broker_batcher_ops cluster_markers_ops;

@@ -3,7 +3,7 @@
 //
 // Key: "replica/marks/", topic id (16 bytes), partition u32. Value, big-endian:
 //    0 version u8 = 1     6 high watermark i64
-//    1 is_cut u8         14 damage first i64
+//    1 is_truncated u8         14 damage first i64
 //    2 epoch i32         22 damage next i64
 // epoch is the leader epoch of the record below the high watermark. The log may be truncated and
 // rewritten before the entry is replaced; the mark is therefore trusted only within that epoch.
@@ -26,8 +26,8 @@ static struct cluster_marks *marks_of(const struct cluster_replica *replica)
 
 /* --- storing ---------------------------------------------------------------------------------- */
 
-static void fact_put(struct cluster_replica *replica, struct slice value, store_done_fn done,
-                     void *arg)
+static void entry_put(struct cluster_replica *replica, struct slice value, store_done_fn done,
+                      void *arg)
 {
     uint8_t key[KEY_SIZE];
     memcpy(key, PREFIX, PREFIX_SIZE);
@@ -39,17 +39,17 @@ static void fact_put(struct cluster_replica *replica, struct slice value, store_
 void cluster_marks_save(struct cluster_replica *replica, store_done_fn done, void *arg)
 {
     const struct cluster_mark *mark = &replica->mark;
-    uint8_t value[VALUE_SIZE] = {VERSION, mark->is_cut};
-    be32_put(value + 2, (uint32_t)store_log_epoch_at(replica->log, mark->high - 1));
-    be64_put(value + 6, (uint64_t)mark->high);
+    uint8_t value[VALUE_SIZE] = {VERSION, mark->is_truncated};
+    be32_put(value + 2, (uint32_t)store_log_epoch_at(replica->log, mark->high_watermark - 1));
+    be64_put(value + 6, (uint64_t)mark->high_watermark);
     be64_put(value + 14, (uint64_t)mark->damage.first);
     be64_put(value + 22, (uint64_t)mark->damage.next);
-    fact_put(replica, slice_make(value, sizeof(value)), done, arg);
+    entry_put(replica, slice_make(value, sizeof(value)), done, arg);
 }
 
 void cluster_marks_forget(struct cluster_replica *replica)
 {
-    fact_put(replica, SLICE_NULL, NULL, NULL);
+    entry_put(replica, SLICE_NULL, NULL, NULL);
 }
 
 /* Catalogue writes become durable in order, so the completion of the last one covers all. */
@@ -96,17 +96,17 @@ static void changed(struct cluster_replica *replica)
 
 /* --- the high watermark ----------------------------------------------------------------------- */
 
-static void high_set(struct cluster_replica *replica, int64_t high)
+static void high_set(struct cluster_replica *replica, int64_t high_watermark)
 {
-    replica->mark.high = high;
-    store_replica_high_set(replica->log, high);
+    replica->mark.high_watermark = high_watermark;
+    store_replica_high_watermark_set(replica->log, high_watermark);
 }
 
-void cluster_marks_high_raise(struct cluster_replica *replica, int64_t high)
+void cluster_marks_high_raise(struct cluster_replica *replica, int64_t high_watermark)
 {
-    if (high <= replica->mark.high)
+    if (high_watermark <= replica->mark.high_watermark)
         return;
-    high_set(replica, high);
+    high_set(replica, high_watermark);
     changed(replica);
 }
 
@@ -114,7 +114,7 @@ void cluster_marks_truncated(struct cluster_replica *replica)
 {
     struct cluster_mark *mark = &replica->mark;
     int64_t end = store_log_end(replica->log);
-    high_set(replica, MIN(mark->high, end));
+    high_set(replica, MIN(mark->high_watermark, end));
     mark->damage.next = MIN(mark->damage.next, end);
     store_replica_damage_forget(marks_of(replica)->store, &replica->key);
     changed(replica);
@@ -167,7 +167,7 @@ static void damage_found(void *arg, struct store_log_key key, int64_t first, int
 
 /* --- opening and closing ---------------------------------------------------------------------- */
 
-static void fact_found(void *arg, struct slice key, struct slice value)
+static void entry_found(void *arg, struct slice key, struct slice value)
 {
     struct cluster_marks *marks = arg;
     if (key.size != KEY_SIZE || memcmp(key.data, PREFIX, PREFIX_SIZE) != 0 ||
@@ -183,11 +183,11 @@ static void fact_found(void *arg, struct slice key, struct slice value)
     if (epoch >= 0 && store_log_epoch_end(replica->log, epoch, &found, &end) && found == epoch)
         high_set(replica, MIN((int64_t)be64_get(value.data + 6), end));
     struct cluster_mark *mark = &replica->mark;
-    mark->is_cut = value.data[1] != 0;
+    mark->is_truncated = value.data[1] != 0;
     mark->damage.first = (int64_t)be64_get(value.data + 14);
     mark->damage.next = MIN((int64_t)be64_get(value.data + 22), store_log_end(replica->log));
-    replica->repair.is_out = mark->is_cut;
-    if (mark->is_cut || mark->damage.next > mark->damage.first)
+    replica->repair.is_out = mark->is_truncated;
+    if (mark->is_truncated || mark->damage.next > mark->damage.first)
         damaged_add(marks, replica);
 }
 
@@ -198,7 +198,7 @@ void cluster_marks_open(struct cluster_marks *marks, struct core *core, struct s
     list_init(&marks->unsaved);
     list_init(&marks->damaged);
     core_timer_init(&marks->timer, timer_run);
-    store_fact_each(store, fact_found, marks);
+    store_fact_each(store, entry_found, marks);
     store_replica_damage_watch(store, damage_found, marks);
 }
 

@@ -15,9 +15,9 @@ struct cluster_span {
 
 /* The marks of one replica. */
 struct cluster_mark {
-    int64_t high;               /* the records below it are known to be committed in the cluster */
+    int64_t high_watermark;     /* the records below it are known to be committed in the cluster */
     struct cluster_span damage; /* contains all known damage */
-    bool is_cut; /* a repair has truncated the log, and the replica has not caught up yet */
+    bool is_truncated; /* a repair has truncated the log, and the replica has not caught up yet */
     bool is_damage_found;    /* found by this process, not only by an earlier run */
     bool is_damage_reported; /* in the server's log */
     struct list unsaved_node;
@@ -51,7 +51,7 @@ void cluster_marks_deinit(struct cluster_mark *mark);
 /* Deletes the stored marks of a replica whose log is gone. */
 void cluster_marks_forget(struct cluster_replica *replica);
 /* Raises the high watermark. The new value is stored within 5 seconds. */
-void cluster_marks_high_raise(struct cluster_replica *replica, int64_t high);
+void cluster_marks_high_raise(struct cluster_replica *replica, int64_t high_watermark);
 /* The log was truncated: marks beyond its end no longer apply. */
 void cluster_marks_truncated(struct cluster_replica *replica);
 /* Returns the part of the known damage that is within the log. */

@@ -8,20 +8,20 @@
 
 #include <stdlib.h>
 
-#include "cluster/feed.h"
+#include "cluster/image_loader.h"
 #include "wire/kafka_fetch.h"
 #include "wire/kafka_fetch_snapshot.h"
 
-#define NS_PER_MS        UINT64_C(1000000)
-#define FETCH_SIZE_MAX   (1 << 20)
-#define FETCH_WAIT_MS    500
-#define ASK_TIMEOUT_MS   2000 /* default of controller.quorum.fetch.timeout.ms */
-#define RETRY_MS_MIN     20
-#define RETRY_MS_MAX     1000
-#define RETRY_DOUBLE_MAX 6
-#define FAILURES_TOLD    8 /* consecutive failures before a warning; an election causes fewer */
-#define PART_SIZE_MAX    ((size_t)256 << 20) /* limit on a partial snapshot batch */
-#define TOPIC_NAME       "__cluster_metadata"
+#define NS_PER_MS          UINT64_C(1000000)
+#define FETCH_SIZE_MAX     (1 << 20)
+#define FETCH_WAIT_MS      500
+#define REQUEST_TIMEOUT_MS 2000 /* default of controller.quorum.fetch.timeout.ms */
+#define RETRY_MS_MIN       20
+#define RETRY_MS_MAX       1000
+#define RETRY_DOUBLE_MAX   6
+#define FAILURES_WARN      8 /* consecutive failures before a warning; an election causes fewer */
+#define PART_SIZE_MAX      ((size_t)256 << 20) /* limit on a partial snapshot batch */
+#define TOPIC_NAME         "__cluster_metadata"
 
 static const struct uuid topic_id = {{[15] = 1}};
 
@@ -38,7 +38,7 @@ struct snapshot {
     int64_t offset; /* the snapshot covers the log below this offset */
     int32_t epoch;
     int64_t position;
-    struct cluster_feed feed;
+    struct cluster_image_loader loader;
     struct codec_output part; /* bytes of an incomplete batch */
 };
 
@@ -47,13 +47,13 @@ struct cluster_observer {
     struct budget *budget;
     struct cluster_channel *channel;
     struct slice cluster_id;
-    struct cluster_feed feed;
+    struct cluster_image_loader loader;
     bool has_image;
     uint32_t image_count; /* images created so far */
     bool is_stopped;
     struct list held;
     int64_t high_watermark; /* -1 if unknown */
-    uint64_t asked_ns;      /* send time of the current Fetch */
+    uint64_t sent_ns;       /* send time of the current Fetch */
     uint64_t fresh_ns;      /* see cluster_observer_fresh_ns() */
     struct snapshot snapshot;
     struct arena arena; /* for the request in flight */
@@ -66,22 +66,22 @@ struct cluster_observer {
     struct diag why;
 };
 
-static void ask_next(struct cluster_observer *observer);
+static void fetch_next(struct cluster_observer *observer);
 
-static enum err feed_init(struct cluster_observer *observer, struct cluster_feed *feed,
-                          bool is_snapshot)
+static enum err loader_init(struct cluster_observer *observer, struct cluster_image_loader *loader,
+                            bool is_snapshot)
 {
-    enum err err = cluster_feed_init(feed, observer->budget, is_snapshot);
+    enum err err = cluster_image_loader_init(loader, observer->budget, is_snapshot);
     if (!err)
-        cluster_image_watch(feed->image, observer->options.node_id, ++observer->image_count);
+        cluster_image_watch(loader->image, observer->options.node_id, ++observer->image_count);
     return err;
 }
 
-static void ask_later(struct cluster_observer *observer)
+static void fetch_later(struct cluster_observer *observer)
 {
     unsigned doubled = MIN(observer->failures, RETRY_DOUBLE_MAX);
     uint64_t wait_ms = MIN((uint64_t)RETRY_MS_MIN << doubled, RETRY_MS_MAX);
-    if (observer->failures++ == FAILURES_TOLD)
+    if (observer->failures++ == FAILURES_WARN)
         log_warn(core_logger(observer->options.core), "cluster",
                  "no active controller responds: the cluster's metadata is becoming stale");
     core_timer_set(observer->options.core, &observer->timer,
@@ -141,12 +141,12 @@ static enum err held_truncate(struct cluster_observer *observer, int32_t epoch, 
     const struct held *last;
     while ((last = held_last(observer)) && (last->epoch > epoch || last->offset_last >= offset))
         held_free(observer, observer->held.prev);
-    if (!list_empty(&observer->held) || observer->feed.offset_next <= offset)
+    if (!list_empty(&observer->held) || observer->loader.offset_next <= offset)
         return ERR_OK;
     diag_set(&observer->why,
              "the controllers have lost committed metadata: their log ends at offset %lld in epoch "
              "%d, this node has read up to %lld",
-             (long long)offset, epoch, (long long)observer->feed.offset_next);
+             (long long)offset, epoch, (long long)observer->loader.offset_next);
     return ERR_CORRUPT;
 }
 
@@ -161,7 +161,7 @@ static enum err batches_take(struct cluster_observer *observer, struct slice byt
         if (err || header.size > bytes.size)
             break; /* the next Fetch returns this partial batch again */
         if (list_empty(&observer->held) && batch_last_offset(&header) < observer->high_watermark)
-            err = cluster_feed_batch(&observer->feed, bytes, &observer->why);
+            err = cluster_image_loader_batch(&observer->loader, bytes, &observer->why);
         else
             err = held_add(observer, &header, bytes);
         bytes = slice_make(bytes.data + header.size, bytes.size - header.size);
@@ -176,8 +176,8 @@ static enum err committed_apply(struct cluster_observer *observer)
         const struct held *first = LIST_ENTRY(observer->held.next, struct held, node);
         if (first->offset_last >= observer->high_watermark)
             break;
-        err = cluster_feed_batch(&observer->feed, slice_make(first->bytes, first->size),
-                                 &observer->why);
+        err = cluster_image_loader_batch(&observer->loader, slice_make(first->bytes, first->size),
+                                         &observer->why);
         held_free(observer, observer->held.next);
     }
     return err;
@@ -193,27 +193,27 @@ static void read_failed(struct cluster_observer *observer, enum err err)
     log_warn(core_logger(observer->options.core), "cluster",
              "out of memory for the cluster's metadata: reading it again");
     held_drop(observer);
-    cluster_feed_deinit(&observer->feed);
-    if (feed_init(observer, &observer->feed, false) != ERR_OK) {
+    cluster_image_loader_deinit(&observer->loader);
+    if (loader_init(observer, &observer->loader, false) != ERR_OK) {
         diag_set(&observer->why, "%s", err_text(ERR_NO_MEMORY));
         stop(observer);
         return;
     }
     observer->has_image = false;
     observer->failures = RETRY_DOUBLE_MAX;
-    ask_later(observer);
+    fetch_later(observer);
 }
 
 static void partition_take(struct cluster_observer *observer,
                            const struct kafka_fetch_response_partition *partition)
 {
-    int64_t offset = observer->feed.offset_next;
+    int64_t offset = observer->loader.offset_next;
     if (partition->snapshot_id.end_offset >= 0) {
         observer->snapshot.is_wanted = true;
         observer->snapshot.offset = partition->snapshot_id.end_offset;
         observer->snapshot.epoch = partition->snapshot_id.epoch;
         observer->snapshot.position = 0;
-        ask_next(observer);
+        fetch_next(observer);
         return;
     }
     enum err err = ERR_OK;
@@ -232,19 +232,19 @@ static void partition_take(struct cluster_observer *observer,
     }
     /* A controller that was just elected does not know the high watermark yet. */
     bool is_current = partition->diverging_epoch.epoch < 0 && partition->high_watermark > 0 &&
-                      observer->feed.offset_next >= observer->high_watermark;
+                      observer->loader.offset_next >= observer->high_watermark;
     bool is_first = is_current && !observer->has_image;
     if (is_current)
-        observer->fresh_ns = observer->asked_ns;
+        observer->fresh_ns = observer->sent_ns;
     observer->has_image |= is_current;
-    if (is_first || observer->feed.offset_next > offset)
+    if (is_first || observer->loader.offset_next > offset)
         observer->options.on_change(observer->options.arg);
-    ask_next(observer);
+    fetch_next(observer);
 }
 
 /* --- finding the active controller ------------------------------------------------------------ */
 
-struct told {
+struct leader_info {
     int16_t error_code;
     int32_t leader_id;
     int32_t leader_epoch;
@@ -254,15 +254,16 @@ struct told {
 
 /* Returns true if the response came from the active controller. Otherwise it schedules a retry,
  * possibly with another controller. */
-static bool leader_answers(struct cluster_observer *observer, const struct told *told)
+static bool is_from_leader(struct cluster_observer *observer, const struct leader_info *leader_info)
 {
     struct cluster_quorum *quorum = observer->options.quorum;
-    switch (told->error_code) {
+    switch (leader_info->error_code) {
     case CLUSTER_CODE_NONE:
-        if (told->host.size > 0 && (quorum->leader_id < 0 || told->leader_epoch > quorum->epoch))
-            cluster_quorum_learn(quorum, told->leader_epoch, told->leader_id, told->host,
-                                 told->port);
-        if (observer->failures > FAILURES_TOLD)
+        if (leader_info->host.size > 0 &&
+            (quorum->leader_id < 0 || leader_info->leader_epoch > quorum->epoch))
+            cluster_quorum_learn(quorum, leader_info->leader_epoch, leader_info->leader_id,
+                                 leader_info->host, leader_info->port);
+        if (observer->failures > FAILURES_WARN)
             log_info(core_logger(observer->options.core), "cluster",
                      "reading the metadata from controller %d", quorum->leader_id);
         observer->failures = 0;
@@ -270,21 +271,22 @@ static bool leader_answers(struct cluster_observer *observer, const struct told 
     case CLUSTER_CODE_NOT_LEADER:
     case CLUSTER_CODE_FENCED_EPOCH:
     case CLUSTER_CODE_UNKNOWN_EPOCH:
-        cluster_quorum_learn(quorum, told->leader_epoch, told->leader_id, told->host, told->port);
+        cluster_quorum_learn(quorum, leader_info->leader_epoch, leader_info->leader_id,
+                             leader_info->host, leader_info->port);
         break;
     default:
         if (observer->failures == 0)
             log_warn(core_logger(observer->options.core), "cluster",
                      "the controller refuses to send its metadata log: error %d%s",
-                     told->error_code,
-                     told->error_code == CLUSTER_CODE_INCONSISTENT_CLUSTER_ID
+                     leader_info->error_code,
+                     leader_info->error_code == CLUSTER_CODE_INCONSISTENT_CLUSTER_ID
                          ? " (it belongs to another cluster)"
-                     : told->error_code == CLUSTER_CODE_AUTHORIZATION_FAILED
+                     : leader_info->error_code == CLUSTER_CODE_AUTHORIZATION_FAILED
                          ? " (this node needs ClusterAction on the cluster)"
                          : "");
         cluster_quorum_lose(quorum);
     }
-    ask_later(observer);
+    fetch_later(observer);
     return false;
 }
 
@@ -296,29 +298,29 @@ static void fetched(void *arg, const void *message, const char *why)
         log_debug(core_logger(observer->options.core), "cluster", "cannot fetch the metadata: %s",
                   why);
         cluster_quorum_lose(observer->options.quorum);
-        ask_later(observer);
+        fetch_later(observer);
         return;
     }
     const struct kafka_fetch_response_partition *partition =
         response->responses_count == 1 && response->responses[0].partitions_count == 1
             ? &response->responses[0].partitions[0]
             : NULL;
-    struct told told = {.error_code = response->error_code, .leader_id = -1};
+    struct leader_info leader_info = {.error_code = response->error_code, .leader_id = -1};
     if (partition) {
-        told.leader_id = partition->current_leader.leader_id;
-        told.leader_epoch = partition->current_leader.leader_epoch;
-        if (told.error_code == CLUSTER_CODE_NONE)
-            told.error_code = partition->error_code;
-    } else if (told.error_code == CLUSTER_CODE_NONE) {
-        told.error_code = CLUSTER_CODE_NOT_LEADER;
+        leader_info.leader_id = partition->current_leader.leader_id;
+        leader_info.leader_epoch = partition->current_leader.leader_epoch;
+        if (leader_info.error_code == CLUSTER_CODE_NONE)
+            leader_info.error_code = partition->error_code;
+    } else if (leader_info.error_code == CLUSTER_CODE_NONE) {
+        leader_info.error_code = CLUSTER_CODE_NOT_LEADER;
     }
     for (size_t i = 0; i < response->node_endpoints_count; i++) {
-        if (response->node_endpoints[i].node_id == told.leader_id) {
-            told.host = response->node_endpoints[i].host;
-            told.port = (uint16_t)response->node_endpoints[i].port;
+        if (response->node_endpoints[i].node_id == leader_info.leader_id) {
+            leader_info.host = response->node_endpoints[i].host;
+            leader_info.port = (uint16_t)response->node_endpoints[i].port;
         }
     }
-    if (leader_answers(observer, &told))
+    if (is_from_leader(observer, &leader_info))
         partition_take(observer, partition);
 }
 
@@ -330,7 +332,7 @@ static void fetch(struct cluster_observer *observer)
         arena_alloc(&observer->arena, sizeof(*partition));
     const struct held *last = held_last(observer);
     if (!topic || !partition) {
-        ask_later(observer);
+        fetch_later(observer);
         return;
     }
     kafka_fetch_request_init(request);
@@ -346,21 +348,22 @@ static void fetch(struct cluster_observer *observer)
     topic->partitions = partition;
     topic->partitions_count = 1;
     partition->current_leader_epoch = observer->options.quorum->epoch;
-    partition->fetch_offset = last ? last->offset_last + 1 : observer->feed.offset_next;
-    partition->last_fetched_epoch = last ? last->epoch : observer->feed.epoch;
-    partition->replica_directory_id = observer->options.folder_id;
+    partition->fetch_offset = last ? last->offset_last + 1 : observer->loader.offset_next;
+    partition->last_fetched_epoch = last ? last->epoch : observer->loader.epoch;
+    partition->replica_directory_id = observer->options.directory_id;
     partition->high_watermark = observer->high_watermark;
-    struct cluster_ask ask = {
+    struct cluster_request outgoing = {
         .request = &kafka_fetch_request_codec,
         .message = request,
         .response = &kafka_fetch_response_codec,
         .version_min = 17,
-        .timeout_ms = ASK_TIMEOUT_MS,
+        .timeout_ms = REQUEST_TIMEOUT_MS,
         .done = fetched,
         .arg = observer,
     };
-    observer->asked_ns = core_now_ns(observer->options.core);
-    cluster_channel_ask(observer->channel, cluster_quorum_target(observer->options.quorum), &ask);
+    observer->sent_ns = core_now_ns(observer->options.core);
+    cluster_channel_send(observer->channel, cluster_quorum_target(observer->options.quorum),
+                         &outgoing);
 }
 
 /* --- snapshots -------------------------------------------------------------------------------- */
@@ -368,8 +371,8 @@ static void fetch(struct cluster_observer *observer)
 static void snapshot_drop(struct cluster_observer *observer)
 {
     struct snapshot *snapshot = &observer->snapshot;
-    if (snapshot->feed.image)
-        cluster_feed_deinit(&snapshot->feed);
+    if (snapshot->loader.image)
+        cluster_image_loader_deinit(&snapshot->loader);
     codec_output_deinit(&snapshot->part);
     *snapshot = (struct snapshot){0};
 }
@@ -385,7 +388,7 @@ static enum err snapshot_take(struct cluster_observer *observer, struct slice by
         err = batch_header_read(rest, &header);
         if (err || header.size > rest.size)
             break;
-        err = cluster_feed_batch(&snapshot->feed, rest, &observer->why);
+        err = cluster_image_loader_batch(&snapshot->loader, rest, &observer->why);
         rest = slice_make(rest.data + header.size, rest.size - header.size);
     }
     if (rest.size > 0)
@@ -397,15 +400,15 @@ static enum err snapshot_take(struct cluster_observer *observer, struct slice by
 static enum err snapshot_end(struct cluster_observer *observer)
 {
     struct snapshot *snapshot = &observer->snapshot;
-    enum err err =
-        cluster_feed_end(&snapshot->feed, snapshot->offset, snapshot->epoch, &observer->why);
+    enum err err = cluster_image_loader_end(&snapshot->loader, snapshot->offset, snapshot->epoch,
+                                            &observer->why);
     if (err)
         return err;
     held_drop(observer);
-    cluster_feed_deinit(&observer->feed);
-    observer->feed = snapshot->feed;
-    list_init(&observer->feed.waiting); /* it is empty at the end of a snapshot */
-    snapshot->feed.image = NULL;
+    cluster_image_loader_deinit(&observer->loader);
+    observer->loader = snapshot->loader;
+    list_init(&observer->loader.waiting); /* it is empty at the end of a snapshot */
+    snapshot->loader.image = NULL;
     snapshot_drop(observer);
     /* A snapshot can be hours old: the first image also needs the log that follows it. */
     observer->options.on_change(observer->options.arg);
@@ -430,7 +433,7 @@ static void snapshot_fetched(void *arg, const void *message, const char *why)
         if (!response)
             cluster_quorum_lose(observer->options.quorum);
         snapshot_drop(observer);
-        ask_later(observer);
+        fetch_later(observer);
         return;
     }
     struct slice bytes = partition->unaligned_records.bytes;
@@ -449,7 +452,7 @@ static void snapshot_fetched(void *arg, const void *message, const char *why)
         return;
     }
     observer->failures = 0;
-    ask_next(observer);
+    fetch_next(observer);
 }
 
 static void fetch_snapshot(struct cluster_observer *observer)
@@ -460,14 +463,14 @@ static void fetch_snapshot(struct cluster_observer *observer)
         arena_alloc(&observer->arena, sizeof(*topic));
     struct kafka_fetch_snapshot_request_partition_snapshot *partition =
         arena_alloc(&observer->arena, sizeof(*partition));
-    if (!snapshot->feed.image) {
+    if (!snapshot->loader.image) {
         codec_output_init(&snapshot->part, PART_SIZE_MAX);
-        if (feed_init(observer, &snapshot->feed, true) != ERR_OK)
+        if (loader_init(observer, &snapshot->loader, true) != ERR_OK)
             topic = NULL;
     }
     if (!topic || !partition) {
         snapshot_drop(observer);
-        ask_later(observer);
+        fetch_later(observer);
         return;
     }
     kafka_fetch_snapshot_request_init(request);
@@ -485,22 +488,23 @@ static void fetch_snapshot(struct cluster_observer *observer)
     partition->snapshot_id.end_offset = snapshot->offset;
     partition->snapshot_id.epoch = snapshot->epoch;
     partition->position = snapshot->position;
-    partition->replica_directory_id = observer->options.folder_id;
-    struct cluster_ask ask = {
+    partition->replica_directory_id = observer->options.directory_id;
+    struct cluster_request outgoing = {
         .request = &kafka_fetch_snapshot_request_codec,
         .message = request,
         .response = &kafka_fetch_snapshot_response_codec,
         .version_min = 1,
-        .timeout_ms = ASK_TIMEOUT_MS,
+        .timeout_ms = REQUEST_TIMEOUT_MS,
         .done = snapshot_fetched,
         .arg = observer,
     };
-    cluster_channel_ask(observer->channel, cluster_quorum_target(observer->options.quorum), &ask);
+    cluster_channel_send(observer->channel, cluster_quorum_target(observer->options.quorum),
+                         &outgoing);
 }
 
 /* --- the observer ----------------------------------------------------------------------------- */
 
-static void ask_next(struct cluster_observer *observer)
+static void fetch_next(struct cluster_observer *observer)
 {
     arena_reset(&observer->arena);
     if (observer->snapshot.is_wanted)
@@ -511,7 +515,7 @@ static void ask_next(struct cluster_observer *observer)
 
 static void timer_run(struct core *core, struct core_timer *timer)
 {
-    ask_next(CONTAINER_OF(timer, struct cluster_observer, timer));
+    fetch_next(CONTAINER_OF(timer, struct cluster_observer, timer));
 }
 
 struct cluster_observer *cluster_observer_new(const struct cluster_observer_options *options)
@@ -527,7 +531,7 @@ struct cluster_observer *cluster_observer_new(const struct cluster_observer_opti
     core_timer_init(&observer->timer, timer_run);
     observer->channel =
         cluster_channel_new(options->core, options->client_id, options->quorum->secure);
-    if (observer->channel && feed_init(observer, &observer->feed, false) == ERR_OK)
+    if (observer->channel && loader_init(observer, &observer->loader, false) == ERR_OK)
         return observer;
     cluster_channel_free(observer->channel);
     free(observer);
@@ -542,7 +546,7 @@ void cluster_observer_free(struct cluster_observer *observer)
     core_timer_cancel(observer->options.core, &observer->timer);
     held_drop(observer);
     snapshot_drop(observer);
-    cluster_feed_deinit(&observer->feed);
+    cluster_image_loader_deinit(&observer->loader);
     arena_deinit(&observer->arena);
     free(observer);
 }
@@ -550,12 +554,12 @@ void cluster_observer_free(struct cluster_observer *observer)
 void cluster_observer_start(struct cluster_observer *observer, struct slice cluster_id)
 {
     observer->cluster_id = cluster_id;
-    ask_next(observer);
+    fetch_next(observer);
 }
 
 const struct cluster_image *cluster_observer_image(const struct cluster_observer *observer)
 {
-    return observer->has_image ? observer->feed.image : NULL;
+    return observer->has_image ? observer->loader.image : NULL;
 }
 
 uint64_t cluster_observer_fresh_ns(const struct cluster_observer *observer)
@@ -565,7 +569,7 @@ uint64_t cluster_observer_fresh_ns(const struct cluster_observer *observer)
 
 int64_t cluster_observer_offset(const struct cluster_observer *observer)
 {
-    return observer->feed.offset_next;
+    return observer->loader.offset_next;
 }
 
 struct cluster_traffic cluster_observer_traffic(const struct cluster_observer *observer)

@@ -12,7 +12,7 @@ struct cluster_observer_options {
     struct cluster_quorum *quorum; /* shared with the other controller clients */
     const char *client_id;
     int32_t node_id;
-    struct uuid folder_id; /* id of this node's data directory */
+    struct uuid directory_id; /* id of this node's data directory */
     /* The callbacks run from the event loop and must not free the observer. */
     void (*on_change)(void *arg); /* the image has changed; only at batch boundaries */
     /* The log contains something that this node cannot apply. The image keeps its previous state,

@@ -20,7 +20,7 @@ void cluster_quorum_learn(struct cluster_quorum *quorum, int32_t epoch, int32_t 
     if (epoch < quorum->epoch)
         return;
     quorum->epoch = epoch;
-    if (leader_id < 0 || host.size == 0 || host.size > NAMES_HOST_SIZE_MAX) {
+    if (leader_id < 0 || host.size == 0 || host.size > DNS_CACHE_HOST_SIZE_MAX) {
         cluster_quorum_lose(quorum);
         return;
     }

@@ -3,17 +3,17 @@
 #pragma once
 
 #include "cluster/login.h"
-#include "reactor/names.h"
+#include "reactor/dns_cache.h"
 #include "security/tls.h"
 
 struct cluster_address {
-    char host[NAMES_HOST_SIZE_MAX + 1];
+    char host[DNS_CACHE_HOST_SIZE_MAX + 1];
     uint16_t port;
     int64_t epoch; /* broker epoch, new with each restart; 0 for controllers */
 };
 
 /* The security settings for connections to other nodes. */
-struct cluster_secure {
+struct cluster_security {
     struct security_tls *tls;          /* NULL for plaintext */
     const struct cluster_login *login; /* NULL for no SASL */
 };
@@ -22,7 +22,7 @@ struct cluster_quorum {
     const struct cluster_address *bootstrap; /* from the configuration; outlives the quorum */
     size_t bootstrap_count;                  /* at least 1 */
     size_t bootstrap_next;
-    struct cluster_secure secure; /* applies to all controllers */
+    struct cluster_security secure; /* applies to all controllers */
     struct cluster_address leader;
     int32_t leader_id; /* -1 if unknown */
     int32_t epoch;     /* the highest one seen */

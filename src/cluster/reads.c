@@ -9,18 +9,18 @@
 #include "wire/kafka_fetch.h"
 #include "wire/kafka_list_offsets.h"
 
-#define WAIT_MS        500 /* how long the leader waits for the first record */
-#define SIZE_MAX_FETCH (10 << 20)
-#define FETCH_MIN      13 /* the first version with topic ids */
-#define OFFSETS_MIN    7  /* the first version with the max timestamp lookup */
-#define ASK_MS         10000
-#define PROMPT_MS      5000
-#define GATHER_MS      1
-#define ENDS_MAX       1000 /* in one request */
-#define READ_COMMITTED 1
-#define LATEST         (-1)
-#define EARLIEST       (-2)
-#define NEWEST         (-3)
+#define WAIT_MS            500 /* how long the leader waits for the first record */
+#define SIZE_MAX_FETCH     (10 << 20)
+#define FETCH_MIN          13 /* the first version with topic ids */
+#define OFFSETS_MIN        7  /* the first version with the max timestamp lookup */
+#define REQUEST_TIMEOUT_MS 10000
+#define PROMPT_MS          5000
+#define GATHER_MS          1
+#define ENDS_MAX           1000 /* in one request */
+#define READ_COMMITTED     1
+#define LATEST             (-1)
+#define EARLIEST           (-2)
+#define NEWEST             (-3)
 
 static struct cluster_read *read_of(struct list *node)
 {
@@ -61,10 +61,10 @@ static enum err err_of(int16_t code)
 }
 
 /* Responses are roughly in request order, so a search from the front is short. */
-static struct cluster_read *read_find(struct list *under_way, const struct uuid *topic,
+static struct cluster_read *read_find(struct list *in_flight, const struct uuid *topic,
                                       int32_t partition)
 {
-    list_for_each (node, under_way) {
+    list_for_each (node, in_flight) {
         struct cluster_read *read = read_of(node);
         if (read->partition == partition && uuid_equal(&read->topic, topic))
             return read;
@@ -162,7 +162,7 @@ static enum err partition_take(struct cluster_read *read,
 
 /* Reads without records complete first, so they lead the next request: only the first partition of
  * a response may have an oversized batch. */
-static void fetch_take(const void *message, struct list *under_way)
+static void fetch_take(const void *message, struct list *in_flight)
 {
     const struct kafka_fetch_response *response = message;
     struct list served;
@@ -172,7 +172,7 @@ static void fetch_take(const void *message, struct list *under_way)
         const struct kafka_fetch_response_topic *topic = &response->responses[i];
         for (size_t j = 0; j < topic->partitions_count; j++) {
             struct cluster_read *read =
-                read_find(under_way, &topic->topic_id, topic->partitions[j].partition_index);
+                read_find(in_flight, &topic->topic_id, topic->partitions[j].partition_index);
             if (!read)
                 continue;
             list_remove(&read->node);
@@ -211,7 +211,7 @@ static void fetch_add(struct kafka_fetch_request *request,
 }
 
 static void fetch_fill(void *message, struct arena *arena, struct list *waiting,
-                       struct list *under_way)
+                       struct list *in_flight)
 {
     struct kafka_fetch_request *request = message;
     size_t count = 0;
@@ -226,14 +226,14 @@ static void fetch_fill(void *message, struct arena *arena, struct list *waiting,
     while (!list_empty(waiting)) {
         struct list *node = list_pop_front(waiting);
         fetch_add(request, &partitions[request->topics_count], node);
-        list_push_back(under_way, node);
+        list_push_back(in_flight, node);
     }
 }
 
 /* Sends one read per request: it gets the whole size limit, and others may want the same
  * partition. */
 static void prompt_fill(void *message, struct arena *arena, struct list *waiting,
-                        struct list *under_way)
+                        struct list *in_flight)
 {
     struct kafka_fetch_request *request = message;
     fetch_begin(request, arena, 1);
@@ -243,21 +243,21 @@ static void prompt_fill(void *message, struct arena *arena, struct list *waiting
         return;
     struct list *node = list_pop_front(waiting);
     fetch_add(request, partition, node);
-    list_push_back(under_way, node);
+    list_push_back(in_flight, node);
 }
 
-const struct cluster_mail_ops cluster_reads_fetch_ops = {
+const struct cluster_broker_batcher_ops cluster_reads_fetch_ops = {
     .request = &kafka_fetch_request_codec,
     .response = &kafka_fetch_response_codec,
     .version_min = FETCH_MIN,
-    .timeout_ms = ASK_MS,
+    .timeout_ms = REQUEST_TIMEOUT_MS,
     .gather_ms = GATHER_MS,
     .fill = fetch_fill,
     .take = fetch_take,
     .fail = read_fail,
 };
 
-const struct cluster_mail_ops cluster_reads_prompt_ops = {
+const struct cluster_broker_batcher_ops cluster_reads_prompt_ops = {
     .request = &kafka_fetch_request_codec,
     .response = &kafka_fetch_response_codec,
     .version_min = FETCH_MIN,
@@ -269,14 +269,14 @@ const struct cluster_mail_ops cluster_reads_prompt_ops = {
 
 /* --- offset lookups --------------------------------------------------------------------------- */
 
-static void end_take(const void *message, struct list *under_way)
+static void end_take(const void *message, struct list *in_flight)
 {
     const struct kafka_list_offsets_response *response = message;
     for (size_t i = 0; i < response->topics_count; i++)
         for (size_t j = 0; j < response->topics[i].partitions_count; j++) {
             const struct kafka_list_offsets_response_partition *partition =
                 &response->topics[i].partitions[j];
-            list_for_each_safe (node, following, under_way) {
+            list_for_each_safe (node, following, in_flight) {
                 struct cluster_read *read = read_of(node);
                 if (read->partition != partition->partition_index ||
                     !slice_equal(read->name, response->topics[i].name))
@@ -289,9 +289,9 @@ static void end_take(const void *message, struct list *under_way)
         }
 }
 
-static bool is_asked(const struct list *under_way, const struct cluster_read *read)
+static bool is_in_request(const struct list *in_flight, const struct cluster_read *read)
 {
-    list_for_each (node, under_way) {
+    list_for_each (node, in_flight) {
         const struct cluster_read *other = read_of(node);
         if (other->partition == read->partition && uuid_equal(&other->topic, &read->topic))
             return true;
@@ -301,16 +301,16 @@ static bool is_asked(const struct list *under_way, const struct cluster_read *re
 
 static int64_t timestamp_of(const struct cluster_read *read)
 {
-    return read->place == CLUSTER_READ_END      ? LATEST
-           : read->place == CLUSTER_READ_START  ? EARLIEST
-           : read->place == CLUSTER_READ_NEWEST ? NEWEST
-                                                : MAX(read->time_ms, (int64_t)0);
+    return read->lookup == CLUSTER_READ_END      ? LATEST
+           : read->lookup == CLUSTER_READ_START  ? EARLIEST
+           : read->lookup == CLUSTER_READ_NEWEST ? NEWEST
+                                                 : MAX(read->time_ms, (int64_t)0);
 }
 
 /* A request has one isolation level and lists each partition once; other lookups wait for the
  * next. */
 static void end_fill(void *message, struct arena *arena, struct list *waiting,
-                     struct list *under_way)
+                     struct list *in_flight)
 {
     struct kafka_list_offsets_request *request = message;
     bool is_committed = read_of(waiting->next)->is_committed;
@@ -329,7 +329,7 @@ static void end_fill(void *message, struct arena *arena, struct list *waiting,
         const struct cluster_read *read = read_of(node);
         if (request->topics_count == count)
             break;
-        if (read->is_committed != is_committed || is_asked(under_way, read))
+        if (read->is_committed != is_committed || is_in_request(in_flight, read))
             continue;
         struct kafka_list_offsets_request_partition *partition = &partitions[request->topics_count];
         kafka_list_offsets_request_partition_init(partition);
@@ -338,15 +338,15 @@ static void end_fill(void *message, struct arena *arena, struct list *waiting,
         request->topics[request->topics_count++] = (struct kafka_list_offsets_request_topic){
             .name = read->name, .partitions = partition, .partitions_count = 1};
         list_remove(node);
-        list_push_back(under_way, node);
+        list_push_back(in_flight, node);
     }
 }
 
-const struct cluster_mail_ops cluster_reads_end_ops = {
+const struct cluster_broker_batcher_ops cluster_reads_end_ops = {
     .request = &kafka_list_offsets_request_codec,
     .response = &kafka_list_offsets_response_codec,
     .version_min = OFFSETS_MIN,
-    .timeout_ms = ASK_MS,
+    .timeout_ms = REQUEST_TIMEOUT_MS,
     .fill = end_fill,
     .take = end_take,
     .fail = read_fail,
@@ -365,7 +365,7 @@ static bool name_take(struct cluster_read *read, const struct cluster_image *ima
     return true;
 }
 
-void cluster_reads_ask(struct cluster *cluster, struct cluster_read *read)
+void cluster_reads_send(struct cluster *cluster, struct cluster_read *read)
 {
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
@@ -382,6 +382,8 @@ void cluster_reads_ask(struct cluster *cluster, struct cluster_read *read)
         read_finish(read, ERR_MOVED);
         return;
     }
-    struct cluster_mails *records = read->is_prompt ? cluster->prompt_reads : cluster->reads;
-    cluster_mails_add(read->offset < 0 ? cluster->read_ends : records, leader, &read->node);
+    struct cluster_broker_batcher *records =
+        read->is_prompt ? cluster->prompt_reads : cluster->reads;
+    cluster_broker_batcher_add(read->offset < 0 ? cluster->read_ends : records, leader,
+                               &read->node);
 }

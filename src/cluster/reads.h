@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/mails.h"
+#include "cluster/broker_batcher.h"
 #include "store/store.h"
 
 struct cluster;
 
 /* The offset that a read with offset -1 looks up. */
-enum cluster_read_place {
+enum cluster_read_lookup {
     CLUSTER_READ_END, /* the offset of the next record */
     CLUSTER_READ_START,
     CLUSTER_READ_TIME,   /* the first record with a timestamp of at least time_ms */
@@ -24,7 +24,7 @@ struct cluster_read {
     int64_t offset;
     uint32_t size_max; /* at least one batch is returned, whatever its size */
     bool is_prompt;    /* neither waits for records nor queues after reads that do */
-    enum cluster_read_place place;
+    enum cluster_read_lookup lookup;
     int64_t time_ms;
     bool is_committed; /* for offset lookups: use read_committed */
     /* Result: OUT_OF_RANGE, ACCESS (this node may not read the topic), CORRUPT, NO_MEMORY, or the
@@ -45,8 +45,8 @@ struct cluster_read {
     uint8_t name_bytes[249];
 };
 /* Core 0 only. */
-void cluster_reads_ask(struct cluster *cluster, struct cluster_read *read);
+void cluster_reads_send(struct cluster *cluster, struct cluster_read *read);
 
-extern const struct cluster_mail_ops cluster_reads_fetch_ops;
-extern const struct cluster_mail_ops cluster_reads_prompt_ops;
-extern const struct cluster_mail_ops cluster_reads_end_ops; /* for reads with offset -1 */
+extern const struct cluster_broker_batcher_ops cluster_reads_fetch_ops;
+extern const struct cluster_broker_batcher_ops cluster_reads_prompt_ops;
+extern const struct cluster_broker_batcher_ops cluster_reads_end_ops; /* for reads with offset -1 */

@@ -12,7 +12,7 @@
 
 struct removing {
     struct cluster_removal *removal;
-    struct cluster_errand errand;
+    struct cluster_controller_request pending;
     struct cluster_call call; /* the requester; used only for the envelope */
     struct kafka_envelope_request envelope;
     struct arena arena;
@@ -35,19 +35,20 @@ static enum err err_of(int16_t code)
     }
 }
 
-static void removing_end(struct removing *removing, enum err err, struct slice words)
+static void removing_end(struct removing *removing, enum err err, struct slice error_text)
 {
     struct cluster_removal *removal = removing->removal;
     removal->err = err;
-    removal->words = slice_or_empty(words);
+    removal->error_text = slice_or_empty(error_text);
     removal->done(removal);
     arena_deinit(&removing->arena);
     free(removing);
 }
 
-static void removed(struct cluster_errand *errand, const void *message, const char *why)
+static void removed(struct cluster_controller_request *pending, const void *message,
+                    const char *why)
 {
-    struct removing *removing = CONTAINER_OF(errand, struct removing, errand);
+    struct removing *removing = CONTAINER_OF(pending, struct removing, pending);
     const struct kafka_delete_topics_response *response = cluster_call_unwrap(
         message, &kafka_delete_topics_response_codec, VERSION, &removing->arena);
     if (!message)
@@ -82,24 +83,24 @@ void cluster_remove(struct cluster *cluster, struct cluster_removal *removal)
     struct removing *removing = calloc(1, sizeof(*removing));
     if (!removing) {
         removal->err = ERR_NO_MEMORY;
-        removal->words = SLICE_LITERAL("");
+        removal->error_text = SLICE_LITERAL("");
         removal->done(removal);
         return;
     }
     removing->removal = removal;
     arena_init(&removing->arena, 0);
-    if (!cluster->errands) {
+    if (!cluster->controller) {
         removing_end(removing, ERR_CANCELLED, SLICE_NULL);
     } else if (!envelope_fill(removing)) {
         removing_end(removing, ERR_NO_MEMORY, SLICE_NULL);
     } else {
-        removing->errand = (struct cluster_errand){
+        removing->pending = (struct cluster_controller_request){
             .request = &kafka_envelope_request_codec,
             .message = &removing->envelope,
             .response = &kafka_envelope_response_codec,
             .code = cluster_call_envelope_code,
             .done = removed,
         };
-        cluster_errands_add(cluster->errands, &removing->errand);
+        cluster_controller_client_send(cluster->controller, &removing->pending);
     }
 }

@@ -13,7 +13,7 @@ struct cluster_removal {
     /* Result: NOT_FOUND, ACCESS, UNSUPPORTED (topic deletion is disabled), INVALID (see the error
      * message), or TIMEOUT (no controller responded; the topic may have been deleted). */
     enum err err;
-    struct slice words; /* the error message; valid during done */
+    struct slice error_text; /* the error message; valid during done */
 };
 
 /* Core 0 only. */

@@ -12,12 +12,12 @@
 
 #include <stdlib.h>
 
-#include "cluster/folders.h"
-#include "cluster/followers.h"
+#include "cluster/fetcher.h"
+#include "cluster/log_dirs.h"
 #include "cluster/observer.h"
 
 #define NS_PER_MS          UINT64_C(1000000)
-#define LOOK_MS            250
+#define CHECK_MS           250
 #define LEAVE_MS           10000 /* producers wait for an in-sync replica while it probes */
 #define REST_MS            10000 /* doubles with each failure */
 #define REST_DOUBLINGS_MAX 8u
@@ -31,7 +31,7 @@ struct cluster_repairs {
 };
 
 /* The state of a replica according to the metadata. */
-struct standing {
+struct status {
     struct slice topic;
     int32_t leader;
     int32_t leader_epoch;
@@ -55,13 +55,13 @@ static bool is_damaged(const struct cluster_replica *replica)
     return span.next > span.first;
 }
 
-static bool standing_of(const struct cluster_repairs *repairs, const struct cluster_image *image,
-                        const struct cluster_replica *replica, struct standing *out)
+static bool status_of(const struct cluster_repairs *repairs, const struct cluster_image *image,
+                      const struct cluster_replica *replica, struct status *out)
 {
     struct kafka_partition_record partition;
     struct arena arena;
     int32_t self = repairs->options.node_id;
-    *out = (struct standing){0};
+    *out = (struct status){0};
     arena_init(&arena, 0);
     bool is_known = cluster_image_topic_name(image, &replica->key.topic, &out->topic) &&
                     cluster_image_partition(image, &replica->key.topic,
@@ -69,7 +69,7 @@ static bool standing_of(const struct cluster_repairs *repairs, const struct clus
     for (size_t i = 0; is_known && i < partition.isr_count; i++) {
         int32_t id = partition.isr[i];
         out->is_in_sync |= id == self;
-        out->others += id != self && !cluster_folders_is_lost(&partition, id);
+        out->others += id != self && !cluster_log_dirs_is_lost(&partition, id);
     }
     for (size_t i = 0; is_known && i < partition.eligible_leader_replicas_count; i++)
         out->is_eligible |= partition.eligible_leader_replicas[i] == self;
@@ -78,22 +78,22 @@ static bool standing_of(const struct cluster_repairs *repairs, const struct clus
         out->leader_epoch = partition.leader_epoch;
         out->has_spare = out->others > 1 || (out->others == 1 && partition.replicas_count == 2);
         out->is_leader = partition.leader == self;
-        out->is_lost = cluster_folders_is_lost(&partition, self);
+        out->is_lost = cluster_log_dirs_is_lost(&partition, self);
         out->can_be_lost = repairs->options.may_lead && partition.directories_count > 0;
     }
     arena_deinit(&arena);
     return is_known;
 }
 
-static bool is_excluded(const struct standing *standing)
+static bool is_excluded(const struct status *status)
 {
-    return !standing->is_in_sync &&
-           (standing->can_be_lost ? standing->is_lost : !standing->is_eligible);
+    return !status->is_in_sync && (status->can_be_lost ? status->is_lost : !status->is_eligible);
 }
 
 /* --- the probe -------------------------------------------------------------------------------- */
 
-bool cluster_repairs_probed(struct cluster_replica *replica, struct slice records, int64_t high)
+bool cluster_repairs_probed(struct cluster_replica *replica, struct slice records,
+                            int64_t high_watermark)
 {
     struct cluster_repair *repair = &replica->repair;
     while (records.size >= BATCH_HEADER_SIZE) {
@@ -107,7 +107,8 @@ bool cluster_repairs_probed(struct cluster_replica *replica, struct slice record
         repair->offset = MAX(repair->offset, batch_last_offset(&header) + 1);
         records = slice_make(records.data + header.size, records.size - header.size);
     }
-    if (repair->offset >= MIN(MAX(high, replica->mark.high), store_log_end(replica->log)))
+    if (repair->offset >=
+        MIN(MAX(high_watermark, replica->mark.high_watermark), store_log_end(replica->log)))
         repair->step = CLUSTER_REPAIR_VERIFIED;
     return true;
 }
@@ -126,19 +127,19 @@ bool cluster_repairs_are_hopeless(const struct cluster_replica *replica)
     return replica->repair.failures >= HOPELESS_FAILURES;
 }
 
-static bool may_probe(const struct cluster_replica *replica, const struct standing *standing)
+static bool may_probe(const struct cluster_replica *replica, const struct status *status)
 {
-    return standing->leader >= 0 && !standing->is_leader && standing->has_spare &&
-           (standing->can_be_lost || is_excluded(standing)) && is_damaged(replica) &&
+    return status->leader >= 0 && !status->is_leader && status->has_spare &&
+           (status->can_be_lost || is_excluded(status)) && is_damaged(replica) &&
            !replica->repair.is_returning && store_log_state(replica->log) == ERR_OK &&
            !cluster_replicas_lack_space(replica->set);
 }
 
-static void probe_begin(struct cluster_replica *replica, const struct standing *standing)
+static void probe_begin(struct cluster_replica *replica, const struct status *status)
 {
     struct cluster_repair *repair = &replica->repair;
     repair->step = CLUSTER_REPAIR_PROBE;
-    repair->leader_epoch = standing->leader_epoch;
+    repair->leader_epoch = status->leader_epoch;
     repair->from = repair->offset = cluster_marks_damage(replica).first;
     repair->deadline_ns = now_ns(replica) + LEAVE_MS * NS_PER_MS;
 }
@@ -148,18 +149,18 @@ static void probe_begin(struct cluster_replica *replica, const struct standing *
 static void work_begin(struct cluster_replica *replica)
 {
     replica->repair.step = CLUSTER_REPAIR_BUSY;
-    replica->under_way++;
+    replica->in_flight++;
 }
 
 /* The cluster_repairs may have been freed by now. */
 static void work_end(struct cluster_replica *replica)
 {
     replica->repair.step = CLUSTER_REPAIR_NONE;
-    replica->under_way--;
+    replica->in_flight--;
     cluster_replicas_rest(replica);
 }
 
-static void cut_done(void *arg, enum err err)
+static void truncate_done(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
     cluster_marks_truncated(replica);
@@ -170,30 +171,30 @@ static void cut_done(void *arg, enum err err)
     work_end(replica);
 }
 
-static void cut_recorded(void *arg, enum err err)
+static void truncate_recorded(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
     int64_t start = store_log_start(replica->log);
     if (err)
-        cut_done(replica, err);
+        truncate_done(replica, err);
     else if (replica->repair.from <= start)
-        store_log_restart(replica->log, start, cut_done, replica);
+        store_log_restart(replica->log, start, truncate_done, replica);
     else
-        store_log_truncate(replica->log, replica->repair.from, cut_done, replica);
+        store_log_truncate(replica->log, replica->repair.from, truncate_done, replica);
 }
 
-static void cut_begin(struct cluster_repairs *repairs, struct cluster_replica *replica,
-                      const struct standing *standing)
+static void truncate_begin(struct cluster_repairs *repairs, struct cluster_replica *replica,
+                           const struct status *status)
 {
     log_warn(core_logger(repairs->options.core), "cluster",
              "truncating the damaged replica of %.*s-%u to offset %lld and fetching it again from "
              "broker %d",
-             (int)standing->topic.size, (const char *)standing->topic.data, replica->key.partition,
-             (long long)replica->repair.from, standing->leader);
+             (int)status->topic.size, (const char *)status->topic.data, replica->key.partition,
+             (long long)replica->repair.from, status->leader);
     work_begin(replica);
-    replica->mark.is_cut = true;
-    replica->leader_end = MAX(replica->leader_end, replica->mark.high);
-    cluster_marks_save(replica, cut_recorded, replica);
+    replica->mark.is_truncated = true;
+    replica->leader_end = MAX(replica->leader_end, replica->mark.high_watermark);
+    cluster_marks_save(replica, truncate_recorded, replica);
 }
 
 struct check {
@@ -238,12 +239,12 @@ static void check_begin(struct cluster_replica *replica)
 /* --- one replica ------------------------------------------------------------------------------ */
 
 static void report(struct cluster_repairs *repairs, struct cluster_replica *replica,
-                   const struct standing *standing)
+                   const struct status *status)
 {
     struct logger *logger = core_logger(repairs->options.core);
     struct cluster_mark *mark = &replica->mark;
     struct cluster_span span = cluster_marks_damage(replica);
-    struct slice topic = standing->topic;
+    struct slice topic = status->topic;
     if (span.next > span.first && !mark->is_damage_reported)
         log_error(logger, "cluster",
                   "records are damaged or missing on disk topic=%.*s partition=%u "
@@ -254,9 +255,9 @@ static void report(struct cluster_repairs *repairs, struct cluster_replica *repl
     bool has_caught_up =
         replica->leader_end >= 0 && store_log_durable(replica->log) >= replica->leader_end;
     /* After an unclean election this log is the partition's only source of records. */
-    if (!mark->is_cut || !(has_caught_up || (standing->is_leader && standing->others == 0)))
+    if (!mark->is_truncated || !(has_caught_up || (status->is_leader && status->others == 0)))
         return;
-    mark->is_cut = false;
+    mark->is_truncated = false;
     cluster_marks_save(replica, NULL, NULL);
     if (has_caught_up)
         log_info(logger, "cluster", "the replica of %.*s-%u has caught up after its repair",
@@ -264,59 +265,59 @@ static void report(struct cluster_repairs *repairs, struct cluster_replica *repl
 }
 
 static void step_next(struct cluster_repairs *repairs, struct cluster_replica *replica,
-                      const struct standing *standing)
+                      const struct status *status)
 {
     struct cluster_repair *repair = &replica->repair;
     if (repair->step != CLUSTER_REPAIR_NONE &&
-        (!may_probe(replica, standing) || repair->leader_epoch != standing->leader_epoch))
+        (!may_probe(replica, status) || repair->leader_epoch != status->leader_epoch))
         repair->step = CLUSTER_REPAIR_NONE;
     if (repair->step == CLUSTER_REPAIR_NONE) {
-        if (now_ns(replica) >= repair->rest_ns && may_probe(replica, standing))
-            probe_begin(replica, standing);
-    } else if (!is_excluded(standing)) {
+        if (now_ns(replica) >= repair->rest_ns && may_probe(replica, status))
+            probe_begin(replica, status);
+    } else if (!is_excluded(status)) {
         if (now_ns(replica) >= repair->deadline_ns)
             cluster_repairs_give_up(replica, false);
-    } else if (repair->step == CLUSTER_REPAIR_VERIFIED && !replica->lead &&
-               replica->under_way == 0) {
-        cut_begin(repairs, replica, standing);
+    } else if (repair->step == CLUSTER_REPAIR_VERIFIED && !replica->isr &&
+               replica->in_flight == 0) {
+        truncate_begin(repairs, replica, status);
     }
     /* Two damaged replicas must not pass the leadership back and forth without a pause. */
-    if (repair->is_needed && !standing->is_leader) {
+    if (repair->is_needed && !status->is_leader) {
         repair->is_needed = false;
-        if (repair->step == CLUSTER_REPAIR_NONE && !replica->mark.is_cut)
+        if (repair->step == CLUSTER_REPAIR_NONE && !replica->mark.is_truncated)
             repair->rest_ns = MAX(repair->rest_ns, now_ns(replica) + REST_MS * NS_PER_MS);
     }
 }
 
-static bool must_be_out(const struct cluster_replica *replica, const struct standing *standing)
+static bool must_be_out(const struct cluster_replica *replica, const struct status *status)
 {
     const struct cluster_repair *repair = &replica->repair;
     if (repair->is_returning)
         return false;
-    if (replica->mark.is_cut) /* without a leader, an operator may want an unclean election */
-        return standing->leader >= 0 || standing->is_in_sync || standing->is_eligible;
-    if (!standing->is_leader)
+    if (replica->mark.is_truncated) /* without a leader, an operator may want an unclean election */
+        return status->leader >= 0 || status->is_in_sync || status->is_eligible;
+    if (!status->is_leader)
         return repair->step != CLUSTER_REPAIR_NONE;
     return is_damaged(replica) && now_ns(replica) >= repair->rest_ns &&
-           (standing->has_spare || (repair->is_needed && standing->others > 0));
+           (status->has_spare || (repair->is_needed && status->others > 0));
 }
 
-static void replica_look(struct cluster_repairs *repairs, struct cluster_replica *replica,
-                         const struct standing *standing)
+static void replica_check(struct cluster_repairs *repairs, struct cluster_replica *replica,
+                          const struct status *status)
 {
     struct cluster_repair *repair = &replica->repair;
     if (is_damaged(replica) && !replica->mark.is_damage_found) {
-        if (replica->under_way == 0)
+        if (replica->in_flight == 0)
             check_begin(replica);
         return;
     }
-    repair->is_returning &= standing->is_lost;
-    report(repairs, replica, standing);
-    step_next(repairs, replica, standing);
-    bool is_out = must_be_out(replica, standing);
+    repair->is_returning &= status->is_lost;
+    report(repairs, replica, status);
+    step_next(repairs, replica, status);
+    bool is_out = must_be_out(replica, status);
     repairs->marks->out_changes += is_out != repair->is_out;
     repair->is_out = is_out;
-    if (is_damaged(replica) || replica->mark.is_cut || is_out)
+    if (is_damaged(replica) || replica->mark.is_truncated || is_out)
         return;
     *repair = (struct cluster_repair){.is_returning = repair->is_returning};
     cluster_marks_damage_clear(replica);
@@ -325,11 +326,11 @@ static void replica_look(struct cluster_repairs *repairs, struct cluster_replica
 
 /* --- all replicas ----------------------------------------------------------------------------- */
 
-static void look_later(struct core *core, struct core_task *task)
+static void check_later(struct core *core, struct core_task *task)
 {
     struct cluster_repairs *repairs = CONTAINER_OF(task, struct cluster_repairs, task);
     if (!core_timer_is_set(&repairs->timer) && !list_empty(&repairs->marks->damaged))
-        core_timer_set(core, &repairs->timer, core_now_ns(core) + LOOK_MS * NS_PER_MS);
+        core_timer_set(core, &repairs->timer, core_now_ns(core) + CHECK_MS * NS_PER_MS);
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)
@@ -339,17 +340,17 @@ static void timer_run(struct core *core, struct core_timer *timer)
     list_for_each_safe (node, following, &repairs->marks->damaged) {
         struct cluster_replica *replica =
             LIST_ENTRY(node, struct cluster_replica, mark.damaged_node);
-        struct standing standing;
+        struct status status;
         if (!image || !replica->log || !replica->is_assigned || replica->must_go ||
             replica->repair.step == CLUSTER_REPAIR_BUSY ||
-            !standing_of(repairs, image, replica, &standing))
+            !status_of(repairs, image, replica, &status))
             continue;
         enum cluster_repair_step before = replica->repair.step;
-        replica_look(repairs, replica, &standing);
+        replica_check(repairs, replica, &status);
         if (replica->repair.step != before)
-            cluster_followers_touch(repairs->options.followers, replica);
+            cluster_fetcher_touch(repairs->options.fetcher, replica);
     }
-    look_later(core, &repairs->task);
+    check_later(core, &repairs->task);
 }
 
 static void on_damage(void *arg)
@@ -368,7 +369,7 @@ struct cluster_repairs *cluster_repairs_new(const struct cluster_repairs_options
     repairs->marks->on_damage = on_damage;
     repairs->marks->damage_arg = repairs;
     core_timer_init(&repairs->timer, timer_run);
-    core_task_init(&repairs->task, look_later);
+    core_task_init(&repairs->task, check_later);
     on_damage(repairs);
     return repairs;
 }

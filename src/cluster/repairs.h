@@ -5,7 +5,7 @@
 #include "store/store.h"
 
 struct cluster_repairs; /* on core 0 */
-struct cluster_followers;
+struct cluster_fetcher;
 struct cluster_observer;
 struct cluster_replica;
 struct cluster_replicas;
@@ -27,17 +27,17 @@ struct cluster_repair {
     uint64_t rest_ns;     /* no attempt begins before this time */
     unsigned failures;    /* consecutive probes that the leader could not serve */
     bool is_needed;       /* this node leads, and a reader waits for the damaged records */
-    bool is_out; /* The replica must not be elected: folders.c reports its directory as LOST. */
-    bool is_returning; /* folders.c has requested to undo that */
+    bool is_out; /* The replica must not be elected: log_dirs.c reports its directory as LOST. */
+    bool is_returning; /* log_dirs.c has requested to undo that */
 };
 
 struct cluster_repairs_options {
     struct core *core;
     struct cluster_replicas *replicas;
-    struct cluster_followers *followers;
+    struct cluster_fetcher *fetcher;
     const struct cluster_observer *observer;
     int32_t node_id;
-    bool may_lead; /* this node has a cluster_folders */
+    bool may_lead; /* this node has a cluster_log_dirs */
 };
 
 /* Returns NULL if out of memory. */
@@ -45,7 +45,8 @@ struct cluster_repairs *cluster_repairs_new(const struct cluster_repairs_options
 void cluster_repairs_free(struct cluster_repairs *repairs); /* accepts NULL */
 
 /* Processes the leader's response to a probe. Returns false if the records are damaged. */
-bool cluster_repairs_probed(struct cluster_replica *replica, struct slice records, int64_t high);
+bool cluster_repairs_probed(struct cluster_replica *replica, struct slice records,
+                            int64_t high_watermark);
 /* Ends a probe without a repair. is_damaged: the leader cannot read the records either. */
 void cluster_repairs_give_up(struct cluster_replica *replica, bool is_damaged);
 /* Whether repairs have failed so often that no replica is expected to have the records. */

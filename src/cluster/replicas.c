@@ -8,8 +8,8 @@
 
 #include <stdlib.h>
 
-#include "cluster/arrivals.h"
-#include "cluster/lead.h"
+#include "cluster/isr.h"
+#include "cluster/joining.h"
 #include "store/replica.h"
 
 #define PREFIX      "replica/"
@@ -32,7 +32,7 @@ struct cluster_replicas {
     unsigned epoch_puts;        /* the number of epoch writes in progress */
     struct cluster_dirty dirty; /* replicas that have changed since the last update */
     bool has_left_over;
-    struct cluster_arrivals arrivals;
+    struct cluster_joining joining;
     struct cluster_marks marks;
     cluster_log_config_fn log_config;
     void *log_config_arg;
@@ -69,7 +69,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     task_run(core, &replicas->task);
 }
 
-static void change_tell(const struct cluster_replica *replica)
+static void change_notify(const struct cluster_replica *replica)
 {
     cluster_dirty_add(&replica->set->dirty, &replica->key);
     core_task_post(replica->set->core, &replica->set->task);
@@ -122,19 +122,19 @@ static enum err log_open(struct cluster_replica *replica, struct store_log **out
     enum err err =
         store_log_new(replicas->store, replicas->core, replica->key, &config_unknown, out);
     if (!err)
-        store_replica_high_set(*out, 0);
+        store_replica_high_watermark_set(*out, 0);
     return err;
 }
 
 /* --- the catalogue ---------------------------------------------------------------------------- */
 
-static void fact_found(void *arg, struct slice key, struct slice value)
+static void entry_found(void *arg, struct slice key, struct slice value)
 {
     struct cluster_replicas *replicas = arg;
     struct store_log_key log;
     if (slice_equal_text(key, EPOCH_KEY) && value.size == sizeof(uint64_t))
         replicas->epoch = (int64_t)be64_get(value.data);
-    cluster_arrivals_found(&replicas->arrivals, key, value);
+    cluster_joining_found(&replicas->joining, key, value);
     if (replicas->err || key.size != PREFIX_SIZE + sizeof(log.topic.bytes) + 4 ||
         memcmp(key.data, PREFIX, PREFIX_SIZE) != 0)
         return;
@@ -147,7 +147,7 @@ static void fact_found(void *arg, struct slice key, struct slice value)
         replicas->err = replica ? log_open(replica, &replica->log) : ERR_NO_MEMORY;
 }
 
-static void fact_put(struct cluster_replica *replica, struct slice value, store_done_fn done)
+static void entry_put(struct cluster_replica *replica, struct slice value, store_done_fn done)
 {
     uint8_t key[PREFIX_SIZE + sizeof(replica->bytes)];
     memcpy(key, PREFIX, PREFIX_SIZE);
@@ -160,7 +160,7 @@ int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas)
     return replicas->epoch;
 }
 
-static void epoch_kept(void *arg, enum err err)
+static void epoch_stored(void *arg, enum err err)
 {
     struct cluster_replicas *replicas = arg;
     if (--replicas->epoch_puts == 0 && !err)
@@ -170,7 +170,7 @@ static void epoch_kept(void *arg, enum err err)
                  "cannot store the broker epoch, so this node stays fenced: %s", err_text(err));
 }
 
-bool cluster_replicas_epoch_keep(struct cluster_replicas *replicas, int64_t epoch)
+bool cluster_replicas_epoch_store(struct cluster_replicas *replicas, int64_t epoch)
 {
     uint8_t value[sizeof(uint64_t)];
     if (replicas->epoch_puts > 0 && replicas->epoch_next == epoch)
@@ -179,7 +179,7 @@ bool cluster_replicas_epoch_keep(struct cluster_replicas *replicas, int64_t epoc
     replicas->epoch_next = epoch;
     replicas->epoch_puts++;
     store_fact_put(replicas->store, SLICE_LITERAL(EPOCH_KEY), slice_make(value, sizeof(value)),
-                   epoch_kept, replicas);
+                   epoch_stored, replicas);
     return false;
 }
 
@@ -190,17 +190,17 @@ bool cluster_replicas_lack_space(const struct cluster_replicas *replicas)
 
 /* --- removing a replica ----------------------------------------------------------------------- */
 
-static void fact_gone(void *arg, enum err err)
+static void entry_deleted(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
-    change_tell(replica); /* it may have been assigned again */
+    change_notify(replica); /* it may have been assigned again */
     replica_free(replica);
 }
 
 static void log_gone(void *arg, enum err err)
 {
     cluster_marks_forget(arg);
-    fact_put(arg, SLICE_NULL, fact_gone);
+    entry_put(arg, SLICE_NULL, entry_deleted);
 }
 
 /* Removes the entries of deleted logs. This must happen before the store drops its record of the
@@ -219,10 +219,10 @@ static void left_over_forget(struct cluster_replicas *replicas)
 void cluster_replicas_rest(struct cluster_replica *replica)
 {
     struct store_log *log = replica->log;
-    if (replica->under_way > 0 || replica->lead)
+    if (replica->in_flight > 0 || replica->isr)
         return;
     if (replica->is_awaited)
-        change_tell(replica);
+        change_notify(replica);
     replica->is_awaited = false;
     if (!replica->must_go || !log)
         return;
@@ -244,7 +244,7 @@ void cluster_replicas_rest(struct cluster_replica *replica)
 
 /* --- partitions that this node led ------------------------------------------------------------ */
 
-void cluster_replicas_again(struct cluster_replicas *replicas)
+void cluster_replicas_recheck(struct cluster_replicas *replicas)
 {
     core_timer_set(replicas->core, &replicas->timer, core_now_ns(replicas->core) + AGAIN_NS);
 }
@@ -252,10 +252,10 @@ void cluster_replicas_again(struct cluster_replicas *replicas)
 void cluster_replicas_drop(struct cluster_replica *replica)
 {
     store_log_config_set(replica->log, &replica->config);
-    replica->leader_end = replica->lead->high;
-    cluster_lead_free(replica->lead);
-    replica->lead = NULL;
-    replica->leads = NULL;
+    replica->leader_end = replica->isr->high_watermark;
+    cluster_isr_free(replica->isr);
+    replica->isr = NULL;
+    replica->leaders = NULL;
     replica->holder = NULL;
 }
 
@@ -272,7 +272,7 @@ static void coming_gone(void *arg, enum err err)
 {
 }
 
-static void fact_kept(void *arg, enum err err)
+static void entry_stored(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
     struct cluster_replicas *replicas = replica->set;
@@ -289,25 +289,25 @@ static void fact_kept(void *arg, enum err err)
     }
     replica->log = replica->coming;
     replica->coming = NULL;
-    change_tell(replica);
+    change_notify(replica);
     cluster_replicas_rest(replica);
 }
 
-static void fact_keep(struct cluster_replica *replica)
+static void entry_store(struct cluster_replica *replica)
 {
     static const uint8_t version = 1;
-    fact_put(replica, slice_make(&version, 1), fact_kept);
+    entry_put(replica, slice_make(&version, 1), entry_stored);
 }
 
 static void log_begun(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
     if (!err) {
-        fact_keep(replica);
+        entry_store(replica);
         return;
     }
     store_log_free(replica->coming);
-    cluster_replicas_again(replica->set);
+    cluster_replicas_recheck(replica->set);
     replica_free(replica);
 }
 
@@ -315,11 +315,11 @@ static void log_begun(void *arg, enum err err)
 static void replica_begin(struct cluster_replica *replica, int32_t partition_epoch)
 {
     if (partition_epoch <= 0)
-        fact_keep(replica);
+        entry_store(replica);
     else if (log_open(replica, &replica->coming) == ERR_OK)
         store_log_begin(replica->coming, (uint32_t)partition_epoch, log_begun, replica);
     else {
-        cluster_replicas_again(replica->set);
+        cluster_replicas_recheck(replica->set);
         replica_free(replica);
     }
 }
@@ -333,11 +333,11 @@ static void config_take(struct cluster_replica *replica, const struct cluster_im
     if (!replica->log || !cluster_image_topic_name(image, &replica->key.topic, &name))
         return;
     if (!replicas->log_config(replicas->log_config_arg, image, name, &replica->config)) {
-        cluster_replicas_again(replicas);
+        cluster_replicas_recheck(replicas);
         return;
     }
     replica->config.retain = false;
-    if (!replica->lead)
+    if (!replica->isr)
         store_log_config_set(replica->log, &replica->config);
 }
 
@@ -349,7 +349,7 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
     if (!replica) {
         replica = replica_new(replicas, &key);
         if (!replica) {
-            cluster_replicas_again(replicas);
+            cluster_replicas_recheck(replicas);
             return;
         }
         replica->is_assigned = replica->was_assigned = true;
@@ -385,7 +385,7 @@ void cluster_replicas_update(struct cluster_replicas *replicas, const struct clu
         partition_take(replicas, image, partition);
     /* A replica is not deleted because an allocation failed while its partition was read. */
     if (walk.all.has_failed)
-        cluster_replicas_again(replicas);
+        cluster_replicas_recheck(replicas);
     position = 0;
     while ((replica = cluster_replicas_next_of(replicas, dirty, &position))) {
         if (replica->is_assigned || replica->must_go || walk.all.has_failed || !may_end)
@@ -397,9 +397,9 @@ void cluster_replicas_update(struct cluster_replicas *replicas, const struct clu
     }
 }
 
-struct cluster_arrivals *cluster_replicas_arrivals(struct cluster_replicas *replicas)
+struct cluster_joining *cluster_replicas_joining(struct cluster_replicas *replicas)
 {
-    return &replicas->arrivals;
+    return &replicas->joining;
 }
 
 struct cluster_marks *cluster_replicas_marks(struct cluster_replicas *replicas)
@@ -453,11 +453,11 @@ enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
     core_task_init(&replicas->task, task_run);
     core_timer_init(&replicas->timer, timer_run);
     map_init(&replicas->map, core_random(replicas->core));
-    cluster_arrivals_init(&replicas->arrivals, replicas->core, store);
-    store_fact_each(store, fact_found, replicas);
+    cluster_joining_init(&replicas->joining, replicas->core, store);
+    store_fact_each(store, entry_found, replicas);
     cluster_marks_open(&replicas->marks, replicas->core, store, replicas);
     core_task_post(replicas->core, &replicas->task);
-    enum err err = replicas->arrivals.has_failed ? ERR_NO_MEMORY : replicas->err;
+    enum err err = replicas->joining.has_failed ? ERR_NO_MEMORY : replicas->err;
     if (err)
         cluster_replicas_close(replicas);
     else
@@ -482,7 +482,7 @@ void cluster_replicas_close(struct cluster_replicas *replicas)
     core_timer_cancel(replicas->core, &replicas->timer);
     map_deinit(&replicas->map);
     cluster_dirty_deinit(&replicas->dirty);
-    cluster_arrivals_deinit(&replicas->arrivals);
+    cluster_joining_deinit(&replicas->joining);
     cluster_marks_close(&replicas->marks);
     free(replicas);
 }

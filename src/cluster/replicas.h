@@ -10,9 +10,9 @@
 #include "store/store.h"
 
 struct cluster_replicas; /* on core 0; outlives the cluster, since its logs are committed last */
-struct cluster_follower;
-struct cluster_lead;
-struct cluster_leads;
+struct cluster_fetch_session;
+struct cluster_isr;
+struct cluster_leaders;
 
 struct cluster_replica {
     struct cluster_replicas *set;
@@ -30,23 +30,23 @@ struct cluster_replica {
     struct store_log_config config; /* log settings while this node is a follower */
     struct cluster_mark mark;
     struct cluster_repair repair;
-    /* cluster/followers.c */
-    unsigned under_way;            /* pending appends and truncations */
-    struct cluster_follower *turn; /* the fetcher that waits for them, or NULL */
-    int32_t ahead_epoch;           /* leader epoch in which it may fetch ahead, or -1 */
-    bool is_out_of_range;          /* the fetch offset is outside the leader's log */
-    int16_t refusal;               /* Kafka error code in the leader's last response */
-    uint64_t retry_ns;             /* no Fetch is sent before this time */
-    unsigned refusals;             /* consecutive errors from the leader */
-    int64_t leader_end;            /* the leader's reported high watermark; -1 if unknown */
-    uint64_t whole_ns;             /* when the replica was last caught up; 0 if never */
-    enum err err;                  /* result of the last attempt */
-    /* cluster/leads.c */
-    struct cluster_lead *lead; /* NULL if not the leader and the log has been returned */
-    struct cluster_leads *leads;
-    void *holder;    /* the object that serves the partition, or NULL */
-    bool is_asked;   /* included in the current AlterPartition request */
-    bool is_awaited; /* leadership starts when pending I/O completes */
+    /* cluster/fetcher.c */
+    unsigned in_flight;                          /* pending appends and truncations */
+    struct cluster_fetch_session *fetch_session; /* the fetcher that waits for them, or NULL */
+    int32_t ahead_epoch;   /* leader epoch in which it may fetch ahead, or -1 */
+    bool is_out_of_range;  /* the fetch offset is outside the leader's log */
+    int16_t refusal;       /* Kafka error code in the leader's last response */
+    uint64_t retry_ns;     /* no Fetch is sent before this time */
+    unsigned refusals;     /* consecutive errors from the leader */
+    int64_t leader_end;    /* the leader's reported high watermark; -1 if unknown */
+    uint64_t caught_up_ns; /* when the replica was last caught up; 0 if never */
+    enum err err;          /* result of the last attempt */
+    /* cluster/leaders.c */
+    struct cluster_isr *isr; /* NULL if not the leader and the log has been returned */
+    struct cluster_leaders *leaders;
+    void *holder;       /* the object that serves the partition, or NULL */
+    bool is_in_request; /* included in the current AlterPartition request */
+    bool is_awaited;    /* leadership starts when pending I/O completes */
 };
 
 /* Loads the replicas of earlier runs. Call after store_open() and before store_logs_claimed(). */
@@ -72,7 +72,7 @@ void cluster_replicas_update(struct cluster_replicas *replicas, const struct clu
 int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas);
 /* Stores a broker epoch; call it until cluster_replicas_epoch() returns that epoch. Returns true if
  * the write is already pending, false if this call started it (first attempt or retry). */
-bool cluster_replicas_epoch_keep(struct cluster_replicas *replicas, int64_t epoch);
+bool cluster_replicas_epoch_store(struct cluster_replicas *replicas, int64_t epoch);
 /* Whether the disk is too full to accept records. */
 bool cluster_replicas_lack_space(const struct cluster_replicas *replicas);
 /* Returns NULL if there is no such replica. */
@@ -88,7 +88,7 @@ struct cluster_replica *cluster_replicas_next_of(const struct cluster_replicas *
 /* Call when I/O on the replica completes. Once it is idle, a deferred removal or takeover runs. */
 void cluster_replicas_rest(struct cluster_replica *replica);
 /* Schedules another on_change call soon; the following update processes all replicas. */
-void cluster_replicas_again(struct cluster_replicas *replicas);
+void cluster_replicas_recheck(struct cluster_replicas *replicas);
 /* Returns the log of a partition that this node has led; the caller must not use it afterwards. */
 void cluster_replicas_return(struct cluster_replica *replica);
 /* Like cluster_replicas_return(), after the reactor has stopped. */

@@ -1,7 +1,7 @@
 // Reports this node's lifecycle state and the cluster's metadata as JSON.
 // SPDX-License-Identifier: Apache-2.0
+#include "cluster/safe_stop.h"
 #include "cluster/state.h"
-#include "cluster/stop.h"
 
 static const char *state_name(const struct cluster *cluster)
 {
@@ -11,8 +11,8 @@ static const char *state_name(const struct cluster *cluster)
         [CLUSTER_STATE_RUNNING] = "running",   [CLUSTER_STATE_LEAVING] = "leaving",
         [CLUSTER_STATE_LEFT] = "left",
     };
-    return names[cluster->membership ? cluster_membership_state(cluster->membership)
-                                     : CLUSTER_STATE_LEFT];
+    return names[cluster->lifecycle ? cluster_lifecycle_state(cluster->lifecycle)
+                                    : CLUSTER_STATE_LEFT];
 }
 
 static void add_ids(struct text *out, const char *name, const int32_t *ids, size_t count)
@@ -76,13 +76,13 @@ static void add_config(const struct cluster_record *record, struct text *out)
 }
 
 /* Adds the follower positions of a partition that this node leads. */
-static void add_followers(const struct cluster_lead *lead, struct text *out)
+static void add_followers(const struct cluster_isr *isr, struct text *out)
 {
-    text_add_format(out, ",\"high\":%lld,\"followers\":[", (long long)lead->high);
-    for (size_t i = 0; i < lead->peer_count; i++)
+    text_add_format(out, ",\"high\":%lld,\"followers\":[", (long long)isr->high_watermark);
+    for (size_t i = 0; i < isr->follower_count; i++)
         text_add_format(out, "%s{\"id\":%d,\"end\":%lld,\"in_sync\":%s}", i ? "," : "",
-                        lead->peers[i].id, (long long)lead->peers[i].end,
-                        lead->peers[i].is_in_sync ? "true" : "false");
+                        isr->followers[i].id, (long long)isr->followers[i].end,
+                        isr->followers[i].is_in_sync ? "true" : "false");
     text_add_text(out, "]");
 }
 
@@ -97,7 +97,7 @@ static void add_trouble(const struct cluster_replica *replica, struct text *out)
 }
 
 /* Adds this node's replicas. */
-static void add_copies(const struct cluster_replicas *replicas, struct text *out)
+static void add_replicas(const struct cluster_replicas *replicas, struct text *out)
 {
     const struct cluster_replica *replica;
     size_t position = 0;
@@ -116,8 +116,8 @@ static void add_copies(const struct cluster_replicas *replicas, struct text *out
                         (long long)store_log_durable(replica->log), (long long)replica->leader_end,
                         replica->err ? err_name(replica->err) : "");
         add_trouble(replica, out);
-        if (replica->lead)
-            add_followers(replica->lead, out);
+        if (replica->isr)
+            add_followers(replica->isr, out);
         text_add_text(out, "}");
         has_one = true;
     }
@@ -127,12 +127,12 @@ static void add_copies(const struct cluster_replicas *replicas, struct text *out
 static void add_stop(const struct cluster *cluster, const struct cluster_image *image,
                      struct text *out)
 {
-    struct cluster_stop stop;
-    cluster_stop_judge(image, cluster->options.node_id, cluster->options.in_sync_min, &stop);
+    struct cluster_safe_stop stop;
+    cluster_safe_stop_check(image, cluster->options.node_id, cluster->options.in_sync_min, &stop);
     text_add_format(out, ",\"stop\":{\"safe\":%s,\"why\":", stop.why.text[0] ? "false" : "true");
     text_add_json(out, slice_text(stop.why.text));
-    text_add_format(out, ",\"without_leader\":%zu,\"without_replicas\":%zu}", stop.unread,
-                    stop.unwritten);
+    text_add_format(out, ",\"without_leader\":%zu,\"without_replicas\":%zu}", stop.without_leader,
+                    stop.without_replicas);
 }
 
 static void add_all(const struct cluster_image *image, enum cluster_record_type type,
@@ -189,18 +189,18 @@ void cluster_report(const struct cluster *cluster, bool with_topics, struct text
 {
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
-    const char *why = cluster->membership ? cluster_membership_why(cluster->membership) : "";
+    const char *why = cluster->lifecycle ? cluster_lifecycle_why(cluster->lifecycle) : "";
     text_add_format(out, "{\"state\":\"%s\",\"why\":", state_name(cluster));
     text_add_json(out, slice_text(cluster->why.text[0] ? cluster->why.text : why));
     text_add_text(out, ",\"cluster_id\":");
     text_add_json(out, slice_text(cluster->identity.cluster_id));
     text_add_format(
         out, ",\"node_id\":%d,\"broker_epoch\":%lld,\"controller\":%d", cluster->options.node_id,
-        (long long)(cluster->membership ? cluster_membership_epoch(cluster->membership) : -1),
+        (long long)(cluster->lifecycle ? cluster_lifecycle_epoch(cluster->lifecycle) : -1),
         cluster->quorum.leader_id);
     text_add_format(out, ",\"disk_full\":%s",
-                    cluster->folders && cluster_folders_are_full(cluster->folders) ? "true"
-                                                                                   : "false");
+                    cluster->log_dirs && cluster_log_dirs_are_full(cluster->log_dirs) ? "true"
+                                                                                      : "false");
     add_stop(cluster, image, out);
     if (image) {
         text_add_format(out,
@@ -213,7 +213,7 @@ void cluster_report(const struct cluster *cluster, bool with_topics, struct text
         add_all(image, CLUSTER_RECORD_REGISTER_BROKER, "brokers", add_broker, out);
     }
     if (with_topics)
-        add_copies(cluster->options.replicas, out);
+        add_replicas(cluster->options.replicas, out);
     if (image && with_topics) {
         add_all(image, CLUSTER_RECORD_TOPIC, "topics", add_topic, out);
         add_all(image, CLUSTER_RECORD_PARTITION, "partitions", add_partition, out);

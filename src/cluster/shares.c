@@ -157,7 +157,7 @@ static enum err err_of(int16_t code)
  * callback submits. */
 #define SHARES(verb, api)                                                                          \
     static void verb##_fill(void *message, struct arena *arena, struct list *waiting,              \
-                            struct list *under_way)                                                \
+                            struct list *in_flight)                                                \
     {                                                                                              \
         struct kafka_##api##_request *request = message;                                           \
         struct kafka_##api##_request_partition *out =                                              \
@@ -175,10 +175,10 @@ static enum err err_of(int16_t code)
             request->topics[request->topics_count++] =                                             \
                 (struct kafka_##api##_request_topic){share->topic_id, out++, 1};                   \
             list_remove(node);                                                                     \
-            list_push_back(under_way, node);                                                       \
+            list_push_back(in_flight, node);                                                       \
         }                                                                                          \
     }                                                                                              \
-    static void verb##_take(const void *message, struct list *under_way)                           \
+    static void verb##_take(const void *message, struct list *in_flight)                           \
     {                                                                                              \
         const struct kafka_##api##_response *response = message;                                   \
         struct arena arena;                                                                        \
@@ -186,8 +186,8 @@ static enum err err_of(int16_t code)
         for (size_t i = 0; i < response->results_count; i++)                                       \
             for (size_t j = 0; j < response->results[i].partitions_count; j++) {                   \
                 struct cluster_share *share =                                                      \
-                    answer_find(under_way, &response->results[i].topic_id,                         \
-                                response->results[i].partitions[j].partition);                     \
+                    pending_find(in_flight, &response->results[i].topic_id,                        \
+                                 response->results[i].partitions[j].partition);                    \
                 if (!share)                                                                        \
                     continue;                                                                      \
                 share->err = err_of(response->results[i].partitions[j].error_code);                \
@@ -199,10 +199,10 @@ static enum err err_of(int16_t code)
     }
 
 /* Unlinks and returns the first operation for the partition, or NULL if there is none. */
-static struct cluster_share *answer_find(struct list *under_way, const struct uuid *topic_id,
-                                         int32_t partition)
+static struct cluster_share *pending_find(struct list *in_flight, const struct uuid *topic_id,
+                                          int32_t partition)
 {
-    list_for_each (node, under_way) {
+    list_for_each (node, in_flight) {
         struct cluster_share *share = share_of(node);
         if (share->partition != partition || !uuid_equal(&share->topic_id, topic_id))
             continue;
@@ -224,7 +224,7 @@ SHARES(summary, read_share_group_state_summary)
         .timeout_ms = 10000, .fill = verb##_fill, .take = verb##_take, .fail = share_fail,         \
     }
 
-const struct cluster_mail_ops cluster_shares_ops[CLUSTER_SHARE_VERBS] = {
+const struct cluster_broker_batcher_ops cluster_shares_ops[CLUSTER_SHARE_VERBS] = {
     [CLUSTER_SHARE_INITIALIZE] = OPS(initialize, initialize_share_group_state),
     [CLUSTER_SHARE_READ] = OPS(read, read_share_group_state),
     [CLUSTER_SHARE_WRITE] = OPS(write, write_share_group_state),
@@ -274,19 +274,20 @@ static int32_t coordinator_of(struct cluster *cluster, const struct cluster_imag
     return partition.leader;
 }
 
-void cluster_shares_ask(struct cluster *cluster, struct cluster_share *share)
+void cluster_shares_send(struct cluster *cluster, struct cluster_share *share)
 {
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
-    struct cluster_mails *mails = cluster->shares[share->verb];
+    struct cluster_broker_batcher *batcher = cluster->shares[share->verb];
     share->cluster = cluster;
     list_init(&share->node);
-    if (!mails || !image) {
+    if (!batcher || !image) {
         share_fail(&share->node);
         return;
     }
     struct arena arena;
     arena_init(&arena, 0);
-    cluster_mails_add(mails, coordinator_of(cluster, image, share, &arena), &share->node);
+    cluster_broker_batcher_add(batcher, coordinator_of(cluster, image, share, &arena),
+                               &share->node);
     arena_deinit(&arena);
 }

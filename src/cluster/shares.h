@@ -50,7 +50,7 @@ struct cluster_share {
     struct list node;
 };
 /* Core 0 only. */
-void cluster_shares_ask(struct cluster *cluster, struct cluster_share *share);
+void cluster_shares_send(struct cluster *cluster, struct cluster_share *share);
 
 /* Returns the key that selects the partition of __share_group_state: "group:topic id:partition".
  * Returns SLICE_NULL if out of memory. */

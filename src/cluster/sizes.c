@@ -6,9 +6,9 @@
 #include "cluster/state.h"
 #include "wire/kafka_describe_log_dirs.h"
 
-#define ASK_MS      5000
-#define ASKED_MAX   1000 /* in one request */
-#define VERSION_MIN 1
+#define REQUEST_TIMEOUT_MS 5000
+#define REQUEST_ITEMS_MAX  1000 /* in one request */
+#define VERSION_MIN        1
 
 static struct cluster_size *size_of(struct list *node)
 {
@@ -36,14 +36,14 @@ static void size_fail(struct list *node)
 
 /* Consecutive lookups for the same topic share one topic entry in the request. */
 static void sizes_fill(void *message, struct arena *arena, struct list *waiting,
-                       struct list *under_way)
+                       struct list *in_flight)
 {
     struct kafka_describe_log_dirs_request *request = message;
     struct kafka_describe_log_dirs_request_topic *topic = NULL;
     size_t count = 0, taken = 0;
     list_for_each (node, waiting)
         count++;
-    count = MIN(count, (size_t)ASKED_MAX);
+    count = MIN(count, (size_t)REQUEST_ITEMS_MAX);
     request->topics = arena_alloc_array(arena, count, sizeof(*request->topics));
     int32_t *partitions = arena_alloc_array(arena, count, sizeof(*partitions));
     if (!request->topics || !partitions)
@@ -58,14 +58,14 @@ static void sizes_fill(void *message, struct arena *arena, struct list *waiting,
         }
         partitions[taken] = size->partition;
         topic->partitions_count++;
-        list_push_back(under_way, node);
+        list_push_back(in_flight, node);
     }
 }
 
-static void partition_take(struct list *under_way, struct slice topic,
+static void partition_take(struct list *in_flight, struct slice topic,
                            const struct kafka_describe_log_dirs_response_partition *partition)
 {
-    list_for_each_safe (node, following, under_way) {
+    list_for_each_safe (node, following, in_flight) {
         struct cluster_size *size = size_of(node);
         if (size->partition != partition->partition_index || !slice_equal(size->name, topic))
             continue;
@@ -75,7 +75,7 @@ static void partition_take(struct list *under_way, struct slice topic,
 }
 
 /* A partition that is moving between a broker's disks is listed twice; skip the future replica. */
-static void sizes_take(const void *message, struct list *under_way)
+static void sizes_take(const void *message, struct list *in_flight)
 {
     const struct kafka_describe_log_dirs_response *response = message;
     for (size_t i = 0; i < response->results_count; i++)
@@ -84,21 +84,21 @@ static void sizes_take(const void *message, struct list *under_way)
                 &response->results[i].topics[t];
             for (size_t p = 0; p < topic->partitions_count; p++)
                 if (!topic->partitions[p].is_future_key)
-                    partition_take(under_way, topic->name, &topic->partitions[p]);
+                    partition_take(in_flight, topic->name, &topic->partitions[p]);
         }
 }
 
-const struct cluster_mail_ops cluster_sizes_ops = {
+const struct cluster_broker_batcher_ops cluster_sizes_ops = {
     .request = &kafka_describe_log_dirs_request_codec,
     .response = &kafka_describe_log_dirs_response_codec,
     .version_min = VERSION_MIN,
-    .timeout_ms = ASK_MS,
+    .timeout_ms = REQUEST_TIMEOUT_MS,
     .fill = sizes_fill,
     .take = sizes_take,
     .fail = size_fail,
 };
 
-void cluster_sizes_ask(struct cluster *cluster, struct cluster_size *size)
+void cluster_sizes_get(struct cluster *cluster, struct cluster_size *size)
 {
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
@@ -113,5 +113,5 @@ void cluster_sizes_ask(struct cluster *cluster, struct cluster_size *size)
     }
     memcpy(size->name_bytes, size->name.data, size->name.size);
     size->name.data = size->name_bytes;
-    cluster_mails_add(cluster->sizes, leader, &size->node);
+    cluster_broker_batcher_add(cluster->sizes, leader, &size->node);
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/mails.h"
+#include "cluster/broker_batcher.h"
 
 struct cluster;
 
@@ -20,6 +20,6 @@ struct cluster_size {
     uint8_t name_bytes[249];
 };
 /* Core 0 only. Lookups for the same broker share one request. */
-void cluster_sizes_ask(struct cluster *cluster, struct cluster_size *size);
+void cluster_sizes_get(struct cluster *cluster, struct cluster_size *size);
 
-extern const struct cluster_mail_ops cluster_sizes_ops;
+extern const struct cluster_broker_batcher_ops cluster_sizes_ops;

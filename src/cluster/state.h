@@ -7,11 +7,11 @@
 #include "cluster/commits.h"
 #include "cluster/coordinators.h"
 #include "cluster/create.h"
-#include "cluster/folders.h"
-#include "cluster/followers.h"
+#include "cluster/fetcher.h"
 #include "cluster/groups.h"
 #include "cluster/identity.h"
-#include "cluster/leads.h"
+#include "cluster/leaders.h"
+#include "cluster/log_dirs.h"
 #include "cluster/markers.h"
 #include "cluster/producer_ids.h"
 #include "cluster/reads.h"
@@ -21,7 +21,7 @@
 #include "cluster/strays.h"
 #include "wire/kafka_describe_cluster.h"
 
-extern const struct cluster_mail_ops cluster_shares_ops[CLUSTER_SHARE_VERBS];
+extern const struct cluster_broker_batcher_ops cluster_shares_ops[CLUSTER_SHARE_VERBS];
 
 struct cluster {
     struct cluster_options options;
@@ -29,30 +29,30 @@ struct cluster {
     struct cluster_identity identity;
     struct cluster_quorum quorum;
     struct cluster_observer *observer; /* every component is NULL after leaving */
-    struct cluster_membership *membership;
-    struct cluster_errands *errands;
+    struct cluster_lifecycle *lifecycle;
+    struct cluster_controller_client *controller;
     struct cluster_channel *channel; /* for discovering the cluster id; then NULL */
-    struct cluster_followers *followers;
+    struct cluster_fetcher *fetcher;
     struct cluster_repairs *repairs;
     struct cluster_strays *strays;
-    struct cluster_leads *leads; /* NULL if this node cannot lead, like the following */
-    struct cluster_folders *folders;
-    struct cluster_mails *coordinators;                /* cluster/coordinators.c */
-    struct cluster_mails *markers;                     /* cluster/markers.c */
-    struct cluster_mails *shares[CLUSTER_SHARE_VERBS]; /* cluster/shares.c */
-    struct cluster_mails *appends;                     /* cluster/appends.c */
-    struct cluster_mails *reads;                       /* cluster/reads.c */
-    struct cluster_mails *prompt_reads;                /* cluster/reads.c */
-    struct cluster_mails *read_ends;                   /* cluster/reads.c */
-    struct cluster_mails *sizes;                       /* cluster/sizes.c */
-    struct cluster_inquiries *inquiries;
+    struct cluster_leaders *leaders; /* NULL if this node cannot lead, like the following */
+    struct cluster_log_dirs *log_dirs;
+    struct cluster_broker_batcher *coordinators;                /* cluster/coordinators.c */
+    struct cluster_broker_batcher *markers;                     /* cluster/markers.c */
+    struct cluster_broker_batcher *shares[CLUSTER_SHARE_VERBS]; /* cluster/shares.c */
+    struct cluster_broker_batcher *appends;                     /* cluster/appends.c */
+    struct cluster_broker_batcher *reads;                       /* cluster/reads.c */
+    struct cluster_broker_batcher *prompt_reads;                /* cluster/reads.c */
+    struct cluster_broker_batcher *read_ends;                   /* cluster/reads.c */
+    struct cluster_broker_batcher *sizes;                       /* cluster/sizes.c */
+    struct cluster_broker_client *broker_client;
     uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */
     uint64_t topic_changes; /* cluster_image_topic_changes() at that update */
     const struct cluster_image *image_adopted; /* the image whose ACLs are applied */
     uint64_t acl_changes;                      /* ACL change count of that image */
-    uint64_t quota_changes;    /* cluster_image_quota_changes() of the applied quotas */
-    struct list creations;     /* cluster/create.c: topic creations in progress */
-    struct diag creation_told; /* error of the last creation; empty on success */
+    uint64_t quota_changes;     /* cluster_image_quota_changes() of the applied quotas */
+    struct list creations;      /* cluster/create.c: topic creations in progress */
+    struct diag creation_error; /* error of the last creation; empty on success */
     struct cluster_producer_ids producer_ids;
     struct kafka_describe_cluster_request request;
     struct core_task task; /* starts the cluster */
@@ -62,10 +62,10 @@ struct cluster {
     void (*done)(void *arg);
     void *done_arg;
     struct diag why;
-    unsigned refusals_told; /* bit set of the errors already logged */
+    unsigned errors_logged; /* bit set of the errors already logged */
     bool is_observing;
-    bool is_unconfirmed; /* no controller has accepted the configured cluster id yet */
-    bool is_cordon_told; /* the warning that the controllers ignore the cordon was logged */
+    bool is_unconfirmed;   /* no controller has accepted the configured cluster id yet */
+    bool is_cordon_logged; /* the warning that the controllers ignore the cordon was logged */
     bool is_leaving;
     bool has_stopped; /* the observer has stopped reading the metadata */
     bool lacks_acls;  /* the cluster's newest ACLs have not been applied */

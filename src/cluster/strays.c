@@ -75,7 +75,7 @@ static int compare_times(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-static int folder_remove(struct os *os, const char *parent, const char *name)
+static int directory_remove(struct os *os, const char *parent, const char *name)
 {
     char path[PATH_SIZE_MAX];
     struct names files = {0};
@@ -103,27 +103,27 @@ static void work_run(struct core_work *work)
 {
     struct cluster_strays *strays = CONTAINER_OF(work, struct cluster_strays, work);
     struct os *os = core_os(work->core);
-    struct names folders = {0};
+    struct names directories = {0};
     if (strays->now_ms < strays->due_ms && !needs_space(strays, os))
         return;
-    arena_init(&folders.arena, 0);
-    int error = os->ops->list(os, strays->dir, name_add, &folders);
+    arena_init(&directories.arena, 0);
+    int error = os->ops->list(os, strays->dir, name_add, &directories);
     strays->error = error == -ENOENT ? 0 : error;
     strays->due_ms = strays->now_ms + KEEP_MS;
-    if (folders.count > 0)
-        qsort(folders.items, folders.count, sizeof(*folders.items), compare_times);
-    for (size_t i = 0; i < folders.count && time_of(folders.items[i]) < INT64_MAX; i++) {
-        int64_t time_ms = time_of(folders.items[i]);
+    if (directories.count > 0)
+        qsort(directories.items, directories.count, sizeof(*directories.items), compare_times);
+    for (size_t i = 0; i < directories.count && time_of(directories.items[i]) < INT64_MAX; i++) {
+        int64_t time_ms = time_of(directories.items[i]);
         bool is_due = time_ms <= strays->now_ms - KEEP_MS || needs_space(strays, os);
         if (!is_due || strays->removed == REMOVALS_MAX) {
             strays->due_ms = MIN(time_ms, strays->now_ms) + KEEP_MS;
             break;
         }
-        error = folder_remove(os, strays->dir, folders.items[i]);
+        error = directory_remove(os, strays->dir, directories.items[i]);
         strays->removed += error == 0;
         strays->error = error < 0 ? error : strays->error;
     }
-    arena_deinit(&folders.arena);
+    arena_deinit(&directories.arena);
 }
 
 static void work_done(struct core *core, struct core_work *work)

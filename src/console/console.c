@@ -3,25 +3,25 @@
 #include <stdlib.h>
 
 #include "console/state.h"
-#include "interest/exchange.h"
+#include "interest/bus.h"
 
-bool console_is_there(void)
+bool console_is_available(void)
 {
     return console_assets[0].path != NULL;
 }
 
-void console_fail(struct admin_call *call, enum err err, const char *words)
+void console_fail(struct admin_call *call, enum err err, const char *message)
 {
-    bool is_asked_wrong = err == ERR_INVALID || err == ERR_RECORD_INVALID || err == ERR_TIMESTAMP;
-    int status = is_asked_wrong         ? 400
+    bool is_bad_request = err == ERR_INVALID || err == ERR_RECORD_INVALID || err == ERR_TIMESTAMP;
+    int status = is_bad_request         ? 400
                  : err == ERR_NOT_FOUND ? 404
                  : err == ERR_TOO_LARGE ? 413
                                         : 503;
-    admin_refuse(call, status, words[0] ? words : err_text(err));
+    admin_refuse(call, status, message[0] ? message : err_text(err));
 }
 
-enum err console_value(struct slice query, const char *name, uint8_t **out_memory,
-                       struct slice *out)
+enum err console_parameter(struct slice query, const char *name, uint8_t **out_memory,
+                           struct slice *out)
 {
     struct slice written;
     *out_memory = NULL;
@@ -38,19 +38,19 @@ void console_caller(const struct admin_call *call, struct broker_caller *out)
 {
     static const struct sockaddr_storage nowhere;
     const struct sockaddr_storage *peer = admin_peer(call);
-    broker_guard_caller(admin_principal(call), peer ? peer : &nowhere, out);
+    broker_authorizer_caller(admin_principal(call), peer ? peer : &nowhere, out);
 }
 
 bool console_account(const struct console *console, const struct admin_call *call, uint32_t *out)
 {
-    struct exchange *exchange = console->options.exchange;
-    struct exchange_account account;
+    struct bus *bus = console->options.bus;
+    struct bus_account account;
     struct slice name = admin_principal(call)->account;
     size_t position = 0;
     *out = 0;
     if (slice_equal_text(name, SECURITY_ACCOUNT_GLOBAL) || admin_principal(call)->is_system)
         return true;
-    while (exchange->ops->account_next(exchange, &position, &account))
+    while (bus->ops->account_next(bus, &position, &account))
         if (slice_equal(account.name, name)) {
             *out = account.number;
             return true;
@@ -75,10 +75,10 @@ void console_about(void *arg, struct slice query, struct admin_call *call)
     text_add_format(&text, ",\"member\":%s,\"cluster\":%s",
                     console->options.is_member ? "true" : "false",
                     console->options.has_cluster ? "true" : "false");
-    text_add_format(&text, ",\"acls\":%s,\"read_only\":%s}\n",
-                    broker_guard_is_on(reactor_core(console->options.reactor, 0)) ? "true"
-                                                                                  : "false",
-                    console->options.is_read_only ? "true" : "false");
+    text_add_format(
+        &text, ",\"acls\":%s,\"read_only\":%s}\n",
+        broker_authorizer_is_enabled(reactor_core(console->options.reactor, 0)) ? "true" : "false",
+        console->options.is_read_only ? "true" : "false");
     if (text.failed)
         console_fail(call, ERR_NO_MEMORY, "");
     else
@@ -94,18 +94,18 @@ static size_t asset_count(void)
     return count;
 }
 
-static void add_answers(struct console *console)
+static void add_api_pages(struct console *console)
 {
     static const struct {
         const char *path;
         admin_fn fn;
         const char *act[4]; /* fields of struct admin_act; set for endpoints that make changes */
-    } all[CONSOLE_ANSWER_PAGES] = {
+    } all[CONSOLE_API_PAGES] = {
         {"/api/v1/console", console_about, {NULL}},
-        {"/api/v1/acls/why", console_why, {NULL}},
-        {"/api/v1/groups/why", console_reason, {NULL}},
+        {"/api/v1/acls/why", console_acl_why, {NULL}},
+        {"/api/v1/groups/why", console_group_why, {NULL}},
         {"/api/v1/publish", console_publish, {"write", "topic", "topic"}},
-        {"/api/v1/publish/nats", console_letter, {"write", "subject", "subject"}},
+        {"/api/v1/publish/nats", console_nats_publish, {"write", "subject", "subject"}},
         {"/api/v1/groups/offsets", console_offsets, {"alter", "group", "group", "topic"}},
         {"/api/v1/connections/disconnect", console_disconnect, {"delete", "connection", "id"}},
         {"/api/v1/topics/create", console_topic_create, {"create", "topic", "topic"}},
@@ -137,7 +137,7 @@ enum err console_open(const struct console_options *options, struct console **ou
 {
     size_t count = asset_count();
     struct console *console =
-        calloc(1, sizeof(*console) + (count + CONSOLE_ANSWER_PAGES) * sizeof(struct admin_page));
+        calloc(1, sizeof(*console) + (count + CONSOLE_API_PAGES) * sizeof(struct admin_page));
     if (!console)
         return ERR_NO_MEMORY;
     console->options = *options;
@@ -151,7 +151,7 @@ enum err console_open(const struct console_options *options, struct console **ou
         console_close(console);
         return err;
     }
-    add_answers(console);
+    add_api_pages(console);
     *out = console;
     return ERR_OK;
 }

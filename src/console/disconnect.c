@@ -4,7 +4,7 @@
 
 #include "console/state.h"
 
-static void client_left(void *arg, bool is_found)
+static void on_disconnected(void *arg, bool is_found)
 {
     struct admin_call *call = arg;
     if (is_found)
@@ -20,7 +20,7 @@ void console_disconnect(void *arg, struct slice query, struct admin_call *call)
     struct broker_caller caller;
     uint8_t *memory;
     struct slice id;
-    enum err err = console_value(query, "id", &memory, &id);
+    enum err err = console_parameter(query, "id", &memory, &id);
     console_caller(call, &caller);
     if (err)
         console_fail(call, err, "");
@@ -29,6 +29,6 @@ void console_disconnect(void *arg, struct slice query, struct admin_call *call)
                                           SECURITY_ACL_ALTER))
         admin_refuse(call, 403, "Disconnecting clients requires ALTER on the cluster.");
     else
-        options->disconnect(options->disconnect_arg, id, client_left, call);
+        options->disconnect(options->disconnect_arg, id, on_disconnected, call);
     free(memory);
 }

@@ -37,9 +37,10 @@ enum err console_files_open(struct console_file *file, const struct console_asse
     file->asset = asset;
     text_init(&file->fields);
     text_add_format(&file->fields, "ETag: %s\r\n" POLICY, asset->tag);
-    text_add_text(&file->fields, asset->is_packed ? "Content-Encoding: gzip\r\n"
-                                                    "Cache-Control: max-age=31536000, immutable\r\n"
-                                                  : "Cache-Control: no-cache\r\n");
+    text_add_text(&file->fields, asset->is_gzipped
+                                     ? "Content-Encoding: gzip\r\n"
+                                       "Cache-Control: max-age=31536000, immutable\r\n"
+                                     : "Cache-Control: no-cache\r\n");
     text_init(&file->moved);
     text_add_text(&file->moved, "Location: ");
     text_add(&file->moved, base_path);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "broker/look.h"
+#include "broker/routed.h"
 #include "cluster/commits.h"
 #include "console/state.h"
 #include "group/group.h"
@@ -15,7 +15,7 @@ struct commit {
     struct arena arena;
     struct group_offset *offsets;
     struct core *core;
-    struct cluster_commit far; /* used if another node is the coordinator */
+    struct cluster_commit remote; /* used if another node is the coordinator */
 };
 
 static void commit_free(struct commit *commit)
@@ -27,45 +27,46 @@ static void commit_free(struct commit *commit)
     free(commit);
 }
 
-static void commit_end(struct commit *commit, enum err err, const char *words)
+static void commit_end(struct commit *commit, enum err err, const char *message)
 {
     /* Active members keep their own positions, so only an empty group can be reset. */
     if (err == ERR_MEMBER_UNKNOWN || err == ERR_GENERATION || err == ERR_FENCED)
         admin_refuse(commit->call, 409, "The group has active consumers. Stop them first.");
     else if (err)
-        console_fail(commit->call, err, words);
+        console_fail(commit->call, err, message);
     else
         admin_answer(commit->call, 200, SLICE_LITERAL("{}\n"));
     commit_free(commit);
 }
 
-static void far_done(struct cluster_commit *far)
+static void remote_done(struct cluster_commit *remote)
 {
-    commit_end(CONTAINER_OF(far, struct commit, far), far->err,
-               far->err == ERR_MOVED ? "The group's coordinator did not respond."
-               : far->err == ERR_ACCESS
+    commit_end(CONTAINER_OF(remote, struct commit, remote), remote->err,
+               remote->err == ERR_MOVED ? "The group's coordinator did not respond."
+               : remote->err == ERR_ACCESS
                    ? "This node is not authorized to commit offsets for the group."
                    : "");
 }
 
-static void far_ask(struct commit *commit)
+static void remote_commit(struct commit *commit)
 {
     size_t count = commit->commit.offset_count;
-    struct cluster_commit_place *places = arena_alloc_array(&commit->arena, count, sizeof(*places));
+    struct cluster_commit_offset *places =
+        arena_alloc_array(&commit->arena, count, sizeof(*places));
     if (!places) {
         commit_end(commit, ERR_NO_MEMORY, "");
         return;
     }
     for (size_t i = 0; i < count; i++)
         places[i] =
-            (struct cluster_commit_place){commit->offsets[i].partition, commit->offsets[i].offset};
-    commit->far = (struct cluster_commit){.done = far_done,
-                                          .group = commit->commit.group_id,
-                                          .topic = commit->topic,
-                                          .topic_id = commit->offsets[0].topic_id,
-                                          .places = places,
-                                          .place_count = count};
-    broker_cluster_commit(commit->core, &commit->far);
+            (struct cluster_commit_offset){commit->offsets[i].partition, commit->offsets[i].offset};
+    commit->remote = (struct cluster_commit){.done = remote_done,
+                                             .group = commit->commit.group_id,
+                                             .topic = commit->topic,
+                                             .topic_id = commit->offsets[0].topic_id,
+                                             .places = places,
+                                             .place_count = count};
+    broker_cluster_commit(commit->core, &commit->remote);
 }
 
 static void commit_done(struct broker_call *broker_call)
@@ -75,7 +76,7 @@ static void commit_done(struct broker_call *broker_call)
     for (size_t i = 0; i < commit->commit.offset_count && !err; i++)
         err = commit->offsets[i].err;
     if (err == ERR_MOVED && broker_cluster_is_on(commit->core))
-        far_ask(commit);
+        remote_commit(commit);
     else
         commit_end(commit, err, broker_call->diag.text);
 }
@@ -126,14 +127,15 @@ static bool is_allowed(struct core *core, const struct commit *commit)
     struct broker_caller caller;
     console_caller(commit->call, &caller);
     return !caller.principal->permissions &&
-           broker_guard_allows(core, &caller, SECURITY_ACL_GROUP, SECURITY_ACL_READ,
-                               commit->commit.group_id) &&
-           broker_guard_allows(core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_READ, commit->topic);
+           broker_authorizer_allows(core, &caller, SECURITY_ACL_GROUP, SECURITY_ACL_READ,
+                                    commit->commit.group_id) &&
+           broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_READ,
+                                    commit->topic);
 }
 
 static void start(struct core *core, struct commit *commit)
 {
-    const struct broker_topic *topic = broker_look_topic(core, commit->topic);
+    const struct broker_topic *topic = broker_routed_topic(core, commit->topic);
     bool may = is_allowed(core, commit);
     commit->core = core;
     enum err err = may && topic ? read_offsets(commit, topic) : ERR_OK;
@@ -181,9 +183,9 @@ void console_offsets(void *arg, struct slice query, struct admin_call *call)
                    .retention_ms = -1},
     };
     arena_init(&commit->arena, 0);
-    enum err err = console_value(query, "group", &commit->memory[0], &commit->commit.group_id);
+    enum err err = console_parameter(query, "group", &commit->memory[0], &commit->commit.group_id);
     if (!err)
-        err = console_value(query, "topic", &commit->memory[1], &commit->topic);
+        err = console_parameter(query, "topic", &commit->memory[1], &commit->topic);
     if (!err)
         err = names_store(commit);
     if (err) {

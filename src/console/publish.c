@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "base/subject.h"
 #include "broker/binding.h"
-#include "broker/look.h"
+#include "broker/routed.h"
 #include "broker/settings.h"
 #include "broker/subject.h"
 #include "console/state.h"
@@ -23,7 +23,7 @@
 enum publish_limit { HEADERS_MAX = 1000 };
 
 /* Parsed query parameters. */
-struct words {
+struct params {
     uint8_t *memory[4];
     struct slice topic;
     struct slice key;     /* null for a record without a key */
@@ -42,18 +42,18 @@ struct publish {
     struct core *core;
 };
 
-static enum err read_headers(struct words *words)
+static enum err read_headers(struct params *params)
 {
-    struct slice rest = words->headers;
+    struct slice rest = params->headers;
     while (rest.size > 0) {
         const uint8_t *end = memchr(rest.data, '\n', rest.size);
         struct slice line = slice_make(rest.data, end ? (size_t)(end - rest.data) : rest.size);
         const uint8_t *colon = memchr(line.data, ':', line.size);
         size_t taken = line.size + (end ? 1 : 0);
-        if (!colon || colon == line.data || words->header_count == HEADERS_MAX)
+        if (!colon || colon == line.data || params->header_count == HEADERS_MAX)
             return ERR_INVALID;
         size_t name_size = (size_t)(colon - line.data);
-        words->list[words->header_count++] = (struct record_header){
+        params->list[params->header_count++] = (struct record_header){
             .key = slice_make(line.data, name_size),
             .value = slice_make(colon + 1, line.size - name_size - 1),
         };
@@ -74,7 +74,7 @@ static struct slice hex_take(uint8_t **at, const uint8_t *end)
     return slice_make(out, size);
 }
 
-static enum err read_hex_headers(struct words *words, uint8_t *at, const uint8_t *end)
+static enum err read_hex_headers(struct params *params, uint8_t *at, const uint8_t *end)
 {
     while (at != end) {
         struct record_header header = {.key = hex_take(&at, end)};
@@ -82,43 +82,43 @@ static enum err read_hex_headers(struct words *words, uint8_t *at, const uint8_t
             at++;
             header.value = hex_take(&at, end);
         }
-        if (at == end || *at++ != ',' || words->header_count == HEADERS_MAX)
+        if (at == end || *at++ != ',' || params->header_count == HEADERS_MAX)
             return ERR_INVALID;
-        words->list[words->header_count++] = header;
+        params->list[params->header_count++] = header;
     }
     return ERR_OK;
 }
 
 /* On ERR_INVALID, *error is the message. */
-static enum err read_words(struct slice query, struct words *words, const char **fault)
+static enum err parse_params(struct slice query, struct params *params, const char **error)
 {
     struct slice deletes = SLICE_NULL, partition, hex = SLICE_NULL;
     (void)admin_http_query(query, "delete", &deletes);
-    words->deletes = slice_equal_text(deletes, "1");
-    words->partition = -1;
-    *fault = "The partition must be a non-negative integer.";
+    params->deletes = slice_equal_text(deletes, "1");
+    params->partition = -1;
+    *error = "The partition must be a non-negative integer.";
     if (admin_http_query(query, "partition", &partition) &&
-        (!text_parse_i64(partition, &words->partition) || words->partition < 0))
+        (!text_parse_i64(partition, &params->partition) || params->partition < 0))
         return ERR_INVALID;
-    *fault = "Each header must be a line of the form name:value.";
-    enum err err = console_value(query, "topic", &words->memory[0], &words->topic);
+    *error = "Each header must be a line of the form name:value.";
+    enum err err = console_parameter(query, "topic", &params->memory[0], &params->topic);
     if (!err)
-        err = console_value(query, "key", &words->memory[1], &words->key);
+        err = console_parameter(query, "key", &params->memory[1], &params->key);
     if (!err)
-        err = console_value(query, "headers", &words->memory[2], &words->headers);
+        err = console_parameter(query, "headers", &params->memory[2], &params->headers);
     if (!err)
-        err = read_headers(words);
+        err = read_headers(params);
     if (err)
         return err;
-    *fault =
+    *error =
         "Each entry of hex_headers must be NAME:VALUE or NAME in hexadecimal, followed by a comma.";
-    err = console_value(query, "hex_headers", &words->memory[3], &hex);
+    err = console_parameter(query, "hex_headers", &params->memory[3], &hex);
     return err || !hex.data
                ? err
-               : read_hex_headers(words, words->memory[3], words->memory[3] + hex.size);
+               : read_hex_headers(params, params->memory[3], params->memory[3] + hex.size);
 }
 
-static enum err make_batch(struct publish *publish, const struct build_record *record)
+static enum err build_batch(struct publish *publish, const struct build_record *record)
 {
     struct build build;
     struct codec_output batch;
@@ -163,16 +163,16 @@ static void append_done(struct broker_call *broker_call)
 }
 
 static int32_t choose_partition(struct core *core, const struct broker_topic *topic,
-                                const struct words *words)
+                                const struct params *params)
 {
-    if (words->partition >= 0)
-        return (int32_t)words->partition;
-    if (words->key.data)
-        return (int32_t)((hash_murmur2(words->key) & INT32_MAX) % topic->partition_count);
+    if (params->partition >= 0)
+        return (int32_t)params->partition;
+    if (params->key.data)
+        return (int32_t)((hash_murmur2(params->key) & INT32_MAX) % topic->partition_count);
     return (int32_t)((uint64_t)core_wall_ms(core) % topic->partition_count);
 }
 
-static void append(struct console *console, const struct words *words,
+static void append(struct console *console, const struct params *params,
                    const struct broker_topic *topic, struct admin_call *call)
 {
     struct core *core = reactor_core(console->options.reactor, 0);
@@ -186,16 +186,16 @@ static void append(struct console *console, const struct words *words,
         .call = call,
         .core = core,
         .topic = broker_topic_ref(topic),
-        .partition = choose_partition(core, topic, words),
+        .partition = choose_partition(core, topic, params),
     };
     const struct build_record record = {
         .timestamp_ms = core_wall_ms(core),
-        .key = words->key,
-        .value = words->deletes ? SLICE_NULL : admin_body(call),
-        .headers = words->list,
-        .header_count = words->header_count,
+        .key = params->key,
+        .value = params->deletes ? SLICE_NULL : admin_body(call),
+        .headers = params->list,
+        .header_count = params->header_count,
     };
-    enum err err = make_batch(publish, &record);
+    enum err err = build_batch(publish, &record);
     if (err)
         broker_call_fail(core, &publish->append.call, err);
     else
@@ -204,10 +204,11 @@ static void append(struct console *console, const struct words *words,
 
 /* --- validation and authorization ------------------------------------------------------------- */
 
-static bool is_bucket(const struct words *words, const struct broker_topic *topic)
+static bool is_bucket(const struct params *params, const struct broker_topic *topic)
 {
     size_t size = strlen(BUCKET);
-    return topic->note && words->topic.size > size && memcmp(words->topic.data, BUCKET, size) == 0;
+    return topic->stream_config && params->topic.size > size &&
+           memcmp(params->topic.data, BUCKET, size) == 0;
 }
 
 /* Validates a key as NATS clients do. */
@@ -220,7 +221,7 @@ static bool is_bucket_key(struct slice key)
 }
 
 /* Appends to out the subject that a NATS client would use to publish the same record. */
-static void subject_of(const struct console *console, const struct words *words,
+static void subject_of(const struct console *console, const struct params *params,
                        const struct broker_topic *topic, struct text *out)
 {
     uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
@@ -229,16 +230,16 @@ static void subject_of(const struct console *console, const struct words *words,
         .bound = topic->binding ? topic->binding->filters : NULL,
         .bound_count = topic->binding ? topic->binding->count : 0,
     };
-    if (is_bucket(words, topic)) {
+    if (is_bucket(params, topic)) {
         size_t size = strlen(BUCKET);
         text_add_text(out, "$KV.");
-        text_add(out, slice_make(words->topic.data + size, words->topic.size - size));
+        text_add(out, slice_make(params->topic.data + size, params->topic.size - size));
         text_add_text(out, ".");
-        text_add(out, words->key);
+        text_add(out, params->key);
         return;
     }
-    const struct record_header *first = &words->list[0];
-    if (words->header_count > 0 && slice_equal_text(first->key, SUBJECT) &&
+    const struct record_header *first = &params->list[0];
+    if (params->header_count > 0 && slice_equal_text(first->key, SUBJECT) &&
         subject_is_literal(first->value) && broker_subject_is_bound(&place, first->value))
         text_add(out, first->value);
     else
@@ -246,15 +247,15 @@ static void subject_of(const struct console *console, const struct words *words,
 }
 
 /* Applies the publish permissions of a user from the NATS configuration. */
-static bool is_permitted(const struct console *console, const struct words *words,
+static bool is_permitted(const struct console *console, const struct params *params,
                          const struct broker_topic *topic, const struct admin_call *call)
 {
     const struct security_principal *principal = admin_principal(call);
     struct text subject;
-    if (broker_tenant_is(principal) && !is_bucket(words, topic))
+    if (broker_tenant_is(principal) && !is_bucket(params, topic))
         return !principal->permissions; /* no subject of the account maps to this topic */
     text_init(&subject);
-    subject_of(console, words, topic, &subject);
+    subject_of(console, params, topic, &subject);
     bool is_allowed = !subject.failed && !principal->is_system &&
                       security_permissions_publish(principal->permissions, text_slice(&subject));
     text_deinit(&subject);
@@ -262,53 +263,53 @@ static bool is_permitted(const struct console *console, const struct words *word
 }
 
 /* Returns the reason why the topic cannot accept the record, or NULL. */
-static const char *fault_of(const struct words *words, const struct broker_topic *topic)
+static const char *validate(const struct params *params, const struct broker_topic *topic)
 {
     if (topic->internal)
         return "This topic is internal: only the server writes to it.";
-    if (words->partition >= topic->partition_count)
+    if (params->partition >= topic->partition_count)
         return "The topic has no such partition.";
-    if (topic->note && !is_bucket(words, topic))
+    if (topic->stream_config && !is_bucket(params, topic))
         return "This topic is a stream: publish to its subjects.";
-    if (topic->note && !is_bucket_key(words->key))
+    if (topic->stream_config && !is_bucket_key(params->key))
         return "A key may contain only letters, digits and -/_=. and must not start or end with a "
                "dot.";
     return NULL;
 }
 
-static void start(struct console *console, const struct words *words, struct admin_call *call)
+static void start(struct console *console, const struct params *params, struct admin_call *call)
 {
     struct core *core = reactor_core(console->options.reactor, 0);
     struct broker_caller caller;
     struct arena arena;
     arena_init(&arena, 0);
     console_caller(call, &caller);
-    struct slice name = broker_tenant_topic(caller.principal, words->topic, &arena);
-    const struct broker_topic *topic = name.data ? broker_look_topic(core, name) : NULL;
-    const char *fault = topic ? fault_of(words, topic) : NULL;
-    if (!broker_guard_allows(core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_WRITE, name))
+    struct slice name = broker_tenant_topic(caller.principal, params->topic, &arena);
+    const struct broker_topic *topic = name.data ? broker_routed_topic(core, name) : NULL;
+    const char *error = topic ? validate(params, topic) : NULL;
+    if (!broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_WRITE, name))
         admin_refuse(call, 403, "You are not authorized to write to this topic.");
     else if (!topic)
         admin_refuse(call, 404, "The topic does not exist.");
-    else if (fault)
-        admin_refuse(call, 400, fault);
-    else if (!is_permitted(console, words, topic, call))
+    else if (error)
+        admin_refuse(call, 400, error);
+    else if (!is_permitted(console, params, topic, call))
         admin_refuse(call, 403, "You are not authorized to publish to the subject of this topic.");
     else
-        append(console, words, topic, call);
+        append(console, params, topic, call);
     arena_deinit(&arena);
 }
 
 void console_publish(void *arg, struct slice query, struct admin_call *call)
 {
-    struct words *words = calloc(1, sizeof(*words));
-    const char *fault = "";
-    enum err err = words ? read_words(query, words, &fault) : ERR_NO_MEMORY;
+    struct params *params = calloc(1, sizeof(*params));
+    const char *error = "";
+    enum err err = params ? parse_params(query, params, &error) : ERR_NO_MEMORY;
     if (err)
-        console_fail(call, err, err == ERR_INVALID ? fault : "");
+        console_fail(call, err, err == ERR_INVALID ? error : "");
     else
-        start(arg, words, call);
-    for (size_t i = 0; words && i < COUNT_OF(words->memory); i++)
-        free(words->memory[i]);
-    free(words);
+        start(arg, params, call);
+    for (size_t i = 0; params && i < COUNT_OF(params->memory); i++)
+        free(params->memory[i]);
+    free(params);
 }

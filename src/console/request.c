@@ -9,7 +9,7 @@
 
 static void request_end(struct console_request *request, enum err err)
 {
-    request->exchange->ops->unsubscribe(request->exchange, &request->service);
+    request->bus->ops->unsubscribe(request->bus, &request->service);
     request->done(request, request->reply.failed ? ERR_NO_MEMORY : err);
 }
 
@@ -20,7 +20,7 @@ static void wait_end(struct core *core, struct core_timer *timer)
     request_end(request, request->has_reply ? ERR_OK : ERR_TIMEOUT);
 }
 
-static bool receive(struct exchange_service *service, struct exchange_message *message)
+static bool receive(struct bus_service *service, struct bus_message *message)
 {
     struct console_request *request = CONTAINER_OF(service, struct console_request, service);
     struct slice payload = buf_range_slice(message->payload);
@@ -35,25 +35,26 @@ static bool receive(struct exchange_service *service, struct exchange_message *m
     return true;
 }
 
-void console_request_send(struct console_request *request, const struct exchange_letter *letter)
+void console_request_send(struct console_request *request,
+                          const struct bus_outbound_message *outbound)
 {
     struct core *core = request->core;
-    struct exchange *exchange = request->exchange;
-    struct exchange_letter message = *letter;
+    struct bus *bus = request->bus;
+    struct bus_outbound_message message = *outbound;
     (void)snprintf(request->inbox, sizeof(request->inbox),
                    "_INBOX.console.%016" PRIx64 "%016" PRIx64, core_random(core),
                    core_random(core));
     message.reply = slice_text(request->inbox);
     message.is_request = true;
     text_init(&request->reply);
-    request->service = (struct exchange_service){.account = letter->account, .receive = receive};
+    request->service = (struct bus_service){.account = outbound->account, .receive = receive};
     request->has_reply = false;
     request->started_ns = core_now_ns(core);
     core_timer_init(&request->timer, wait_end);
-    enum err err = exchange->ops->subscribe(exchange, message.reply, &request->service);
-    if (!err && !exchange->ops->publish(exchange, &message))
+    enum err err = bus->ops->subscribe(bus, message.reply, &request->service);
+    if (!err && !bus->ops->publish(bus, &message))
         err = ERR_NOT_FOUND;
-    exchange->ops->flush(exchange);
+    bus->ops->flush(bus);
     if (err)
         request_end(request, err);
     else if (!core_timer_is_set(&request->timer))

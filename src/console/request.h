@@ -3,13 +3,13 @@
 #pragma once
 
 #include "base/text.h"
-#include "interest/exchange.h"
+#include "interest/bus.h"
 #include "reactor/reactor.h"
 
 /* The caller sets the first three fields and keeps the struct alive until done is called. */
 struct console_request {
     struct core *core; /* core 0 */
-    struct exchange *exchange;
+    struct bus *bus;
     /* May be called synchronously. Errors: ERR_NOT_FOUND (no responders), ERR_TIMEOUT,
      * ERR_NO_MEMORY. */
     void (*done)(struct console_request *request, enum err err);
@@ -17,7 +17,7 @@ struct console_request {
     struct text reply; /* the payload; the done callback must deinit it */
     uint64_t time_ns;
     /* private */
-    struct exchange_service service;
+    struct bus_service service;
     struct core_timer timer;
     uint64_t started_ns;
     bool has_reply;
@@ -25,4 +25,5 @@ struct console_request {
 };
 
 /* The message's slices must stay valid until done is called. */
-void console_request_send(struct console_request *request, const struct exchange_letter *letter);
+void console_request_send(struct console_request *request,
+                          const struct bus_outbound_message *outbound);

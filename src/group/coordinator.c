@@ -87,7 +87,7 @@ static enum err part_open(struct core *core)
                                      .answer = env_answer,
                                      .write = group_write_machine};
     map_init(&groups->by_id, core_random(core));
-    map_init(&groups->makings, core_random(core));
+    map_init(&groups->creations, core_random(core));
     list_init(&groups->writes);
     statelog_init(&groups->log, &log_ops, core, settings->offsets_topic_num_partitions);
     group_beat_init(groups);
@@ -110,7 +110,7 @@ static void part_close(struct core *core)
             group_entry_free(LIST_ENTRY(node, struct group_entry, node));
     }
     group_write_deinit(groups);
-    group_making_stop(groups);
+    group_internal_topics_stop(groups);
     statelog_deinit(&groups->log);
     map_deinit(&groups->by_id);
     free(groups);
@@ -120,9 +120,9 @@ static void part_close(struct core *core)
 const struct broker_module group_module = {
     .table = &group_settings_table, .open = part_open, .close = part_close};
 
-enum statelog_way group_coordinator_enter(struct core *core, struct broker_call *call,
-                                          struct slice group_id, bool create,
-                                          struct group_partition **out_partition)
+enum statelog_entry_result group_coordinator_enter(struct core *core, struct broker_call *call,
+                                                   struct slice group_id, bool create,
+                                                   struct group_partition **out_partition)
 {
     struct groups *groups = group_coordinator(core);
     struct statelog_partition *log;
@@ -131,7 +131,7 @@ enum statelog_way group_coordinator_enter(struct core *core, struct broker_call 
         broker_call_finish(core, call, ERR_GROUP_ID);
         return STATELOG_WAIT;
     }
-    enum statelog_way way = statelog_enter(&groups->log, call, group_id, create, &log);
+    enum statelog_entry_result way = statelog_enter(&groups->log, call, group_id, create, &log);
     if (log)
         *out_partition = CONTAINER_OF(log, struct group_partition, log);
     return way;

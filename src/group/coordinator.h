@@ -105,7 +105,7 @@ struct groups {
     struct map by_id;
     struct statelog log;
     struct group_above above;
-    struct map makings;        /* topic name -> struct group_making */
+    struct map creations;      /* topic name -> struct group_topic_creation */
     uint64_t rewrite_size_min; /* GROUP_REWRITE_SIZE_MIN */
     unsigned rewrite_again_ms; /* GROUP_REWRITE_AGAIN_MS */
     unsigned long rewrites;    /* completed */
@@ -271,15 +271,15 @@ enum err group_share_begin(struct consumer_env *env, void *owner, const struct g
                            size_t count);
 
 /* --- streams.c --- */
-struct group_streams_terms group_streams_terms(struct core *core, struct slice group_id);
+struct group_streams_config group_streams_config(struct core *core, struct slice group_id);
 /* Deletes the group, which has no members, and its records. */
 NODISCARD enum err group_streams_delete(struct group_entry *entry);
 
-/* --- making.c --- */
+/* --- internal_topics.c --- */
 /* Creates the internal topics that the group's topology lacks. The heartbeat response reports
  * failures. */
-void group_making_ask(struct group_entry *entry, struct streams_beat *beat);
-void group_making_stop(struct groups *groups);
+void group_internal_topics_create(struct group_entry *entry, struct streams_heartbeat *beat);
+void group_internal_topics_stop(struct groups *groups);
 
 /* --- rewrite.c --- */
 void group_rewrite_init(struct group_partition *partition);

@@ -68,9 +68,9 @@ struct group_entry {
 
 /* --- coordinator.c --- */
 /* statelog_enter() for the group's partition. */
-enum statelog_way group_coordinator_enter(struct core *core, struct broker_call *call,
-                                          struct slice group_id, bool create,
-                                          struct group_partition **out_partition);
+enum statelog_entry_result group_coordinator_enter(struct core *core, struct broker_call *call,
+                                                   struct slice group_id, bool create,
+                                                   struct group_partition **out_partition);
 /* NULL: no such group, or not loaded. */
 struct group_entry *group_coordinator_find(struct core *core, struct slice group_id);
 /* Sets the call's error message: "<kind> <id> <what>." */

@@ -12,12 +12,12 @@ void group_result_release(void *private)
 }
 
 /* Loaded and the group there? STATELOG_GO with *out_entry NULL: there is no such group. */
-static enum statelog_way enter_group(struct core *core, struct broker_call *call, struct slice id,
-                                     struct group_entry **out_entry)
+static enum statelog_entry_result enter_group(struct core *core, struct broker_call *call,
+                                              struct slice id, struct group_entry **out_entry)
 {
     struct group_partition *partition;
     *out_entry = NULL;
-    enum statelog_way way = group_coordinator_enter(core, call, id, false, &partition);
+    enum statelog_entry_result way = group_coordinator_enter(core, call, id, false, &partition);
     if (way == STATELOG_GO && partition)
         *out_entry = group_entry_find(partition->groups, id);
     return way;

@@ -227,8 +227,8 @@ static enum err streams_restore(struct group_entry *entry)
     static const enum consumer_fact order[] = {STREAMS_FACT_TOPOLOGY, STREAMS_FACT_MEMBER,
                                                STREAMS_FACT_EPOCH,    STREAMS_FACT_TARGET_EPOCH,
                                                STREAMS_FACT_TARGET,   STREAMS_FACT_CURRENT};
-    const struct group_streams_terms terms =
-        group_streams_terms(entry->partition->groups->core, entry->group.id);
+    const struct group_streams_config terms =
+        group_streams_config(entry->partition->groups->core, entry->group.id);
     enum err err = group_entry_streams_new(entry) ? ERR_OK : ERR_NO_MEMORY;
     for (size_t i = 0; i < COUNT_OF(order) && !err; i++)
         list_for_each (node, &entry->fact_list) {

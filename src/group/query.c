@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "group/coordinator.h"
 
-static enum statelog_way enter(struct core *core, struct broker_call *call, struct slice id,
-                               struct group_entry **out_entry)
+static enum statelog_entry_result enter(struct core *core, struct broker_call *call,
+                                        struct slice id, struct group_entry **out_entry)
 {
     struct group_partition *partition;
-    enum statelog_way way = group_coordinator_enter(core, call, id, false, &partition);
+    enum statelog_entry_result way = group_coordinator_enter(core, call, id, false, &partition);
     *out_entry = NULL;
     if (way == STATELOG_WAIT)
         return way;

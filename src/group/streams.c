@@ -9,12 +9,12 @@
 #include "group/coordinator.h"
 #include "group/settings.h"
 
-struct group_streams_terms group_streams_terms(struct core *core, struct slice group_id)
+struct group_streams_config group_streams_config(struct core *core, struct slice group_id)
 {
     struct group_settings settings;
     const struct broker_settings *broker = broker_settings_now(core);
     group_settings_get(core, group_id, &settings);
-    return (struct group_streams_terms){
+    return (struct group_streams_config){
         .session_ms = settings.streams_session_timeout_ms,
         .heartbeat_ms = settings.streams_heartbeat_interval_ms,
         .interval_ms = settings.streams_assignment_interval_ms,
@@ -56,7 +56,8 @@ static enum err group_begin(struct group_entry *entry)
     return group_entry_streams_new(entry) ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err beat_go(struct core *core, struct group_entry *entry, struct streams_beat *beat)
+static enum err heartbeat_apply(struct core *core, struct group_entry *entry,
+                                struct streams_heartbeat *beat)
 {
     bool is_begun = false;
     if (!group_turn_is_ready(entry))
@@ -69,20 +70,20 @@ static enum err beat_go(struct core *core, struct group_entry *entry, struct str
             return err;
         is_begun = true;
     }
-    const struct group_streams_terms terms = group_streams_terms(core, beat->group_id);
-    enum err err = membership_streams_beat(entry->streams, beat, &terms);
+    const struct group_streams_config config = group_streams_config(core, beat->group_id);
+    enum err err = membership_streams_heartbeat(entry->streams, beat, &config);
     if (!err && entry->streams->is_broken)
         err = ERR_NO_MEMORY;
     if (err && is_begun) /* undo the group that was created only for this member */
         group_turn_void(entry, ERR_BUSY);
     if (!err && beat->member_epoch >= 0)
-        group_making_ask(entry, beat);
+        group_internal_topics_create(entry, beat);
     return err;
 }
 
-static void beat_serve(struct core *core, struct broker_call *call)
+static void heartbeat_serve(struct core *core, struct broker_call *call)
 {
-    struct streams_beat *beat = CONTAINER_OF(call, struct streams_beat, call);
+    struct streams_heartbeat *beat = CONTAINER_OF(call, struct streams_heartbeat, call);
     struct group_partition *partition;
     bool joins = beat->member_epoch == 0;
     if (group_coordinator_enter(core, call, beat->group_id, joins, &partition) == STATELOG_WAIT)
@@ -99,7 +100,7 @@ static void beat_serve(struct core *core, struct broker_call *call)
         broker_call_finish(core, call, ERR_NO_MEMORY);
         return;
     }
-    enum err err = beat_go(core, entry, beat);
+    enum err err = heartbeat_apply(core, entry, beat);
     group_turn_answer(entry, call, err);
     group_turn_end(entry);
     group_entry_settle(entry);
@@ -107,9 +108,9 @@ static void beat_serve(struct core *core, struct broker_call *call)
 
 /* --- request validation --- */
 
-static bool topic_is_bad(struct streams_beat *beat, struct slice name)
+static bool topic_is_bad(struct streams_heartbeat *beat, struct slice name)
 {
-    enum broker_topic_name_fault fault = broker_topic_name_judge(name);
+    enum broker_topic_name_error fault = broker_topic_name_validate(name);
     if (fault == BROKER_TOPIC_NAME_OK && !broker_topic_name_is_internal(name) &&
         broker_account_is_shared(beat->group_id, name))
         return false;
@@ -118,7 +119,8 @@ static bool topic_is_bad(struct streams_beat *beat, struct slice name)
     return true;
 }
 
-static bool subtopology_is_bad(struct streams_beat *beat, const struct streams_subtopology *sub)
+static bool subtopology_is_bad(struct streams_heartbeat *beat,
+                               const struct streams_subtopology *sub)
 {
     for (size_t i = 0; i < sub->source_count; i++)
         if (topic_is_bad(beat, sub->sources[i]))
@@ -135,7 +137,7 @@ static bool subtopology_is_bad(struct streams_beat *beat, const struct streams_s
     return false;
 }
 
-static enum err beat_check(struct streams_beat *beat)
+static enum err heartbeat_validate(struct streams_heartbeat *beat)
 {
     const struct slice names[] = {beat->member_id,   beat->rack_id,    beat->client_id,
                                   beat->client_host, beat->process_id, beat->endpoint.host};
@@ -151,16 +153,16 @@ static enum err beat_check(struct streams_beat *beat)
     return err;
 }
 
-void group_streams_beat(struct core *core, struct streams_beat *beat)
+void group_streams_heartbeat(struct core *core, struct streams_heartbeat *beat)
 {
     beat->status_count = 0;
     beat->has_tasks = false;
     beat->has_endpoints = false;
-    enum err err = beat_check(beat);
+    enum err err = heartbeat_validate(beat);
     if (err)
         broker_call_fail(core, &beat->call, err);
     else
-        broker_call_to_owner(core, &beat->call, beat_serve);
+        broker_call_to_owner(core, &beat->call, heartbeat_serve);
 }
 
 /* --- describe --- */

@@ -7,6 +7,6 @@
 
 /* Calls are served on core 0. Slices stay valid until done. */
 
-void group_streams_beat(struct core *core, struct streams_beat *beat);
+void group_streams_heartbeat(struct core *core, struct streams_heartbeat *beat);
 
 void group_streams_describe(struct core *core, struct streams_describe *describe);

@@ -114,7 +114,7 @@ static struct group_append *write_begin(struct group_entry *entry, struct statel
     }
     write->entry = entry;
     write->batch = batch;
-    write->first = batch->room->build.header.record_count;
+    write->first = batch->builder->build.header.record_count;
     batch->open++;
     entry->writes++;
     entry->partition->writes++;
@@ -170,9 +170,9 @@ void group_write_transactional(struct group_append *write, const struct group_of
 {
     struct statelog_batch *batch = write->batch;
     CHECK(!write->is_gathered);
-    batch->room->build.header.attributes |= BATCH_TRANSACTIONAL;
-    batch->room->build.header.producer_id = commit->producer_id;
-    batch->room->build.header.producer_epoch = commit->producer_epoch;
+    batch->builder->build.header.attributes |= BATCH_TRANSACTIONAL;
+    batch->builder->build.header.producer_id = commit->producer_id;
+    batch->builder->build.header.producer_epoch = commit->producer_epoch;
     batch->append.is_verified = true;
     /* A coordinator on this node has said so in this very turn. */
     batch->append.verify_end = commit->is_verified ? commit->verify_end : INT64_MAX;
@@ -182,7 +182,7 @@ void group_write_transactional(struct group_append *write, const struct group_of
 static enum err offset_promise(struct group_append *write, struct append_offset *offset)
 {
     struct group_value *value = offset->value;
-    int64_t producer_id = write->batch->room->build.header.producer_id;
+    int64_t producer_id = write->batch->builder->build.header.producer_id;
     if (producer_id == -1)
         return ERR_OK;
     offset->value = NULL;
@@ -206,16 +206,16 @@ enum err group_write_offset(struct group_append *write, struct slice topic, int3
 {
     struct group_entry *entry = write->entry;
     struct offsets_key key = {.group = entry->group.id, .topic = topic, .partition = partition};
-    write->batch->room->key.size = 0;
-    write->batch->room->value.size = 0;
-    enum err err = group_offsets_key_write(&write->batch->room->key, &key);
+    write->batch->builder->key.size = 0;
+    write->batch->builder->value.size = 0;
+    enum err err = group_offsets_key_write(&write->batch->builder->key, &key);
     if (!err && value)
-        err = group_offsets_value_write(&write->batch->room->value, value);
+        err = group_offsets_value_write(&write->batch->builder->value, value);
     if (!err)
         err = offset_room(write);
     if (err)
         return err;
-    struct append_offset offset = {.delta = write->batch->room->build.header.record_count,
+    struct append_offset offset = {.delta = write->batch->builder->build.header.record_count,
                                    .slot = group_slot_get(entry, topic, partition),
                                    .value = value ? group_slot_value_new(entry, value) : NULL};
     err = !offset.slot || (value && !offset.value) ? ERR_NO_MEMORY : ERR_OK;
@@ -249,13 +249,13 @@ enum err group_write_fact(struct group_append *write, enum consumer_fact kind, s
                           struct slice value)
 {
     struct group_entry *entry = write->entry;
-    struct append_fact fact = {.delta = write->batch->room->build.header.record_count};
-    write->batch->room->key.size = 0;
-    write->batch->room->value.size = 0;
+    struct append_fact fact = {.delta = write->batch->builder->build.header.record_count};
+    write->batch->builder->key.size = 0;
+    write->batch->builder->value.size = 0;
     enum err err =
-        membership_consumer_record_key(&write->batch->room->key, kind, entry->group.id, name);
+        membership_consumer_record_key(&write->batch->builder->key, kind, entry->group.id, name);
     if (!err)
-        err = codec_output_add(&write->batch->room->value, value);
+        err = codec_output_add(&write->batch->builder->value, value);
     if (!err)
         err = fact_room(write);
     if (!err)
@@ -286,22 +286,22 @@ static enum err group_record(struct group_append *write, enum append_group kind)
     struct offsets_key key = {.is_group = true, .group = write->entry->group.id};
     CHECK(write->group == APPEND_GROUP_NONE);
     write->group = kind;
-    write->group_delta = write->batch->room->build.header.record_count;
+    write->group_delta = write->batch->builder->build.header.record_count;
     write->entry->group_writes++;
-    write->batch->room->key.size = 0;
-    enum err err = group_offsets_key_write(&write->batch->room->key, &key);
+    write->batch->builder->key.size = 0;
+    enum err err = group_offsets_key_write(&write->batch->builder->key, &key);
     return err ? err : statelog_batch_add(write->batch, kind == APPEND_GROUP_TOMBSTONE);
 }
 
 enum err group_write_group(struct group_append *write, bool proposed)
 {
     struct group *group = &write->entry->group;
-    write->batch->room->value.size = 0;
-    enum err err = group_offsets_group_write(&write->batch->room->value, group, proposed);
+    write->batch->builder->value.size = 0;
+    enum err err = group_offsets_group_write(&write->batch->builder->value, group, proposed);
     if (!err)
         err = membership_member_own(
             group, &write->kept,
-            slice_make(write->batch->room->value.data, write->batch->room->value.size));
+            slice_make(write->batch->builder->value.data, write->batch->builder->value.size));
     return err ? err : group_record(write, APPEND_GROUP_STORED);
 }
 
@@ -313,19 +313,19 @@ enum err group_write_tombstone(struct group_append *write)
 enum err group_write_kept(struct group_append *write)
 {
     struct slice kept = write->entry->kept;
-    write->batch->room->value.size = 0;
-    enum err err = codec_output_add(&write->batch->room->value, kept);
+    write->batch->builder->value.size = 0;
+    enum err err = codec_output_add(&write->batch->builder->value, kept);
     return err ? err : group_record(write, APPEND_GROUP_AGAIN);
 }
 
 size_t group_write_size(const struct group_append *write)
 {
-    return write->batch->room->build.records.size;
+    return write->batch->builder->build.records.size;
 }
 
 bool group_write_is_empty(const struct group_append *write)
 {
-    return write->batch->room->build.header.record_count == write->first;
+    return write->batch->builder->build.header.record_count == write->first;
 }
 
 static void facts_apply(struct group_append *write, enum err err, int64_t base_offset)

@@ -95,7 +95,7 @@ static void redirect(struct http_request *request)
 }
 
 /* Returns false if the request has finished or was redirected. */
-static bool head_is_fine(struct http_request *request)
+static bool check_status(struct http_request *request)
 {
     unsigned status = request->response.status;
     if (status == 200)
@@ -137,7 +137,7 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
         case HTTP_RESPONSE_MORE:
             return (struct conn_taken){range.size - input.size, 0};
         case HTTP_RESPONSE_BEGINS:
-            if (!head_is_fine(request))
+            if (!check_status(request))
                 return (struct conn_taken){range.size, 0};
             break;
         case HTTP_RESPONSE_BODY:
@@ -146,7 +146,7 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
         case HTTP_RESPONSE_ENDS:
             finish(request, NULL);
             return (struct conn_taken){range.size, 0};
-        case HTTP_RESPONSE_WRONG:
+        case HTTP_RESPONSE_INVALID:
             diag_set(&request->why, "invalid response: %s", request->response.why);
             why = request->why.text;
         }
@@ -165,7 +165,7 @@ static void on_close(struct conn *conn, enum conn_close_reason reason)
         return;
     request->conn = NULL;
     if (reason == CONN_CLOSED_BY_PEER && request->response.status == 200 &&
-        http_response_is_whole(&request->response))
+        http_response_is_complete(&request->response))
         finish(request, NULL);
     else
         finish(request, reason == CONN_CLOSED_SHUTDOWN
@@ -210,7 +210,7 @@ static void on_connection(void *arg, struct conn *conn, const char *why)
 static void request_begin(struct http_request *request)
 {
     struct http_url url;
-    char host[NAMES_HOST_SIZE_MAX + 1] = "";
+    char host[DNS_CACHE_HOST_SIZE_MAX + 1] = "";
     uint64_t now_ns = core_now_ns(request->core);
     if (!http_url_parse(text_slice(&request->url), &url)) {
         finish(request, "not a valid http or https URL");

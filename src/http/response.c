@@ -12,7 +12,7 @@
 static enum http_response_next refuse(struct http_response *response, const char *why)
 {
     response->why = why;
-    return HTTP_RESPONSE_WRONG;
+    return HTTP_RESPONSE_INVALID;
 }
 
 static void take(struct slice *input, size_t size)
@@ -249,7 +249,7 @@ enum http_response_next http_response_next(struct http_response *response, struc
     return next;
 }
 
-bool http_response_is_whole(const struct http_response *response)
+bool http_response_is_complete(const struct http_response *response)
 {
     return response->stage == HTTP_RESPONSE_DONE || response->stage == HTTP_RESPONSE_OPEN;
 }

@@ -27,19 +27,19 @@ struct http_response {
     size_t head_size;      /* header bytes consumed so far */
     uint64_t left;         /* bytes remaining in the body or the current chunk */
     struct slice location; /* Location header, or null; valid until the next call */
-    const char *why;       /* error message, set with HTTP_RESPONSE_WRONG */
+    const char *why;       /* error message, set with HTTP_RESPONSE_INVALID */
 };
 
 enum http_response_next {
-    HTTP_RESPONSE_MORE,   /* call again with the unconsumed input plus more data */
-    HTTP_RESPONSE_BEGINS, /* status and location are available */
-    HTTP_RESPONSE_BODY,   /* out holds a part of the body */
-    HTTP_RESPONSE_ENDS,   /* the response is complete */
-    HTTP_RESPONSE_WRONG,  /* the response is malformed or exceeds a limit */
+    HTTP_RESPONSE_MORE,    /* call again with the unconsumed input plus more data */
+    HTTP_RESPONSE_BEGINS,  /* status and location are available */
+    HTTP_RESPONSE_BODY,    /* out holds a part of the body */
+    HTTP_RESPONSE_ENDS,    /* the response is complete */
+    HTTP_RESPONSE_INVALID, /* the response is malformed or exceeds a limit */
 };
 
 /* Consumes the next element from the front of input. */
 enum http_response_next http_response_next(struct http_response *response, struct slice *input,
                                            struct slice *out);
 /* Returns whether the response is complete, given that the server has closed the connection. */
-bool http_response_is_whole(const struct http_response *response);
+bool http_response_is_complete(const struct http_response *response);

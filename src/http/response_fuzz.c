@@ -38,7 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     CHECK(next == read_in(all, (size_t)data[0] + 1, &pieces, &second));
     CHECK(slice_equal(text_slice(&whole), text_slice(&pieces)));
     CHECK(first.status == second.status && whole.size <= all.size);
-    CHECK(http_response_is_whole(&first) == http_response_is_whole(&second));
+    CHECK(http_response_is_complete(&first) == http_response_is_complete(&second));
     text_deinit(&whole);
     text_deinit(&pieces);
     return 0;

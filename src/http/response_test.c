@@ -20,7 +20,7 @@ static const char *read_in(const char *text, size_t size, struct http_response *
         switch (http_response_next(response, &input, &part)) {
         case HTTP_RESPONSE_MORE:
             if (!*(const char *)(input.data + input.size))
-                return http_response_is_whole(response) ? "open" : "?";
+                return http_response_is_complete(response) ? "open" : "?";
             input.size += MIN(size, strlen((const char *)(input.data + input.size)));
             break;
         case HTTP_RESPONSE_BEGINS:
@@ -30,7 +30,7 @@ static const char *read_in(const char *text, size_t size, struct http_response *
             break;
         case HTTP_RESPONSE_ENDS:
             return "";
-        case HTTP_RESPONSE_WRONG:
+        case HTTP_RESPONSE_INVALID:
             return response->why;
         }
     }

@@ -13,7 +13,7 @@
 
 #include "base/text.h"
 #include "import/batches.h"
-#include "import/folder.h"
+#include "import/log_dirs.h"
 #include "record/codec.h"
 #include "wire/reader.h"
 
@@ -34,7 +34,7 @@ enum metadata_type {
 };
 
 struct metadata {
-    struct import_folder *folder;
+    struct import_log_dirs *source;
     char (*names)[64]; /* file names */
     size_t count;
     size_t capacity;
@@ -47,30 +47,30 @@ static struct slice key_of(const struct uuid *id)
     return slice_make(id->bytes, sizeof(id->bytes));
 }
 
-static enum err topic_put(struct import_folder *folder, struct slice name, const struct uuid *id)
+static enum err topic_put(struct import_log_dirs *source, struct slice name, const struct uuid *id)
 {
-    struct import_topic *topic = arena_alloc_array(&folder->arena, 1, sizeof(*topic));
+    struct import_topic *topic = arena_alloc_array(&source->arena, 1, sizeof(*topic));
     if (!topic)
         return ERR_NO_MEMORY;
-    topic->name = arena_copy(&folder->arena, name);
+    topic->name = arena_copy(&source->arena, name);
     topic->id = *id;
-    return topic->name.data && map_put(&folder->by_id, key_of(&topic->id), topic, NULL)
+    return topic->name.data && map_put(&source->by_id, key_of(&topic->id), topic, NULL)
                ? ERR_OK
                : ERR_NO_MEMORY;
 }
 
-static struct import_topic *topic_named(const struct import_folder *folder, struct slice name)
+static struct import_topic *topic_named(const struct import_log_dirs *source, struct slice name)
 {
     size_t position = 0;
     struct import_topic *topic;
-    while ((topic = map_next(&folder->by_id, &position)))
+    while ((topic = map_next(&source->by_id, &position)))
         if (slice_equal(topic->name, name))
             return topic;
     return NULL;
 }
 
 /* A null value resets the setting to its default. */
-static enum err setting_put(struct import_folder *folder, struct import_topic *topic,
+static enum err setting_put(struct import_log_dirs *source, struct import_topic *topic,
                             struct slice name, struct slice value)
 {
     struct import_setting **at = &topic->settings;
@@ -81,46 +81,46 @@ static enum err setting_put(struct import_folder *folder, struct import_topic *t
         return ERR_OK;
     }
     if (!*at) {
-        *at = arena_alloc_array(&folder->arena, 1, sizeof(**at));
+        *at = arena_alloc_array(&source->arena, 1, sizeof(**at));
         if (!*at)
             return ERR_NO_MEMORY;
-        (*at)->name = arena_copy(&folder->arena, name);
+        (*at)->name = arena_copy(&source->arena, name);
     }
-    (*at)->value = arena_copy(&folder->arena, value);
+    (*at)->value = arena_copy(&source->arena, value);
     return (*at)->name.data && (*at)->value.data ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err config_take(struct import_folder *folder, struct wire_reader *r)
+static enum err config_take(struct import_log_dirs *source, struct wire_reader *r)
 {
     int8_t type = wire_reader_int8(r);
     struct slice resource = wire_reader_string(r), name = wire_reader_string(r);
     struct slice value = wire_reader_string_nullable(r, true);
     if (r->error != ERR_OK)
         return r->error;
-    struct import_topic *topic = type == RESOURCE_IS_TOPIC ? topic_named(folder, resource) : NULL;
-    folder->omitted[METADATA_CONFIG] += type != RESOURCE_IS_TOPIC;
-    return topic ? setting_put(folder, topic, name, value) : ERR_OK;
+    struct import_topic *topic = type == RESOURCE_IS_TOPIC ? topic_named(source, resource) : NULL;
+    source->omitted[METADATA_CONFIG] += type != RESOURCE_IS_TOPIC;
+    return topic ? setting_put(source, topic, name, value) : ERR_OK;
 }
 
 /* A null value removes the record. */
-static enum err record_put(struct import_folder *folder, struct map *map, struct slice key,
+static enum err record_put(struct import_log_dirs *source, struct map *map, struct slice key,
                            struct slice name, struct slice value)
 {
     if (!value.data) {
         (void)map_remove(map, key);
         return ERR_OK;
     }
-    struct import_record *record = arena_alloc_array(&folder->arena, 1, sizeof(*record));
+    struct import_record *record = arena_alloc_array(&source->arena, 1, sizeof(*record));
     if (!record)
         return ERR_NO_MEMORY;
-    key = arena_copy(&folder->arena, key);
-    record->name = arena_copy(&folder->arena, name);
-    record->value = arena_copy(&folder->arena, value);
+    key = arena_copy(&source->arena, key);
+    record->name = arena_copy(&source->arena, name);
+    record->value = arena_copy(&source->arena, value);
     bool is_copied = key.data && (record->name.data || name.size == 0) && record->value.data;
     return is_copied && map_put(map, key, record, NULL) ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err acl_take(struct import_folder *folder, struct wire_reader *r, struct slice value)
+static enum err acl_take(struct import_log_dirs *source, struct wire_reader *r, struct slice value)
 {
     struct uuid id = wire_reader_uuid(r);
     struct slice name = SLICE_NULL;
@@ -129,10 +129,10 @@ static enum err acl_take(struct import_folder *folder, struct wire_reader *r, st
         name = wire_reader_string(r);
     }
     return r->error != ERR_OK ? r->error
-                              : record_put(folder, &folder->acls, key_of(&id), name, value);
+                              : record_put(source, &source->acls, key_of(&id), name, value);
 }
 
-static enum err credential_take(struct import_folder *folder, struct wire_reader *r,
+static enum err credential_take(struct import_log_dirs *source, struct wire_reader *r,
                                 struct slice value)
 {
     struct slice name = wire_reader_string(r);
@@ -140,13 +140,13 @@ static enum err credential_take(struct import_folder *folder, struct wire_reader
     if (r->error != ERR_OK)
         return r->error;
     struct slice key = slice_make(mechanism - name.size, name.size + 1); /* they are adjacent */
-    return record_put(folder, &folder->credentials, key, name, value);
+    return record_put(source, &source->credentials, key, name, value);
 }
 
-static enum err record_take(struct import_folder *folder, struct slice value)
+static enum err record_take(struct import_log_dirs *source, struct slice value)
 {
     struct wire_reader r;
-    wire_reader_init(&r, value, &folder->arena);
+    wire_reader_init(&r, value, &source->arena);
     r.flexible = true;
     uint32_t frame = wire_reader_uvarint(&r);
     uint32_t type = wire_reader_uvarint(&r);
@@ -155,33 +155,33 @@ static enum err record_take(struct import_folder *folder, struct slice value)
         return ERR_CORRUPT;
     switch (type) {
     case METADATA_CONFIG:
-        return config_take(folder, &r);
+        return config_take(source, &r);
     case METADATA_TOPIC: {
         struct slice name = wire_reader_string(&r);
         struct uuid id = wire_reader_uuid(&r);
-        return r.error != ERR_OK ? r.error : topic_put(folder, name, &id);
+        return r.error != ERR_OK ? r.error : topic_put(source, name, &id);
     }
     case METADATA_REMOVE_TOPIC: {
         struct uuid id = wire_reader_uuid(&r);
         if (r.error == ERR_OK)
-            (void)map_remove(&folder->by_id, key_of(&id));
+            (void)map_remove(&source->by_id, key_of(&id));
         return r.error;
     }
     case METADATA_ACL:
     case METADATA_REMOVE_ACL:
-        return acl_take(folder, &r, type == METADATA_ACL ? value : SLICE_NULL);
+        return acl_take(source, &r, type == METADATA_ACL ? value : SLICE_NULL);
     case METADATA_CREDENTIAL:
     case METADATA_REMOVE_CREDENTIAL:
-        return credential_take(folder, &r, type == METADATA_CREDENTIAL ? value : SLICE_NULL);
+        return credential_take(source, &r, type == METADATA_CREDENTIAL ? value : SLICE_NULL);
     case METADATA_PRODUCER_IDS: {
         (void)wire_reader_int32(&r);
         (void)wire_reader_int64(&r);
         int64_t next = wire_reader_int64(&r);
-        folder->producer_next = MAX(folder->producer_next, next);
+        source->producer_next = MAX(source->producer_next, next);
         return r.error;
     }
     default:
-        folder->omitted[MIN(type, (uint32_t)IMPORT_RECORD_TYPE_COUNT - 1)]++;
+        source->omitted[MIN(type, (uint32_t)IMPORT_RECORD_TYPE_COUNT - 1)]++;
         return ERR_OK;
     }
 }
@@ -197,7 +197,7 @@ static enum err batch_take(struct metadata *metadata, const struct import_batche
     enum err err = codec_batch_records(in->batch, &scratch, &records);
     while (err == ERR_OK && (err = record_next(&records, &record)) == ERR_OK) {
         if (in->header.base_offset + record.offset_delta >= metadata->offset)
-            err = record_take(metadata->folder, record.value);
+            err = record_take(metadata->source, record.value);
     }
     codec_output_deinit(&scratch);
     return err == ERR_NOT_FOUND ? ERR_OK : err;
@@ -209,12 +209,12 @@ static enum err file_take(struct metadata *metadata, const char *dir, const char
     struct import_batches in;
     bool is_old;
     (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
-    enum err err = import_batches_open(&in, metadata->folder->os, path);
+    enum err err = import_batches_open(&in, metadata->source->os, path);
     while (err == ERR_OK && (err = import_batches_next(&in, &is_old)) == ERR_OK)
         err = batch_take(metadata, &in);
     struct os_stat stat;
     if (err == ERR_CORRUPT && in.os->ops->fstat(in.os, in.fd, &stat) == 0)
-        metadata->folder->metadata_lost_bytes += stat.size_bytes - in.position;
+        metadata->source->metadata_lost_bytes += stat.size_bytes - in.position;
     import_batches_close(&in);
     return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? ERR_OK : err; /* the tail may be torn */
 }
@@ -246,11 +246,11 @@ static int name_compare(const void *a, const void *b)
     return strcmp(a, b);
 }
 
-enum err import_metadata_read(struct import_folder *folder, const char *dir)
+enum err import_metadata_read(struct import_log_dirs *source, const char *dir)
 {
-    struct metadata metadata = {.folder = folder};
+    struct metadata metadata = {.source = source};
     const char *snapshot = NULL;
-    int error = folder->os->ops->list(folder->os, dir, name_found, &metadata);
+    int error = source->os->ops->list(source->os, dir, name_found, &metadata);
     enum err err = error < 0 ? err_from_errno(-error) : metadata.err;
     if (metadata.count > 0)
         qsort(metadata.names, metadata.count, sizeof(*metadata.names), name_compare);
@@ -265,6 +265,6 @@ enum err import_metadata_read(struct import_folder *folder, const char *dir)
         if (!strchr(metadata.names[i], '-'))
             err = file_take(&metadata, dir, metadata.names[i]);
     free(metadata.names);
-    folder->has_metadata = true;
+    source->has_metadata = true;
     return err;
 }

@@ -52,38 +52,38 @@ static struct jetstream_account *account_new(struct jetstream *js, struct slice 
 
 /* --- the API ---------------------------------------------------------------------------------- */
 
-static enum err serve(struct jetstream_account *account)
+static enum err subscribe_api(struct jetstream_account *account)
 {
     const struct {
         const char *filter;
         size_t offset;
-        bool (*receive)(struct exchange_service *, struct exchange_message *);
+        bool (*receive)(struct bus_service *, struct bus_message *);
     } services[] = {
         {"$JS.API.>", offsetof(struct jetstream_account, api), account->js->upcalls->api_receive},
         {"$JS.ACK.>", offsetof(struct jetstream_account, acks), jetstream_acks_receive},
         {"$JS.FC.>", offsetof(struct jetstream_account, flow), jetstream_acks_receive_flow},
     };
-    struct exchange *exchange = account->js->exchange;
+    struct bus *bus = account->js->bus;
     enum err err = ERR_OK;
     for (size_t i = 0; i < COUNT_OF(services) && !err; i++) {
-        struct exchange_service *service =
-            (struct exchange_service *)(void *)((uint8_t *)account + services[i].offset);
+        struct bus_service *service =
+            (struct bus_service *)(void *)((uint8_t *)account + services[i].offset);
         service->account = account->number;
         service->receive = services[i].receive;
-        err = exchange->ops->subscribe(exchange, slice_text(services[i].filter), service);
+        err = bus->ops->subscribe(bus, slice_text(services[i].filter), service);
     }
     return err;
 }
 
-static void serve_no_more(struct jetstream_account *account)
+static void unsubscribe_api(struct jetstream_account *account)
 {
-    struct exchange *exchange = account->js->exchange;
-    exchange->ops->unsubscribe(exchange, &account->api);
-    exchange->ops->unsubscribe(exchange, &account->acks);
-    exchange->ops->unsubscribe(exchange, &account->flow);
+    struct bus *bus = account->js->bus;
+    bus->ops->unsubscribe(bus, &account->api);
+    bus->ops->unsubscribe(bus, &account->acks);
+    bus->ops->unsubscribe(bus, &account->flow);
 }
 
-static enum err take(struct jetstream *js, const struct exchange_account *now)
+static enum err apply_account(struct jetstream *js, const struct bus_account *now)
 {
     struct jetstream_account *account = account_find(js, now->name);
     if (!account)
@@ -96,22 +96,22 @@ static enum err take(struct jetstream *js, const struct exchange_account *now)
     if (!is_new)
         return ERR_OK;
     account->number = now->number;
-    enum err err = serve(account);
+    enum err err = subscribe_api(account);
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
     for (; stream && !err; stream = jetstream_stream_after(account, stream->name))
         err = jetstream_stream_subscribe(stream);
     return err;
 }
 
-static enum err take_all(struct jetstream *js)
+static enum err apply_accounts(struct jetstream *js)
 {
-    struct exchange_account now = interest_exchange_unlimited();
+    struct bus_account now = bus_account_unlimited();
     now.name = SLICE_LITERAL(GLOBAL);
     now.has_jetstream = true;
     size_t position = 0;
-    enum err err = take(js, &now);
-    while (!err && js->exchange->ops->account_next(js->exchange, &position, &now))
-        err = take(js, &now);
+    enum err err = apply_account(js, &now);
+    while (!err && js->bus->ops->account_next(js->bus, &position, &now))
+        err = apply_account(js, &now);
     return err;
 }
 
@@ -124,7 +124,7 @@ static void accounts_changed(void *arg)
 
 static void account_run(struct core *core, struct core_task *task)
 {
-    enum err err = take_all(CONTAINER_OF(task, struct jetstream, account_task));
+    enum err err = apply_accounts(CONTAINER_OF(task, struct jetstream, account_task));
     if (err)
         log_error(core_logger(core), "jetstream", "cannot enable JetStream for an account error=%s",
                   err_text(err));
@@ -135,9 +135,9 @@ enum err jetstream_account_open(struct jetstream *js)
     list_init(&js->accounts);
     core_task_init(&js->account_task, account_run);
     js->users_generation = 1;
-    js->exchange->arg = js;
-    js->exchange->accounts_changed = accounts_changed;
-    enum err err = take_all(js);
+    js->bus->arg = js;
+    js->bus->accounts_changed = accounts_changed;
+    enum err err = apply_accounts(js);
     js->global = jetstream_account_after(js, NULL);
     return err;
 }
@@ -145,12 +145,12 @@ enum err jetstream_account_open(struct jetstream *js)
 void jetstream_account_close(struct jetstream *js)
 {
     struct list *node;
-    js->exchange->accounts_changed = NULL;
+    js->bus->accounts_changed = NULL;
     core_task_cancel(&js->account_task);
     while ((node = list_pop_front(&js->accounts))) {
         struct jetstream_account *account = LIST_ENTRY(node, struct jetstream_account, node);
         struct jetstream_stream *stream;
-        serve_no_more(account);
+        unsubscribe_api(account);
         while ((stream = jetstream_stream_after(account, SLICE_NULL)))
             jetstream_stream_close(stream);
         free(account);
@@ -171,7 +171,8 @@ bool jetstream_account_topic(const struct jetstream_account *account, struct sli
                              struct text *out)
 {
     size_t start = out->size;
-    if (account == account->js->global && broker_topic_name_judge(stream) == BROKER_TOPIC_NAME_OK) {
+    if (account == account->js->global &&
+        broker_topic_name_validate(stream) == BROKER_TOPIC_NAME_OK) {
         text_add(out, stream);
         return true;
     }

@@ -6,7 +6,7 @@
 #include "jetstream/acks.h"
 
 #include "base/subject.h"
-#include "jetstream/outlet.h"
+#include "jetstream/dispatcher.h"
 #include "jetstream/stream.h"
 #include "wire/nats_headers.h"
 
@@ -22,23 +22,24 @@ static size_t split(struct slice subject, struct slice tokens[TOKENS_MAX])
     return count;
 }
 
-static bool is_it(const struct jetstream_outlet *outlet, const struct jetstream_account *account,
-                  const struct slice *names)
+static bool has_names(const struct jetstream_dispatcher *dispatcher,
+                      const struct jetstream_account *account, const struct slice *names)
 {
-    return outlet && slice_equal(outlet->name, names[1]) && outlet->stream->account == account &&
-           slice_equal(outlet->stream->name, names[0]);
+    return dispatcher && slice_equal(dispatcher->name, names[1]) &&
+           dispatcher->stream->account == account &&
+           slice_equal(dispatcher->stream->name, names[0]);
 }
 
-static struct jetstream_outlet *outlet_of(const struct jetstream_account *account,
-                                          const struct slice *names)
+static struct jetstream_dispatcher *dispatcher_of(const struct jetstream_account *account,
+                                                  const struct slice *names)
 {
     struct jetstream *js = account->js;
-    if (!is_it(js->ack_outlet, account, names)) {
+    if (!has_names(js->ack_dispatcher, account, names)) {
         struct jetstream_stream *stream = jetstream_stream_find(account, names[0]);
-        js->ack_outlet = stream ? jetstream_outlet_find(stream, names[1]) : NULL;
+        js->ack_dispatcher = stream ? jetstream_dispatcher_find(stream, names[1]) : NULL;
     }
-    struct jetstream_outlet *outlet = js->ack_outlet;
-    return outlet && outlet->stream->stage == JETSTREAM_STAGE_OPEN ? outlet : NULL;
+    struct jetstream_dispatcher *dispatcher = js->ack_dispatcher;
+    return dispatcher && dispatcher->stream->stage == JETSTREAM_STAGE_OPEN ? dispatcher : NULL;
 }
 
 static bool read_numbers(const struct slice *tokens, struct jetstream_delivery *out)
@@ -73,7 +74,7 @@ static INLINE bool take_number(struct slice *rest, uint64_t *out)
 }
 
 /* Whether text has the form "<ns>.<pending>". Only clients use these two tokens. */
-static bool is_rest(struct slice text)
+static bool is_ack_suffix(struct slice text)
 {
     const uint8_t *end = text.data + text.size;
     const uint8_t *dot = text.size > 0 ? memchr(text.data, '.', text.size) : NULL;
@@ -82,47 +83,48 @@ static bool is_rest(struct slice text)
 }
 
 /* Fast path: parses the old format for the same consumer as the previous acknowledgement. */
-static struct jetstream_outlet *read_next(const struct jetstream_account *account,
-                                          struct slice subject, struct jetstream_delivery *out)
+static struct jetstream_dispatcher *read_fast(const struct jetstream_account *account,
+                                              struct slice subject, struct jetstream_delivery *out)
 {
-    struct jetstream_outlet *outlet = account->js->ack_outlet;
-    if (!outlet || outlet->stream->account != account ||
-        outlet->stream->stage != JETSTREAM_STAGE_OPEN ||
+    struct jetstream_dispatcher *dispatcher = account->js->ack_dispatcher;
+    if (!dispatcher || dispatcher->stream->account != account ||
+        dispatcher->stream->stage != JETSTREAM_STAGE_OPEN ||
         !take_name(&subject, SLICE_LITERAL("$JS.ACK")) ||
-        !take_name(&subject, outlet->stream->name) || !take_name(&subject, outlet->name) ||
+        !take_name(&subject, dispatcher->stream->name) || !take_name(&subject, dispatcher->name) ||
         !take_number(&subject, &out->count) || !take_number(&subject, &out->stream_seq) ||
-        !take_number(&subject, &out->consumer_seq) || !is_rest(subject))
+        !take_number(&subject, &out->consumer_seq) || !is_ack_suffix(subject))
         return NULL;
-    return outlet;
+    return dispatcher;
 }
 
-static struct jetstream_outlet *read_any(const struct jetstream_account *account,
-                                         struct slice subject, struct jetstream_delivery *out)
+static struct jetstream_dispatcher *read_any(const struct jetstream_account *account,
+                                             struct slice subject, struct jetstream_delivery *out)
 {
     struct slice tokens[TOKENS_MAX];
     size_t count = split(subject, tokens);
     size_t at = count >= TOKENS_NEW ? 4 : 2;
     if (count != TOKENS_OLD && count < TOKENS_NEW)
         return NULL;
-    struct jetstream_outlet *outlet = outlet_of(account, &tokens[at]);
-    return outlet && read_numbers(&tokens[at + 2], out) ? outlet : NULL;
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(account, &tokens[at]);
+    return dispatcher && read_numbers(&tokens[at + 2], out) ? dispatcher : NULL;
 }
 
-bool jetstream_acks_receive(struct exchange_service *service, struct exchange_message *message)
+bool jetstream_acks_receive(struct bus_service *service, struct bus_message *message)
 {
     const struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, acks);
     struct jetstream_delivery delivery = {0};
-    struct jetstream_outlet *outlet = read_next(account, message->subject, &delivery);
-    if (!outlet)
-        outlet = read_any(account, message->subject, &delivery);
-    if (!outlet || jetstream_consumer_config_of(outlet->consumer)->ack == JETSTREAM_ACK_NONE)
+    struct jetstream_dispatcher *dispatcher = read_fast(account, message->subject, &delivery);
+    if (!dispatcher)
+        dispatcher = read_any(account, message->subject, &delivery);
+    if (!dispatcher ||
+        jetstream_consumer_config_of(dispatcher->consumer)->ack == JETSTREAM_ACK_NONE)
         return false;
     struct slice payload = buf_range_slice(message->payload);
     struct slice body =
         slice_make(payload.data + message->header_size, payload.size - message->header_size);
-    jetstream_consumer_ack(outlet->consumer, &delivery, body, message->reply,
+    jetstream_consumer_ack(dispatcher->consumer, &delivery, body, message->reply,
                            jetstream_state_now_ns(account->js));
-    jetstream_outlet_wake(outlet);
+    jetstream_dispatcher_wake(dispatcher);
     return true;
 }
 
@@ -137,20 +139,20 @@ static uint64_t read_header(struct slice header, const char *name)
 }
 
 /* $JS.FC.<stream>.<consumer>.<random>, or with domain and account hash before the stream. */
-bool jetstream_acks_receive_flow(struct exchange_service *service, struct exchange_message *message)
+bool jetstream_acks_receive_flow(struct bus_service *service, struct bus_message *message)
 {
     const struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, flow);
     struct slice tokens[TOKENS_MAX];
     size_t count = split(message->subject, tokens);
     if (count != 5 && count != 7)
         return false;
-    struct jetstream_outlet *outlet = outlet_of(account, &tokens[count - 3]);
-    if (!outlet)
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(account, &tokens[count - 3]);
+    if (!dispatcher)
         return false;
     struct slice header = slice_make(buf_range_slice(message->payload).data, message->header_size);
     struct jetstream_position done = {.consumer_seq = read_header(header, "Nats-Last-Consumer"),
                                       .stream_seq = read_header(header, "Nats-Last-Stream")};
-    jetstream_consumer_flow(outlet->consumer, message->subject, &done);
-    jetstream_outlet_wake(outlet);
+    jetstream_consumer_flow(dispatcher->consumer, message->subject, &done);
+    jetstream_dispatcher_wake(dispatcher);
     return true;
 }

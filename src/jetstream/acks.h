@@ -4,7 +4,6 @@
 
 #include "jetstream/state.h"
 
-/* The exchange_service.receive callbacks for $JS.ACK.> and $JS.FC.>. */
-bool jetstream_acks_receive(struct exchange_service *service, struct exchange_message *message);
-bool jetstream_acks_receive_flow(struct exchange_service *service,
-                                 struct exchange_message *message);
+/* The bus_service.receive callbacks for $JS.ACK.> and $JS.FC.>. */
+bool jetstream_acks_receive(struct bus_service *service, struct bus_message *message);
+bool jetstream_acks_receive_flow(struct bus_service *service, struct bus_message *message);

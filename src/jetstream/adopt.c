@@ -5,10 +5,10 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
-#include "broker/mandate.h"
-#include "jetstream/asked.h"
+#include "broker/run_as.h"
 #include "jetstream/index.h"
-#include "jetstream/walk.h"
+#include "jetstream/publish_headers.h"
+#include "jetstream/record_iter.h"
 
 #define READ_SIZE       ((size_t)1 << 20)
 #define NAME_SHOWN_MAX  64
@@ -24,11 +24,11 @@ struct scan {
     struct jetstream_adopt_options options; /* holds a reference to the topic */
     struct jetstream *js;
     struct broker_read read;
-    struct jetstream_walk walk;
+    struct jetstream_record_iter iter;
     struct core_task task;
     struct broker_binding binding; /* with the next two: the topic as the stream would see it */
     struct broker_topic as_stream;
-    struct jetstream_place place;
+    struct jetstream_record_context place;
     uint8_t prefix[256 + 8];
     struct map subjects; /* struct subject */
     size_t charged;
@@ -44,13 +44,13 @@ static bool may_adopt(const struct jetstream_adopt_options *options)
     static const enum security_acl_operation needed[] = {
         SECURITY_ACL_READ, SECURITY_ACL_ALTER_CONFIGS, SECURITY_ACL_DELETE};
     const struct jetstream_request *request = options->request;
-    struct exchange *exchange = request->js->exchange;
+    struct bus *bus = request->js->bus;
     struct slice account = request->account->name;
     for (size_t i = 0; i < COUNT_OF(needed); i++)
-        if (!broker_mandate_authorize(request->js->core, request->mandate, account, needed[i],
-                                      options->topic->name))
+        if (!broker_run_as_authorize(request->js->core, request->run_as, account, needed[i],
+                                     options->topic->name))
             return false;
-    return exchange->ops->may_adopt(exchange, account, request->mandate, options->topic->name);
+    return bus->ops->may_adopt(bus, account, request->run_as, options->topic->name);
 }
 
 static bool accepts_removal(const struct jetstream_stream_config *config)
@@ -82,12 +82,13 @@ static bool sets_sequences(const struct jetstream_stream_config *config)
 static void refuse(const struct jetstream_adopt_options *options, const char *why,
                    const char *detail, const char *remedy)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct slice name = options->config->name;
-    jetstream_fault_format(
-        &fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG, "topic %.*s already exists, and %s%s; %s",
-        (int)MIN(name.size, (size_t)NAME_SHOWN_MAX), (const char *)name.data, why, detail, remedy);
-    options->done(options->arg, &fault);
+    jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                               "topic %.*s already exists, and %s%s; %s",
+                               (int)MIN(name.size, (size_t)NAME_SHOWN_MAX), (const char *)name.data,
+                               why, detail, remedy);
+    options->done(options->arg, &api_error);
 }
 
 static void scan_end(struct scan *scan, enum err err)
@@ -139,8 +140,8 @@ static const char *find_limit(const struct scan *scan, const struct record *reco
 {
     const struct jetstream_stream_config *config = scan->options.config;
     int64_t oldest_ms = core_wall_ms(scan->js->core) - config->max_age_ns / JETSTREAM_NS_PER_MS;
-    struct jetstream_asked asked;
-    jetstream_asked_read(header, &asked);
+    struct jetstream_publish_headers headers;
+    jetstream_publish_headers_read(header, &headers);
     if (config->retention == JETSTREAM_RETENTION_INTEREST)
         return "interest retention";
     if (config->storage == JETSTREAM_STORAGE_MEMORY)
@@ -149,17 +150,17 @@ static const char *find_limit(const struct scan *scan, const struct record *reco
         return "max_msgs";
     if (config->max_bytes > 0 && scan->size > config->max_bytes)
         return "max_bytes";
-    if (config->max_age_ns > 0 && jetstream_walk_time_ms(&scan->walk, record) <= oldest_ms)
+    if (config->max_age_ns > 0 && jetstream_record_iter_time_ms(&scan->iter, record) <= oldest_ms)
         return "max_age";
-    if (config->allow_ttl && asked.ttl_s > 0)
+    if (config->allow_ttl && headers.ttl_s > 0)
         return "allow_msg_ttl";
-    return config->allow_rollup && asked.rollup.size > 0 ? "allow_rollup_hdrs" : NULL;
+    return config->allow_rollup && headers.rollup.size > 0 ? "allow_rollup_hdrs" : NULL;
 }
 
 static enum err scan_record(struct scan *scan, const struct record *record)
 {
     const struct jetstream_stream_config *config = scan->options.config;
-    bool is_ours = scan->walk.header.attributes & BATCH_DELIVERED;
+    bool is_ours = scan->iter.header.attributes & BATCH_DELIVERED;
     struct jetstream_parts parts;
     enum err err = jetstream_record_read(&scan->place, is_ours, record, &scan->js->scratch, &parts);
     if (err)
@@ -187,12 +188,12 @@ static void scan_take(struct core *core, struct core_task *task)
             core_task_post_long(core, task);
             return;
         }
-        err = jetstream_walk_next(&scan->walk, &record);
-        if (!err && jetstream_walk_offset(&scan->walk, &record) >= scan->read.offset)
+        err = jetstream_record_iter_next(&scan->iter, &record);
+        if (!err && jetstream_record_iter_offset(&scan->iter, &record) >= scan->read.offset)
             err = scan_record(scan, &record);
     }
     int64_t next = scan->read.store.offset_next;
-    jetstream_walk_end(&scan->walk);
+    jetstream_record_iter_end(&scan->iter);
     broker_read_release(&scan->read);
     if (err != ERR_NOT_FOUND)
         scan_end(scan, err);
@@ -219,7 +220,7 @@ static void scan_read_done(struct broker_call *call)
     bool is_end = scan->has_transaction || !must_check_records(scan->options.config) ||
                   (read->store.size == 0 && read->store.offset_next <= read->offset);
     if (!err && !is_end)
-        err = jetstream_walk_start(&scan->walk, read);
+        err = jetstream_record_iter_start(&scan->iter, read);
     if (!err && !is_end) {
         core_task_post_long(scan->js->core, &scan->task);
         return;
@@ -253,9 +254,9 @@ void jetstream_adopt_check(const struct jetstream_adopt_options *options)
     }
     struct scan *scan = calloc(1, sizeof(*scan));
     if (!scan) {
-        struct jetstream_fault fault;
-        jetstream_fault_set(&fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
-        options->done(options->arg, &fault);
+        struct jetstream_api_error api_error;
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        options->done(options->arg, &api_error);
         return;
     }
     scan->options = *options;
@@ -266,7 +267,7 @@ void jetstream_adopt_check(const struct jetstream_adopt_options *options)
     scan->binding.count = config->subject_count;
     scan->as_stream.name = options->topic->name;
     scan->as_stream.binding = options->request->account == js->global ? &scan->binding : NULL;
-    scan->place = (struct jetstream_place){
+    scan->place = (struct jetstream_record_context){
         .topic = &scan->as_stream,
         .view_prefix = js->options.view_prefix,
         .key_prefix = jetstream_record_prefix(config->name, scan->prefix),

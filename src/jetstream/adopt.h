@@ -13,7 +13,7 @@ struct jetstream_adopt_options {
     const struct broker_topic *topic;
     /* Called once, possibly from within jetstream_adopt_check(). If api_error is NULL, the topic
      * may be adopted. */
-    void (*done)(void *arg, const struct jetstream_fault *fault);
+    void (*done)(void *arg, const struct jetstream_api_error *api_error);
     void *arg;
 };
 

@@ -24,13 +24,13 @@ static void add_id(struct core *core, struct text *out)
 void jetstream_advisory_send(struct jetstream *js, uint32_t account, struct slice to,
                              struct slice type, struct slice text)
 {
-    struct exchange *exchange = js->exchange;
+    struct bus *bus = js->bus;
     struct text subject, body;
     text_init(&subject);
     text_init(&body);
     text_add_text(&subject, "$JS.EVENT.");
     text_add(&subject, to);
-    if (!subject.failed && exchange->ops->wants(exchange, account, text_slice(&subject))) {
+    if (!subject.failed && bus->ops->has_interest(bus, account, text_slice(&subject))) {
         text_add_text(&body, "{\"type\":");
         jetstream_json_text(&body, type);
         text_add_text(&body, ",\"id\":\"");
@@ -41,16 +41,16 @@ void jetstream_advisory_send(struct jetstream *js, uint32_t account, struct slic
         text_add(&body, text);
         jetstream_info_domain(js, &body);
         text_add_text(&body, "}");
-        struct exchange_letter letter = {
+        struct bus_outbound_message outbound = {
             .account = account, .to = text_slice(&subject), .payload = text_slice(&body)};
         if (!body.failed)
-            (void)exchange->ops->publish(exchange, &letter);
+            (void)bus->ops->publish(bus, &outbound);
     }
     text_deinit(&subject);
     text_deinit(&body);
 }
 
-static const char *const words[] = {
+static const char *const actions[] = {
     [JETSTREAM_ADVISORY_CREATED] = "create",
     [JETSTREAM_ADVISORY_UPDATED] = "modify",
     [JETSTREAM_ADVISORY_DELETED] = "delete",
@@ -70,7 +70,7 @@ void jetstream_advisory_stream(const struct jetstream_stream *stream, enum jetst
     text_add(&to, stream->config->name);
     text_add_text(&text, "\"stream\":");
     jetstream_json_text(&text, stream->config->name);
-    text_add_format(&text, ",\"action\":\"%s\"", words[event]);
+    text_add_format(&text, ",\"action\":\"%s\"", actions[event]);
     if (!to.failed && !text.failed)
         jetstream_advisory_send(stream->js, stream->account->number, text_slice(&to),
                                 SLICE_LITERAL("io.nats.jetstream.advisory.v1.stream_action"),
@@ -79,24 +79,24 @@ void jetstream_advisory_stream(const struct jetstream_stream *stream, enum jetst
     text_deinit(&text);
 }
 
-void jetstream_advisory_consumer(const struct jetstream_outlet *outlet,
+void jetstream_advisory_consumer(const struct jetstream_dispatcher *dispatcher,
                                  enum jetstream_advisory event)
 {
     struct text to, text;
     text_init(&to);
     text_init(&text);
     text_add_format(&to, "ADVISORY.CONSUMER.%s.", subjects[event]);
-    text_add(&to, outlet->stream->config->name);
+    text_add(&to, dispatcher->stream->config->name);
     text_add_text(&to, ".");
-    text_add(&to, outlet->name);
+    text_add(&to, dispatcher->name);
     text_add_text(&text, "\"stream\":");
-    jetstream_json_text(&text, outlet->stream->config->name);
+    jetstream_json_text(&text, dispatcher->stream->config->name);
     text_add_text(&text, ",\"consumer\":");
-    jetstream_json_text(&text, outlet->name);
-    text_add_format(&text, ",\"action\":\"%s\"", words[event]);
+    jetstream_json_text(&text, dispatcher->name);
+    text_add_format(&text, ",\"action\":\"%s\"", actions[event]);
     if (!to.failed && !text.failed)
         jetstream_advisory_send(
-            outlet->stream->js, outlet->stream->account->number, text_slice(&to),
+            dispatcher->stream->js, dispatcher->stream->account->number, text_slice(&to),
             SLICE_LITERAL("io.nats.jetstream.advisory.v1.consumer_action"), text_slice(&text));
     text_deinit(&to);
     text_deinit(&text);

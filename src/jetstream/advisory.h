@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/outlet.h"
+#include "jetstream/dispatcher.h"
 
 enum jetstream_advisory {
     JETSTREAM_ADVISORY_CREATED,
@@ -17,5 +17,5 @@ void jetstream_advisory_send(struct jetstream *js, uint32_t account, struct slic
                              struct slice type, struct slice text);
 void jetstream_advisory_stream(const struct jetstream_stream *stream,
                                enum jetstream_advisory event);
-void jetstream_advisory_consumer(const struct jetstream_outlet *outlet,
+void jetstream_advisory_consumer(const struct jetstream_dispatcher *dispatcher,
                                  enum jetstream_advisory event);

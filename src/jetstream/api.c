@@ -31,7 +31,7 @@ static const struct api apis[] = {
 
 /* Returns NULL if the request is dropped. */
 static struct jetstream_request *enqueue(struct jetstream_account *account,
-                                         const struct exchange_message *message)
+                                         const struct bus_message *message)
 {
     struct jetstream *js = account->js;
     if (js->waiting_count >= REQUESTS_MAX)
@@ -49,7 +49,7 @@ static struct jetstream_request *enqueue(struct jetstream_account *account,
     request->body =
         slice_make(payload.data + message->header_size, payload.size - message->header_size);
     request->client = message->client;
-    request->mandate = message->mandate;
+    request->run_as = message->run_as;
     request->is_silent = message->is_forwarded;
     text_init(&request->out);
     arena_init(&request->arena, ARENA_SIZE_MAX);
@@ -59,7 +59,7 @@ static struct jetstream_request *enqueue(struct jetstream_account *account,
     return request;
 }
 
-bool jetstream_api_receive(struct exchange_service *service, struct exchange_message *message)
+bool jetstream_api_receive(struct bus_service *service, struct bus_message *message)
 {
     struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, api);
     if (message->is_forwarded && !account->limits.has_jetstream)
@@ -68,8 +68,7 @@ bool jetstream_api_receive(struct exchange_service *service, struct exchange_mes
     return true;
 }
 
-void jetstream_api_restored(struct jetstream_account *account,
-                            const struct exchange_message *message)
+void jetstream_api_restored(struct jetstream_account *account, const struct bus_message *message)
 {
     struct jetstream_request *request = enqueue(account, message);
     if (request)
@@ -99,27 +98,28 @@ void jetstream_api_begin(struct jetstream_request *request)
 
 void jetstream_api_send(struct jetstream_request *request)
 {
-    struct exchange *exchange = request->js->exchange;
-    struct exchange_letter letter = {.account = request->account->number,
-                                     .to = request->reply,
-                                     .payload = text_slice(&request->out),
-                                     .is_last = true};
+    struct bus *bus = request->js->bus;
+    struct bus_outbound_message outbound = {.account = request->account->number,
+                                            .to = request->reply,
+                                            .payload = text_slice(&request->out),
+                                            .is_last = true};
     if (request->reply.data && !request->out.failed)
-        (void)exchange->ops->publish(exchange, &letter);
+        (void)bus->ops->publish(bus, &outbound);
     if (strcmp(request->type, "stream_msg_get_response") != 0) /* as in nats-server */
         jetstream_transfer_audit(request);
-    exchange->ops->flush(exchange);
+    bus->ops->flush(bus);
     jetstream_api_drop(request);
 }
 
-void jetstream_api_refuse(struct jetstream_request *request, const struct jetstream_fault *fault)
+void jetstream_api_refuse(struct jetstream_request *request,
+                          const struct jetstream_api_error *api_error)
 {
     bool is_paged = strstr(request->type, "_names_") || strstr(request->type, "_list_") ||
                     strcmp(request->type, "stream_info_response") == 0;
     request->account->error_count++;
     jetstream_api_begin(request);
     text_add_text(&request->out, ",\"error\":");
-    jetstream_fault_write(fault, &request->out);
+    jetstream_api_error_write(api_error, &request->out);
     if (is_paged)
         text_add_text(&request->out, ",\"total\":0,\"offset\":0,\"limit\":0");
     if (strcmp(request->type, "stream_names_response") == 0)
@@ -140,9 +140,9 @@ void jetstream_api_refuse(struct jetstream_request *request, const struct jetstr
 
 void jetstream_api_refuse_with(struct jetstream_request *request, enum jetstream_error error)
 {
-    struct jetstream_fault fault;
-    jetstream_fault_set(&fault, error);
-    jetstream_api_refuse(request, &fault);
+    struct jetstream_api_error api_error;
+    jetstream_api_error_set(&api_error, error);
+    jetstream_api_refuse(request, &api_error);
 }
 
 void jetstream_api_succeed(struct jetstream_request *request)
@@ -152,23 +152,23 @@ void jetstream_api_succeed(struct jetstream_request *request)
     jetstream_api_send(request);
 }
 
-void jetstream_api_unheard(struct jetstream_request *request)
+void jetstream_api_no_responders(struct jetstream_request *request)
 {
-    struct exchange *exchange = request->js->exchange;
+    struct bus *bus = request->js->bus;
     text_clear(&request->out);
     text_add_text(&request->out, "NATS/1.0 503\r\nNats-Subject: ");
     text_add(&request->out, request->subject);
     text_add_text(&request->out, "\r\n\r\n");
-    struct exchange_letter letter = {.account = request->account->number,
-                                     .to = request->reply,
-                                     .header = text_slice(&request->out)};
+    struct bus_outbound_message outbound = {.account = request->account->number,
+                                            .to = request->reply,
+                                            .header = text_slice(&request->out)};
     if (request->reply.data && !request->out.failed && !request->is_silent)
-        (void)exchange->ops->publish(exchange, &letter);
-    exchange->ops->flush(exchange);
+        (void)bus->ops->publish(bus, &outbound);
+    bus->ops->flush(bus);
     jetstream_api_drop(request);
 }
 
-void jetstream_api_alone(struct jetstream_request *request, struct slice rest)
+void jetstream_api_cluster_required(struct jetstream_request *request, struct slice rest)
 {
     jetstream_api_refuse_with(request, JETSTREAM_ERROR_CLUSTER_REQUIRED);
 }
@@ -184,7 +184,7 @@ struct jetstream_stream *jetstream_api_stream(struct jetstream_request *request,
     if (!stream && request->type[0])
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     else if (!stream)
-        jetstream_api_unheard(request);
+        jetstream_api_no_responders(request);
     return stream && jetstream_stream_enter(stream, request) ? stream : NULL;
 }
 
@@ -201,7 +201,7 @@ static const struct api *api_of(struct slice name)
 }
 
 /* Whether the Nats-Required-Api-Level header demands a newer server. */
-static bool asks_too_much(const struct jetstream_request *request)
+static bool needs_newer_api(const struct jetstream_request *request)
 {
     struct slice value;
     int64_t level;
@@ -236,11 +236,11 @@ static void serve(struct jetstream_request *request)
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_NOT_ENABLED_FOR_ACCOUNT);
         return;
     }
-    if (asks_too_much(request) && api->type[0]) {
+    if (needs_newer_api(request) && api->type[0]) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_REQUIRED_API_LEVEL);
         return;
     }
-    request->asks_too_much = asks_too_much(request);
+    request->needs_newer_api = needs_newer_api(request);
     api->serve(request, slice_make(name.data + size, name.size - size));
 }
 

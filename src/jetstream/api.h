@@ -8,11 +8,10 @@
  * the request with _send, _refuse or _drop, immediately or later. */
 typedef void (*jetstream_api_fn)(struct jetstream_request *request, struct slice rest);
 
-/* The exchange_service.receive callback for $JS.API.>. */
-bool jetstream_api_receive(struct exchange_service *service, struct exchange_message *message);
+/* The bus_service.receive callback for $JS.API.>. */
+bool jetstream_api_receive(struct bus_service *service, struct bus_message *message);
 /* Queues the STREAM.CREATE whose response ends a restore. */
-void jetstream_api_restored(struct jetstream_account *account,
-                            const struct exchange_message *message);
+void jetstream_api_restored(struct jetstream_account *account, const struct bus_message *message);
 /* Task that handles the queued requests. */
 void jetstream_api_run(struct core *core, struct core_task *task);
 
@@ -20,33 +19,34 @@ void jetstream_api_run(struct core *core, struct core_task *task);
 void jetstream_api_begin(struct jetstream_request *request);
 /* Sends request->out, and frees the request. */
 void jetstream_api_send(struct jetstream_request *request);
-void jetstream_api_refuse(struct jetstream_request *request, const struct jetstream_fault *fault);
+void jetstream_api_refuse(struct jetstream_request *request,
+                          const struct jetstream_api_error *api_error);
 void jetstream_api_refuse_with(struct jetstream_request *request, enum jetstream_error error);
 /* Responds with {"type":...,"success":true}. */
 void jetstream_api_succeed(struct jetstream_request *request);
 /* Frees the request without sending a response. */
 void jetstream_api_drop(struct jetstream_request *request);
 /* Responds with status 503 (no responders). */
-void jetstream_api_unheard(struct jetstream_request *request);
+void jetstream_api_no_responders(struct jetstream_request *request);
 /* Returns the stream named by the first token of *rest, and removes that token. Returns NULL if the
  * stream does not exist or is not open yet; the request has then been rejected or queued. */
 struct jetstream_stream *jetstream_api_stream(struct jetstream_request *request,
                                               struct slice *rest);
 
 /* Creates the topic for a new stream, then requeues the request with is_done set. */
-void jetstream_api_stream_make(struct jetstream_request *request, struct slice name,
-                               struct slice config);
+void jetstream_api_stream_create_topic(struct jetstream_request *request, struct slice name,
+                                       struct slice config);
 
 /* --- request handlers ------------------------------------------------------------------------- */
 /* Rejects a request that needs a JetStream cluster. */
-void jetstream_api_alone(struct jetstream_request *request, struct slice rest);
+void jetstream_api_cluster_required(struct jetstream_request *request, struct slice rest);
 void jetstream_api_account_info(struct jetstream_request *request, struct slice rest);
 /* Only users of the system account may send this request. */
 void jetstream_api_account_purge(struct jetstream_request *request, struct slice name);
 void jetstream_api_stream_create(struct jetstream_request *request, struct slice rest);
 void jetstream_api_stream_update(struct jetstream_request *request, struct slice rest);
-void jetstream_snapshot_answer(struct jetstream_request *request, struct slice rest);
-void jetstream_restore_answer(struct jetstream_request *request, struct slice rest);
+void jetstream_snapshot_handle(struct jetstream_request *request, struct slice rest);
+void jetstream_restore_handle(struct jetstream_request *request, struct slice rest);
 void jetstream_api_stream_names(struct jetstream_request *request, struct slice rest);
 void jetstream_api_stream_list(struct jetstream_request *request, struct slice rest);
 void jetstream_api_stream_info(struct jetstream_request *request, struct slice rest);

@@ -6,10 +6,10 @@
 #include "jetstream/account.h"
 #include "jetstream/advisory.h"
 #include "jetstream/api.h"
+#include "jetstream/creator.h"
+#include "jetstream/dispatcher.h"
 #include "jetstream/drain.h"
 #include "jetstream/info.h"
-#include "jetstream/maker.h"
-#include "jetstream/outlet.h"
 #include "jetstream/stream.h"
 
 /* --- INFO ------------------------------------------------------------------------------------- */
@@ -22,8 +22,7 @@ struct usage {
     uint64_t consumers;
 };
 
-static void add_tier(const struct usage *usage, const struct exchange_account *limits,
-                     struct text *out)
+static void add_tier(const struct usage *usage, const struct bus_account *limits, struct text *out)
 {
     text_add_format(out,
                     "\"memory\":%" PRIu64 ",\"storage\":%" PRIu64 ",\"reserved_memory\":%" PRIu64
@@ -44,21 +43,21 @@ static void add_tier(const struct usage *usage, const struct exchange_account *l
 
 void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
 {
-    static const struct exchange_account unset;
+    static const struct bus_account unset;
     const struct jetstream_account *account = request->account;
-    const struct exchange_account *limits = &account->limits;
+    const struct bus_account *limits = &account->limits;
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
     struct text *out = &request->out;
     struct usage usage = {.streams = 0};
     for (; stream; stream = jetstream_stream_after(account, stream->name)) {
-        if (!jetstream_maker_sees(request, stream))
+        if (!jetstream_creator_may_describe(request, stream))
             continue;
         if (!jetstream_stream_enter(stream, request))
             return;
         jetstream_account_count(stream);
         usage.streams++;
         usage.sizes[stream->config->storage] += stream->size;
-        usage.consumers += jetstream_outlet_count(stream);
+        usage.consumers += jetstream_dispatcher_count(stream);
         usage.reserved[stream->config->storage] +=
             (uint64_t)MAX(stream->config->max_bytes, INT64_C(0));
     }
@@ -92,11 +91,11 @@ static void purge_end(struct purge *purge, enum err err, const char *why)
 {
     struct jetstream_request *request = purge->request;
     struct jetstream *js = request->js;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (err) {
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_DELETE, "%s",
-                               why[0] ? why : err_text(err));
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_DELETE, "%s",
+                                   why[0] ? why : err_text(err));
+        jetstream_api_refuse(request, &api_error);
     } else {
         jetstream_api_begin(request);
         text_add_text(&request->out, ",\"initiated\":true}");

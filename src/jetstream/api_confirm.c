@@ -2,16 +2,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api.h"
 #include "jetstream/damage.h"
-#include "jetstream/release.h"
+#include "jetstream/retention_scan.h"
 #include "jetstream/stream.h"
 
 static void confirmed(void *arg, enum err err)
 {
     struct jetstream_request *request = arg;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (err) {
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_GENERAL_ERROR, "%s", err_text(err));
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_GENERAL_ERROR, "%s",
+                                   err_text(err));
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     request->is_done = true;
@@ -33,7 +34,7 @@ void jetstream_api_confirm(struct jetstream_request *request, struct slice rest)
                  (int)stream->account->name.size, (const char *)stream->account->name.data,
                  (int)stream->name.size, (const char *)stream->name.data);
         stream->is_suspended = false;
-        jetstream_release_start(stream);
+        jetstream_retention_scan_start(stream);
     }
     jetstream_api_succeed(request);
 }

@@ -9,10 +9,10 @@
 #include "jetstream/info.h"
 #include "jetstream/json.h"
 #include "jetstream/limits.h"
-#include "jetstream/memo.h"
 #include "jetstream/overlap.h"
-#include "jetstream/release.h"
 #include "jetstream/request.h"
+#include "jetstream/retention_scan.h"
+#include "jetstream/state_store.h"
 #include "jetstream/stream.h"
 
 #define NAMES_MAX 1024
@@ -20,46 +20,47 @@
 
 /* --- CONSUMER.CREATE -------------------------------------------------------------------------- */
 
-static void answer_info(struct jetstream_request *request, const struct jetstream_outlet *outlet,
-                        enum jetstream_info kind)
+static void send_info(struct jetstream_request *request,
+                      const struct jetstream_dispatcher *dispatcher, enum jetstream_info kind)
 {
     jetstream_api_begin(request);
     text_add_text(&request->out, ",");
-    jetstream_info_consumer(outlet, kind, &request->out);
+    jetstream_info_consumer(dispatcher, kind, &request->out);
     text_add_text(&request->out, "}");
     jetstream_api_send(request);
 }
 
 /* Sends the prepared response once the consumer's record is durable. */
-static void made_durable(void *arg, enum err err)
+static void record_durable(void *arg, enum err err)
 {
     struct jetstream_request *request = arg;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (!err) {
         jetstream_api_send(request);
         return;
     }
-    jetstream_fault_format(&fault, JETSTREAM_ERROR_CONSUMER_STORE_FAILED, "%s", err_text(err));
-    jetstream_api_refuse(request, &fault);
+    jetstream_api_error_format(&api_error, JETSTREAM_ERROR_CONSUMER_STORE_FAILED, "%s",
+                               err_text(err));
+    jetstream_api_refuse(request, &api_error);
 }
 
 /* Responds to a create or update. Requeues the request until the consumer's pending messages have
  * been counted. */
-static void answer_made(struct jetstream_request *request, struct jetstream_outlet *outlet)
+static void send_created(struct jetstream_request *request, struct jetstream_dispatcher *dispatcher)
 {
-    if (!jetstream_outlet_is_counted(outlet)) {
-        if (!slice_equal(request->made, outlet->name))
-            request->made = arena_copy(&request->arena, outlet->name);
-        if (request->made.data) {
+    if (!jetstream_dispatcher_is_counted(dispatcher)) {
+        if (!slice_equal(request->created, dispatcher->name))
+            request->created = arena_copy(&request->arena, dispatcher->name);
+        if (request->created.data) {
             jetstream_stream_request_retry(request);
             return;
         }
     }
     jetstream_api_begin(request);
     text_add_text(&request->out, ",");
-    jetstream_info_consumer(outlet, JETSTREAM_INFO_CREATED, &request->out);
+    jetstream_info_consumer(dispatcher, JETSTREAM_INFO_CREATED, &request->out);
     text_add_text(&request->out, "}");
-    jetstream_memo_write(outlet, made_durable, request);
+    jetstream_state_store_write(dispatcher, record_durable, request);
 }
 
 static bool filters_collide(const struct jetstream_consumer_config *a,
@@ -73,19 +74,20 @@ static bool filters_collide(const struct jetstream_consumer_config *a,
 static bool is_unique(const struct jetstream_stream *stream,
                       const struct jetstream_consumer_config *config)
 {
-    const struct jetstream_outlet *outlet = jetstream_outlet_after(stream, SLICE_NULL);
-    for (; outlet; outlet = jetstream_outlet_after(stream, outlet->name))
-        if (!slice_equal(outlet->name, config->name) &&
-            filters_collide(jetstream_consumer_config_of(outlet->consumer), config))
+    const struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
+    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name))
+        if (!slice_equal(dispatcher->name, config->name) &&
+            filters_collide(jetstream_consumer_config_of(dispatcher->consumer), config))
             return false;
     return true;
 }
 
 /* Whether the stream accepts another consumer with this configuration. */
 static bool fits(const struct jetstream_stream *stream,
-                 const struct jetstream_consumer_config *config, struct jetstream_fault *fault)
+                 const struct jetstream_consumer_config *config,
+                 struct jetstream_api_error *api_error)
 {
-    size_t count = jetstream_outlet_count(stream);
+    size_t count = jetstream_dispatcher_count(stream);
     bool is_queue = stream->config->retention == JETSTREAM_RETENTION_WORKQUEUE;
     enum jetstream_error error = JETSTREAM_ERROR_NONE;
     int64_t max = stream->account->limits.consumers_max;
@@ -105,59 +107,61 @@ static bool fits(const struct jetstream_stream *stream,
     else if (is_queue && count > 0 && !is_unique(stream, config))
         error = JETSTREAM_ERROR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE;
     if (error != JETSTREAM_ERROR_NONE)
-        jetstream_fault_set(fault, error);
+        jetstream_api_error_set(api_error, error);
     return error == JETSTREAM_ERROR_NONE;
 }
 
-static void change(struct jetstream_request *request, struct jetstream_outlet *outlet,
-                   struct jetstream_consumer_config *take_config,
-                   enum jetstream_consumer_action action)
+static void update_consumer(struct jetstream_request *request,
+                            struct jetstream_dispatcher *dispatcher,
+                            struct jetstream_consumer_config *take_config,
+                            enum jetstream_consumer_action action)
 {
-    const struct jetstream_consumer_config *now = jetstream_consumer_config_of(outlet->consumer);
-    struct jetstream_stream *stream = outlet->stream;
+    const struct jetstream_consumer_config *now =
+        jetstream_consumer_config_of(dispatcher->consumer);
+    struct jetstream_stream *stream = dispatcher->stream;
     struct jetstream_consumer_state state;
-    struct jetstream_fault fault;
-    bool is_fine = true;
-    jetstream_consumer_state(outlet->consumer, jetstream_state_now_ns(request->js), &state);
+    struct jetstream_api_error api_error;
+    bool is_ok = true;
+    jetstream_consumer_state(dispatcher->consumer, jetstream_state_now_ns(request->js), &state);
     if (action == JETSTREAM_CONSUMER_CREATE && !jetstream_consumer_config_equal(now, take_config)) {
-        jetstream_fault_set(&fault, JETSTREAM_ERROR_CONSUMER_ALREADY_EXISTS);
-        is_fine = false;
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_CONSUMER_ALREADY_EXISTS);
+        is_ok = false;
     } else if (state.push_bound &&
                !slice_equal(now->deliver_subject, take_config->deliver_subject)) {
-        jetstream_fault_set(&fault, JETSTREAM_ERROR_CONSUMER_NAME_EXIST);
-        is_fine = false;
-    } else if (!jetstream_consumer_config_may_change(now, take_config, &fault)) {
-        is_fine = false;
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_CONSUMER_NAME_EXIST);
+        is_ok = false;
+    } else if (!jetstream_consumer_config_may_change(now, take_config, &api_error)) {
+        is_ok = false;
     } else if (stream->config->retention == JETSTREAM_RETENTION_WORKQUEUE &&
                !is_unique(stream, take_config)) {
-        jetstream_fault_set(&fault, JETSTREAM_ERROR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
-        is_fine = false;
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
+        is_ok = false;
     }
-    if (!is_fine) {
+    if (!is_ok) {
         jetstream_consumer_config_free(take_config);
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     bool may_want_less = !jetstream_consumer_config_filters_equal(now, take_config);
-    if (jetstream_consumer_configure(outlet->consumer, take_config,
+    if (jetstream_consumer_configure(dispatcher->consumer, take_config,
                                      jetstream_state_now_ns(request->js)) != ERR_OK) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return;
     }
-    jetstream_outlet_configured(outlet);
+    jetstream_dispatcher_configured(dispatcher);
     if (may_want_less && stream->config->retention == JETSTREAM_RETENTION_INTEREST)
-        jetstream_release_start(stream);
-    answer_made(request, outlet);
+        jetstream_retention_scan_start(stream);
+    send_created(request, dispatcher);
 }
 
-static void make(struct jetstream_request *request, struct jetstream_stream *stream,
-                 struct jetstream_consumer_config *take_config)
+static void create_consumer(struct jetstream_request *request, struct jetstream_stream *stream,
+                            struct jetstream_consumer_config *take_config)
 {
     struct jetstream *js = request->js;
-    struct jetstream_fault fault;
-    if (!fits(stream, take_config, &fault)) {
+    struct jetstream_api_error api_error;
+    if (!fits(stream, take_config, &api_error)) {
         jetstream_consumer_config_free(take_config);
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     if (!budget_admits(js->budget)) {
@@ -171,20 +175,20 @@ static void make(struct jetstream_request *request, struct jetstream_stream *str
         .index = stream->index,
         .budget = js->budget,
         .account = stream->account->name,
-        .wants = jetstream_outlet_wants,
-        .wants_arg = stream,
+        .has_interest = jetstream_dispatcher_has_interest,
+        .interest_arg = stream,
         .random = core_random(js->core),
         .now_ns = jetstream_state_now_ns(js),
     };
     struct jetstream_consumer *consumer = jetstream_consumer_new(&options);
-    struct jetstream_outlet *outlet =
-        consumer ? jetstream_outlet_new(stream, consumer, options.now_ns) : NULL;
-    if (!outlet) {
+    struct jetstream_dispatcher *dispatcher =
+        consumer ? jetstream_dispatcher_new(stream, consumer, options.now_ns) : NULL;
+    if (!dispatcher) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return;
     }
-    jetstream_advisory_consumer(outlet, JETSTREAM_ADVISORY_CREATED);
-    answer_made(request, outlet);
+    jetstream_advisory_consumer(dispatcher, JETSTREAM_ADVISORY_CREATED);
+    send_created(request, dispatcher);
 }
 
 /* Startup removes the messages that the stored consumers no longer need. The removals caused by the
@@ -200,13 +204,14 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, subject->stream);
     enum jetstream_consumer_action action;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (stream && (!jetstream_stream_enter(stream, request) || !settle(stream, request)))
         return;
-    struct jetstream_outlet *made =
-        stream && request->made.data ? jetstream_outlet_find(stream, request->made) : NULL;
-    if (made) {
-        answer_made(request, made);
+    struct jetstream_dispatcher *created = stream && request->created.data
+                                               ? jetstream_dispatcher_find(stream, request->created)
+                                               : NULL;
+    if (created) {
+        send_created(request, created);
         return;
     }
     subject->random = core_random(request->js->core);
@@ -217,26 +222,26 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
         subject->ack_pending_max = limits->ack_pending_max;
     subject->request_batch_max = limits->request_batch_max;
     struct jetstream_consumer_config *config = jetstream_consumer_config_read(
-        request->body, subject, stream ? stream->config : NULL, &action, &fault);
-    if (config && request->mandate.data)
-        config->mandate = arena_copy(&config->arena, request->mandate);
-    if (config && request->mandate.data && !config->mandate.data) {
+        request->body, subject, stream ? stream->config : NULL, &action, &api_error);
+    if (config && request->run_as.data)
+        config->run_as = arena_copy(&config->arena, request->run_as);
+    if (config && request->run_as.data && !config->run_as.data) {
         jetstream_consumer_config_free(config);
-        jetstream_fault_set(&fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         config = NULL;
     }
     if (!config) {
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct jetstream_outlet *outlet = jetstream_outlet_find(stream, config->name);
-    if (outlet) {
-        change(request, outlet, config, action);
+    struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_find(stream, config->name);
+    if (dispatcher) {
+        update_consumer(request, dispatcher, config, action);
     } else if (action == JETSTREAM_CONSUMER_UPDATE) {
         jetstream_consumer_config_free(config);
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_CONSUMER_DOES_NOT_EXIST);
     } else {
-        make(request, stream, config);
+        create_consumer(request, stream, config);
     }
 }
 
@@ -259,45 +264,45 @@ void jetstream_api_consumer_create_durable(struct jetstream_request *request, st
 
 /* --- CONSUMER.NAMES, CONSUMER.LIST ------------------------------------------------------------ */
 
-static void add_name(const struct jetstream_outlet *outlet, struct text *out)
+static void add_name(const struct jetstream_dispatcher *dispatcher, struct text *out)
 {
-    jetstream_json_text(out, outlet->name);
+    jetstream_json_text(out, dispatcher->name);
 }
 
-static void add_info(const struct jetstream_outlet *outlet, struct text *out)
+static void add_info(const struct jetstream_dispatcher *dispatcher, struct text *out)
 {
     text_add_text(out, "{");
-    jetstream_info_consumer(outlet, JETSTREAM_INFO_LISTED, out);
+    jetstream_info_consumer(dispatcher, JETSTREAM_INFO_LISTED, out);
     text_add_text(out, "}");
 }
 
 /* Whether the pending message count is known for count consumers, starting at this one. */
-static bool are_counted(struct jetstream_outlet *outlet, size_t count)
+static bool are_counted(struct jetstream_dispatcher *dispatcher, size_t count)
 {
-    for (; outlet && count > 0; outlet = jetstream_outlet_next(outlet), count--)
-        if (!jetstream_outlet_is_counted(outlet))
+    for (; dispatcher && count > 0; dispatcher = jetstream_dispatcher_next(dispatcher), count--)
+        if (!jetstream_dispatcher_is_counted(dispatcher))
             return false;
     return true;
 }
 
 static void add_page(struct jetstream_request *request, struct slice rest, size_t max,
-                     void (*add)(const struct jetstream_outlet *, struct text *))
+                     void (*add)(const struct jetstream_dispatcher *, struct text *))
 {
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
     struct jetstream_request_page page;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (!stream)
         return;
-    if (!jetstream_request_consumers(request->body, &request->arena, &page, &fault)) {
-        jetstream_api_refuse(request, &fault);
+    if (!jetstream_request_consumers(request->body, &request->arena, &page, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct jetstream_outlet *outlet = jetstream_outlet_after(stream, SLICE_NULL);
-    uint64_t total = jetstream_outlet_count(stream);
+    struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
+    uint64_t total = jetstream_dispatcher_count(stream);
     uint64_t offset = MIN(page.offset, total);
     for (uint64_t at = 0; at < offset; at++)
-        outlet = jetstream_outlet_next(outlet);
-    if (add == add_info && !are_counted(outlet, max)) {
+        dispatcher = jetstream_dispatcher_next(dispatcher);
+    if (add == add_info && !are_counted(dispatcher, max)) {
         jetstream_stream_request_retry(request);
         return;
     }
@@ -305,10 +310,10 @@ static void add_page(struct jetstream_request *request, struct slice rest, size_
     text_add_format(&request->out,
                     ",\"total\":%" PRIu64 ",\"offset\":%" PRIu64 ",\"limit\":%zu,\"consumers\":[",
                     total, offset, max);
-    for (size_t count = 0; outlet && count < max; count++) {
+    for (size_t count = 0; dispatcher && count < max; count++) {
         text_add_text(&request->out, count > 0 ? "," : "");
-        add(outlet, &request->out);
-        outlet = jetstream_outlet_next(outlet);
+        add(dispatcher, &request->out);
+        dispatcher = jetstream_dispatcher_next(dispatcher);
     }
     text_add_text(&request->out, "]}");
     jetstream_api_send(request);
@@ -328,49 +333,51 @@ void jetstream_api_consumer_list(struct jetstream_request *request, struct slice
 
 /* Returns the dispatcher named by "stream.consumer", or NULL after rejecting or queueing the
  * request. */
-static struct jetstream_outlet *outlet_of(struct jetstream_request *request, struct slice rest)
+static struct jetstream_dispatcher *dispatcher_of(struct jetstream_request *request,
+                                                  struct slice rest)
 {
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
-    struct jetstream_outlet *outlet = stream ? jetstream_outlet_find(stream, rest) : NULL;
-    if (stream && !outlet && request->type[0])
+    struct jetstream_dispatcher *dispatcher =
+        stream ? jetstream_dispatcher_find(stream, rest) : NULL;
+    if (stream && !dispatcher && request->type[0])
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_CONSUMER_NOT_FOUND);
-    else if (stream && !outlet)
-        jetstream_api_unheard(request);
-    return outlet;
+    else if (stream && !dispatcher)
+        jetstream_api_no_responders(request);
+    return dispatcher;
 }
 
 void jetstream_api_consumer_info(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_outlet *outlet = outlet_of(request, rest);
-    if (outlet && jetstream_outlet_is_counted(outlet))
-        answer_info(request, outlet, JETSTREAM_INFO_ASKED);
-    else if (outlet)
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    if (dispatcher && jetstream_dispatcher_is_counted(dispatcher))
+        send_info(request, dispatcher, JETSTREAM_INFO_REQUESTED);
+    else if (dispatcher)
         jetstream_stream_request_retry(request);
 }
 
 /* A Leat extension: explains what the consumer is waiting for. */
 void jetstream_api_consumer_why(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_outlet *outlet = outlet_of(request, rest);
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
     struct jetstream_consumer_state state;
     struct text why;
-    if (!outlet)
+    if (!dispatcher)
         return;
     int64_t now_ns = jetstream_state_now_ns(request->js);
     text_init(&why);
-    jetstream_consumer_state(outlet->consumer, now_ns, &state);
-    if (outlet->is_denied)
+    jetstream_consumer_state(dispatcher->consumer, now_ns, &state);
+    if (dispatcher->is_denied)
         text_add_text(
             &why, "the consumer's creator may no longer read the stream or create the consumer");
     else
-        jetstream_consumer_why(outlet->consumer, now_ns, &why);
+        jetstream_consumer_explain(dispatcher->consumer, now_ns, &why);
     jetstream_api_begin(request);
     text_add_text(&request->out, ",\"why\":");
     text_add_json(&request->out, text_slice(&why));
     text_add_format(&request->out, ",\"num_pending\":%" PRIu64, state.pending);
-    const char *fix = outlet->is_denied
+    const char *fix = dispatcher->is_denied
                           ? "restore the user's permission, or create the consumer as another user"
-                          : jetstream_consumer_fix(outlet->consumer, now_ns);
+                          : jetstream_consumer_remedy(dispatcher->consumer, now_ns);
     if (fix && (state.pending > 0 || state.ack_pending > 0)) {
         text_add_text(&request->out, ",\"fix\":");
         text_add_json(&request->out, slice_text(fix));
@@ -383,40 +390,40 @@ void jetstream_api_consumer_why(struct jetstream_request *request, struct slice 
 
 void jetstream_api_consumer_delete(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_outlet *outlet = outlet_of(request, rest);
-    if (!outlet || !settle(outlet->stream, request))
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    if (!dispatcher || !settle(dispatcher->stream, request))
         return;
     jetstream_api_begin(request);
     text_add_text(&request->out, ",\"success\":true}");
-    jetstream_memo_write(outlet, made_durable, request);
-    jetstream_outlet_delete(outlet);
+    jetstream_state_store_write(dispatcher, record_durable, request);
+    jetstream_dispatcher_delete(dispatcher);
 }
 
 void jetstream_api_consumer_next(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_outlet *outlet = outlet_of(request, rest);
-    if (!outlet)
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    if (!dispatcher)
         return;
-    jetstream_outlet_judge(outlet);
+    jetstream_dispatcher_authorize(dispatcher);
     if (request->reply.data)
-        jetstream_consumer_pull(outlet->consumer, request->reply, request->body,
+        jetstream_consumer_pull(dispatcher->consumer, request->reply, request->body,
                                 jetstream_state_now_ns(request->js));
-    jetstream_outlet_wake_soon(outlet);
+    jetstream_dispatcher_wake_soon(dispatcher);
     jetstream_api_drop(request);
 }
 
 void jetstream_api_consumer_pause(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     int64_t until_ns;
-    if (!jetstream_request_pause(request->body, &request->arena, &until_ns, &fault)) {
-        jetstream_api_refuse(request, &fault);
+    if (!jetstream_request_pause(request->body, &request->arena, &until_ns, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct jetstream_outlet *outlet = outlet_of(request, rest);
-    if (!outlet)
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    if (!dispatcher)
         return;
-    jetstream_consumer_pause(outlet->consumer, until_ns);
+    jetstream_consumer_pause(dispatcher->consumer, until_ns);
     int64_t now_ns = jetstream_state_now_ns(request->js);
     bool is_paused = until_ns > now_ns;
     jetstream_api_begin(request);
@@ -425,25 +432,25 @@ void jetstream_api_consumer_pause(struct jetstream_request *request, struct slic
     if (is_paused)
         text_add_format(&request->out, ",\"pause_remaining\":%" PRId64, until_ns - now_ns);
     text_add_text(&request->out, "}");
-    jetstream_outlet_wake(outlet);
-    jetstream_memo_write(outlet, made_durable, request);
+    jetstream_dispatcher_wake(dispatcher);
+    jetstream_state_store_write(dispatcher, record_durable, request);
 }
 
 void jetstream_api_consumer_unpin(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct slice group;
-    if (!jetstream_request_unpin(request->body, &request->arena, &group, &fault)) {
-        jetstream_api_refuse(request, &fault);
+    if (!jetstream_request_unpin(request->body, &request->arena, &group, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct jetstream_outlet *outlet = outlet_of(request, rest);
-    if (!outlet)
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    if (!dispatcher)
         return;
-    bool is_fine = jetstream_consumer_unpin(outlet->consumer, group, &fault);
-    jetstream_outlet_wake(outlet);
-    if (!is_fine) {
-        jetstream_api_refuse(request, &fault);
+    bool is_ok = jetstream_consumer_unpin(dispatcher->consumer, group, &api_error);
+    jetstream_dispatcher_wake(dispatcher);
+    if (!is_ok) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     jetstream_api_begin(request);
@@ -453,28 +460,28 @@ void jetstream_api_consumer_unpin(struct jetstream_request *request, struct slic
 
 void jetstream_api_consumer_reset(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     uint64_t seq;
     request->type = ""; /* nats-server does not respond if the consumer does not exist */
     request->is_silent = true;
-    struct jetstream_outlet *outlet = outlet_of(request, rest);
-    if (!outlet)
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    if (!dispatcher)
         return;
     request->type = "consumer_reset_response";
-    bool is_fine = jetstream_request_reset(request->body, &request->arena, &seq, &fault) &&
-                   jetstream_consumer_reset(outlet->consumer, seq, &seq, &fault);
-    if (!is_fine) {
-        jetstream_api_refuse(request, &fault);
+    bool is_ok = jetstream_request_reset(request->body, &request->arena, &seq, &api_error) &&
+                 jetstream_consumer_reset(dispatcher->consumer, seq, &seq, &api_error);
+    if (!is_ok) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    jetstream_outlet_wake(outlet);
+    jetstream_dispatcher_wake(dispatcher);
     jetstream_api_begin(request);
     text_add_text(&request->out, ",");
-    jetstream_info_consumer(outlet, JETSTREAM_INFO_CREATED, &request->out);
+    jetstream_info_consumer(dispatcher, JETSTREAM_INFO_CREATED, &request->out);
     /* Skipped messages may now be removed. nats-server omits this scan if no message is left. */
-    if (outlet->stream->config->retention == JETSTREAM_RETENTION_INTEREST &&
-        seq <= outlet->stream->next_seq)
-        jetstream_release_start(outlet->stream);
+    if (dispatcher->stream->config->retention == JETSTREAM_RETENTION_INTEREST &&
+        seq <= dispatcher->stream->next_seq)
+        jetstream_retention_scan_start(dispatcher->stream);
     text_add_format(&request->out, ",\"reset_seq\":%" PRIu64 "}", seq);
-    jetstream_memo_write(outlet, made_durable, request);
+    jetstream_state_store_write(dispatcher, record_durable, request);
 }

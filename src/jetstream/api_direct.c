@@ -7,9 +7,9 @@
 #include "base/subject.h"
 #include "jetstream/api.h"
 #include "jetstream/find.h"
-#include "jetstream/inlet.h"
 #include "jetstream/json.h"
 #include "jetstream/republish.h"
+#include "jetstream/source.h"
 #include "jetstream/stream.h"
 #include "jetstream/time.h"
 
@@ -18,7 +18,7 @@
 /* State of a request with several responses. Allocated in the request's arena. */
 struct jetstream_direct {
     const struct jetstream_stream *stream;
-    struct jetstream_request_get asked;
+    struct jetstream_request_get params;
     struct jetstream_filter *filter; /* for a batch */
     uint64_t *lasts;                 /* sequences for multi_last, ascending */
     size_t last_count;
@@ -31,56 +31,56 @@ struct jetstream_direct {
     int64_t sent_size;
 };
 
-static void answer_status(struct jetstream_request *request, const char *status)
+static void send_status(struct jetstream_request *request, const char *status)
 {
-    struct exchange *exchange = request->js->exchange;
+    struct bus *bus = request->js->bus;
     text_clear(&request->out);
     text_add_format(&request->out, "NATS/1.0 %s\r\n\r\n", status);
-    struct exchange_letter letter = {.account = request->account->number,
-                                     .to = request->reply,
-                                     .header = text_slice(&request->out),
-                                     .is_last = true};
+    struct bus_outbound_message outbound = {.account = request->account->number,
+                                            .to = request->reply,
+                                            .header = text_slice(&request->out),
+                                            .is_last = true};
     if (request->reply.data && !request->out.failed)
-        (void)exchange->ops->publish(exchange, &letter);
-    exchange->ops->flush(exchange);
+        (void)bus->ops->publish(bus, &outbound);
+    bus->ops->flush(bus);
     jetstream_api_drop(request);
 }
 
-static void send_found(struct jetstream_request *request, const struct jetstream_found *found)
+static void send_found(struct jetstream_request *request, const struct jetstream_read_result *found)
 {
-    struct exchange *exchange = request->js->exchange;
-    struct exchange_letter letter = {
+    struct bus *bus = request->js->bus;
+    struct bus_outbound_message outbound = {
         .account = request->account->number,
         .to = request->reply,
         .header = text_slice(&request->out),
         .payload = found->parts.payload,
     };
     if (!request->out.failed)
-        (void)exchange->ops->publish(exchange, &letter);
+        (void)bus->ops->publish(bus, &outbound);
 }
 
 /* --- one message ------------------------------------------------------------------------------ */
 
 static void get_one(struct jetstream_request *request, struct jetstream_stream *stream,
-                    const struct jetstream_request_get *asked)
+                    const struct jetstream_request_get *params)
 {
-    struct jetstream_found found;
+    struct jetstream_read_result found;
     uint64_t seq;
-    enum err err = jetstream_find_read(request, stream, asked, &seq, &found);
+    enum err err = jetstream_find_read(request, stream, params, &seq, &found);
     if (err == ERR_AGAIN)
         return;
     if (err) {
-        answer_status(request, err == ERR_NOT_FOUND ? "404 Message Not Found"
-                                                    : "500 insufficient resources");
+        send_status(request,
+                    err == ERR_NOT_FOUND ? "404 Message Not Found" : "500 insufficient resources");
         return;
     }
     text_clear(&request->out);
-    if (!asked->no_headers) {
+    if (!params->no_headers) {
         jetstream_republish_origin(stream, seq, &found, &request->out);
         text_add_text(&request->out, "\r\n");
     }
     send_found(request, &found);
-    request->js->exchange->ops->flush(request->js->exchange);
+    request->js->bus->ops->flush(request->js->bus);
     jetstream_api_drop(request);
 }
 
@@ -113,20 +113,20 @@ static bool last_up_to(struct jetstream_stream *stream, const struct jetstream_s
 static const char *find_lasts(struct jetstream_request *request, struct jetstream_stream *stream,
                               struct jetstream_direct *direct)
 {
-    const struct jetstream_request_get *asked = &direct->asked;
+    const struct jetstream_request_get *params = &direct->params;
     direct->lasts = arena_alloc_array(&request->arena, LASTS_MAX, sizeof(*direct->lasts));
     if (!direct->lasts)
         return "500 insufficient resources";
-    for (size_t i = 0; i < asked->multi_last_count; i++) {
+    for (size_t i = 0; i < params->multi_last_count; i++) {
         struct jetstream_subject subject;
         struct slice after = SLICE_NULL;
         while (
-            jetstream_index_subject_after(stream->index, asked->multi_last[i], after, &subject)) {
+            jetstream_index_subject_after(stream->index, params->multi_last[i], after, &subject)) {
             uint64_t seq;
             if (!last_up_to(stream, &subject, direct->up_to, &seq))
                 return "500 insufficient resources";
             after = subject.name;
-            if (seq == 0 || seq < asked->seq)
+            if (seq == 0 || seq < params->seq)
                 continue;
             if (direct->last_count == LASTS_MAX)
                 return "413 Too Many Results";
@@ -146,14 +146,14 @@ static const char *find_lasts(struct jetstream_request *request, struct jetstrea
 static const char *begin_lasts(struct jetstream_request *request, struct jetstream_stream *stream,
                                struct jetstream_direct *direct)
 {
-    const struct jetstream_request_get *asked = &direct->asked;
+    const struct jetstream_request_get *params = &direct->params;
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
-    direct->up_to = asked->up_to_seq > 0 ? asked->up_to_seq : state.last_seq;
-    if (asked->has_up_to_time) {
+    direct->up_to = params->up_to_seq > 0 ? params->up_to_seq : state.last_seq;
+    if (params->has_up_to_time) {
         /* Rounded up, so that no message from before that time is left out. */
-        int64_t end_ms = asked->up_to_time_ns / JETSTREAM_NS_PER_MS +
-                         (asked->up_to_time_ns % JETSTREAM_NS_PER_MS > 0);
+        int64_t end_ms = params->up_to_time_ns / JETSTREAM_NS_PER_MS +
+                         (params->up_to_time_ns % JETSTREAM_NS_PER_MS > 0);
         uint64_t seq = jetstream_index_at_time(stream->index, end_ms);
         direct->up_to = (seq > 0 ? seq : state.last_seq + 1) - 1;
         if (direct->up_to < state.first_seq)
@@ -166,18 +166,18 @@ static const char *begin_lasts(struct jetstream_request *request, struct jetstre
 
 static const char *begin_batch(struct jetstream_stream *stream, struct jetstream_direct *direct)
 {
-    const struct jetstream_request_get *asked = &direct->asked;
+    const struct jetstream_request_get *params = &direct->params;
     struct slice all = SLICE_LITERAL(">");
-    struct slice name = asked->next_by_subject.size > 0 ? asked->next_by_subject : all;
-    uint64_t from = asked->seq;
-    if (asked->has_start_time)
+    struct slice name = params->next_by_subject.size > 0 ? params->next_by_subject : all;
+    uint64_t from = params->seq;
+    if (params->has_start_time)
         from =
-            jetstream_index_at_time(stream->index, jetstream_time_start_ms(asked->start_time_ns));
+            jetstream_index_at_time(stream->index, jetstream_time_start_ms(params->start_time_ns));
     direct->filter = jetstream_filter_new(stream->index, &name, 1);
     if (!direct->filter)
         return "500 insufficient resources";
-    bool is_behind = asked->has_start_time && from == 0;
-    direct->seq = is_behind ? 0 : jetstream_filter_next(direct->filter, MAX(from, UINT64_C(1)));
+    bool is_past_end = params->has_start_time && from == 0;
+    direct->seq = is_past_end ? 0 : jetstream_filter_next(direct->filter, MAX(from, UINT64_C(1)));
     direct->left = direct->seq > 0 ? jetstream_filter_count(direct->filter, direct->seq) : 0;
     return direct->seq > 0 ? NULL : "404 Message Not Found";
 }
@@ -194,44 +194,44 @@ static void direct_next(struct jetstream_direct *direct)
 static void direct_end(struct jetstream_request *request, const char *status)
 {
     struct jetstream_direct *direct = request->direct;
-    char words[160];
+    char buffer[160];
     if (!status) {
         int size =
-            snprintf(words, sizeof(words),
+            snprintf(buffer, sizeof(buffer),
                      "204 EOB\r\nNats-Num-Pending: %" PRIu64 "\r\nNats-Last-Sequence: %" PRIu64,
                      direct->left, direct->before);
         if (direct->lasts)
-            (void)!snprintf(words + size, sizeof(words) - (size_t)size,
+            (void)!snprintf(buffer + size, sizeof(buffer) - (size_t)size,
                             "\r\nNats-UpTo-Sequence: %" PRIu64, direct->up_to);
-        status = words;
+        status = buffer;
     }
     jetstream_filter_free(direct->filter);
     request->direct = NULL;
-    answer_status(request, status);
+    send_status(request, status);
 }
 
 static bool is_enough(const struct jetstream_direct *direct)
 {
-    const struct jetstream_request_get *asked = &direct->asked;
-    return direct->seq == 0 || (asked->batch > 0 && direct->sent >= asked->batch) ||
-           (asked->max_bytes > 0 && direct->sent_size >= asked->max_bytes);
+    const struct jetstream_request_get *params = &direct->params;
+    return direct->seq == 0 || (params->batch > 0 && direct->sent >= params->batch) ||
+           (params->max_bytes > 0 && direct->sent_size >= params->max_bytes);
 }
 
 /* Sends messages until the request is complete or has to wait for a read. */
 static void get_many(struct jetstream_request *request, struct jetstream_stream *stream)
 {
     struct jetstream_direct *direct = request->direct;
-    struct jetstream_found found;
+    struct jetstream_read_result found;
     while (!is_enough(direct)) {
         struct jetstream_wait *wait = jetstream_find_wait(request);
         enum err err = wait ? jetstream_read_get(stream, direct->seq, !direct->lasts, wait, &found)
                             : ERR_NO_MEMORY;
         if (err == ERR_AGAIN) {
-            request->js->exchange->ops->flush(request->js->exchange);
+            request->js->bus->ops->flush(request->js->bus);
             return;
         }
         if (wait)
-            jetstream_find_unwait(wait);
+            jetstream_find_wait_free(wait);
         if (err == ERR_NO_MEMORY) {
             direct_end(request, "500 insufficient resources");
             return;
@@ -258,25 +258,25 @@ static void get_many(struct jetstream_request *request, struct jetstream_stream 
  * queueing the request. */
 static struct jetstream_stream *direct_stream(struct jetstream_request *request, struct slice *rest)
 {
-    struct slice behind = *rest;
+    struct slice remainder = *rest;
     struct slice name;
-    if (!subject_token_next(&behind, &name))
+    if (!subject_token_next(&remainder, &name))
         name = SLICE_LITERAL("");
     struct jetstream_stream *stream = jetstream_stream_find(request->account, name);
     if (!stream || !stream->config->allow_direct)
-        stream = jetstream_inlet_stand_in(request->account, name);
+        stream = jetstream_source_find_mirror(request->account, name);
     if (!stream) {
-        jetstream_api_unheard(request);
+        jetstream_api_no_responders(request);
         return NULL;
     }
-    *rest = behind;
+    *rest = remainder;
     return jetstream_stream_enter(stream, request) ? stream : NULL;
 }
 
 void jetstream_api_direct_get(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = direct_stream(request, &rest);
-    struct jetstream_request_get asked;
+    struct jetstream_request_get params;
     if (!stream)
         return;
     if (request->direct && request->direct->stream == stream) {
@@ -284,32 +284,32 @@ void jetstream_api_direct_get(struct jetstream_request *request, struct slice re
         return;
     }
     if (request->direct) { /* a different mirror serves the stream now; the client must retry */
-        jetstream_api_unheard(request);
+        jetstream_api_no_responders(request);
         return;
     }
     const char *status =
-        request->asks_too_much
+        request->needs_newer_api
             ? "412 Required Api Level"
             : jetstream_request_direct_get(request->body, rest.size > 0 ? rest : SLICE_NULL,
-                                           &request->arena, &asked);
+                                           &request->arena, &params);
     if (status) {
-        answer_status(request, status);
+        send_status(request, status);
         return;
     }
-    if (asked.batch == 0 && asked.multi_last_count == 0) {
-        get_one(request, stream, &asked);
+    if (params.batch == 0 && params.multi_last_count == 0) {
+        get_one(request, stream, &params);
         return;
     }
     struct jetstream_direct *direct = arena_alloc_array(&request->arena, 1, sizeof(*direct));
     if (!direct) {
-        answer_status(request, "500 insufficient resources");
+        send_status(request, "500 insufficient resources");
         return;
     }
-    direct->asked = asked;
+    direct->params = params;
     direct->stream = stream;
     request->direct = direct;
-    status = asked.multi_last_count > 0 ? begin_lasts(request, stream, direct)
-                                        : begin_batch(stream, direct);
+    status = params.multi_last_count > 0 ? begin_lasts(request, stream, direct)
+                                         : begin_batch(stream, direct);
     if (status)
         direct_end(request, status);
     else

@@ -32,8 +32,8 @@ static void add_base64(const char *name, struct slice bytes, struct text *out)
     free(text);
 }
 
-static void answer_message(struct jetstream_request *request, uint64_t seq,
-                           const struct jetstream_found *found, bool no_headers)
+static void send_message(struct jetstream_request *request, uint64_t seq,
+                         const struct jetstream_read_result *found, bool no_headers)
 {
     struct text *out = &request->out;
     jetstream_api_begin(request);
@@ -51,18 +51,18 @@ static void answer_message(struct jetstream_request *request, uint64_t seq,
 
 void jetstream_api_message_get(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_request_get asked;
-    struct jetstream_fault fault;
-    struct jetstream_found found;
-    if (!jetstream_request_get(request->body, &request->arena, &asked, &fault)) {
-        jetstream_api_refuse(request, &fault);
+    struct jetstream_request_get params;
+    struct jetstream_api_error api_error;
+    struct jetstream_read_result found;
+    if (!jetstream_request_get(request->body, &request->arena, &params, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
     if (!stream)
         return;
     uint64_t seq;
-    enum err err = jetstream_find_read(request, stream, &asked, &seq, &found);
+    enum err err = jetstream_find_read(request, stream, &params, &seq, &found);
     if (err == ERR_AGAIN)
         return;
     if (err)
@@ -70,7 +70,7 @@ void jetstream_api_message_get(struct jetstream_request *request, struct slice r
                                                ? JETSTREAM_ERROR_NO_MESSAGE_FOUND
                                                : JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     else
-        answer_message(request, seq, &found, asked.no_headers);
+        send_message(request, seq, &found, params.no_headers);
 }
 
 /* --- STREAM.MSG.DELETE ------------------------------------------------------------------------ */
@@ -78,54 +78,55 @@ void jetstream_api_message_get(struct jetstream_request *request, struct slice r
 static void delete_durable(void *arg, enum err err)
 {
     struct jetstream_request *request = arg;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (!err) {
         jetstream_api_succeed(request);
         return;
     }
-    jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED, "%s", err_text(err));
-    jetstream_api_refuse(request, &fault);
+    jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED, "%s",
+                               err_text(err));
+    jetstream_api_refuse(request, &api_error);
 }
 
 /* Sets the error for a missing message, as nats-server's file store or memory store words it. */
 static void explain_missing(const struct jetstream_stream *stream, uint64_t seq,
-                            struct jetstream_fault *fault)
+                            struct jetstream_api_error *api_error)
 {
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
     if (stream->config->storage == JETSTREAM_STORAGE_MEMORY ||
         (seq >= state.first_seq && seq <= state.last_seq))
-        jetstream_fault_format(fault, JETSTREAM_ERROR_SEQUENCE_NOT_FOUND, "%" PRIu64, seq);
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_SEQUENCE_NOT_FOUND, "%" PRIu64, seq);
     else
-        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED,
-                               seq > state.last_seq ? "stream store EOF" : "no message found");
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED,
+                                   seq > state.last_seq ? "stream store EOF" : "no message found");
 }
 
 void jetstream_api_message_delete(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     uint64_t seq;
-    if (!jetstream_request_delete(request->body, &request->arena, &seq, &fault)) {
-        jetstream_api_refuse(request, &fault);
+    if (!jetstream_request_delete(request->body, &request->arena, &seq, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
     if (!stream)
         return;
-    bool is_fine = false;
+    bool is_ok = false;
     if (stream->config->sealed)
-        jetstream_fault_set(&fault, JETSTREAM_ERROR_STREAM_SEALED);
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_SEALED);
     else if (stream->config->deny_delete)
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED,
-                               "message delete not permitted");
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED,
+                                   "message delete not permitted");
     else if (!request->is_settled && jetstream_limits_remove(stream, seq) > 0)
-        is_fine = true;
+        is_ok = true;
     else if (jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_MSG_DELETE_FAILED))
-        explain_missing(stream, seq, &fault); /* earlier removals are durable by now */
+        explain_missing(stream, seq, &api_error); /* earlier removals are durable by now */
     else
         return;
-    if (is_fine)
+    if (is_ok)
         jetstream_limits_flush(stream, delete_durable, request);
     else
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
 }

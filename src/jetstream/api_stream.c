@@ -6,19 +6,19 @@
 
 #include "base/subject.h"
 #include "broker/binding.h"
-#include "broker/note.h"
+#include "broker/stream_config.h"
 #include "broker/topic_name.h"
 #include "jetstream/account.h"
 #include "jetstream/adopt.h"
 #include "jetstream/advisory.h"
 #include "jetstream/api.h"
+#include "jetstream/creator.h"
 #include "jetstream/drain.h"
 #include "jetstream/filter.h"
 #include "jetstream/info.h"
 #include "jetstream/json.h"
 #include "jetstream/limits.h"
 #include "jetstream/listing.h"
-#include "jetstream/maker.h"
 #include "jetstream/overlap.h"
 #include "jetstream/purge.h"
 #include "jetstream/request.h"
@@ -34,7 +34,7 @@
 /* --- the stream's topic ----------------------------------------------------------------------- */
 
 /* State of a pending creation or update of a stream's topic. */
-struct making {
+struct change {
     struct jetstream_request *request;
     struct jetstream_stream_config *config;
     struct broker_topic_create create;
@@ -48,20 +48,20 @@ struct making {
     char numbers[3][24];
 };
 
-static void making_free(struct making *making)
+static void change_free(struct change *change)
 {
-    jetstream_stream_config_free(making->config);
-    text_deinit(&making->topic);
-    text_deinit(&making->subjects);
-    text_deinit(&making->note);
-    free(making);
+    jetstream_stream_config_free(change->config);
+    text_deinit(&change->topic);
+    text_deinit(&change->subjects);
+    text_deinit(&change->note);
+    free(change);
 }
 
-static void set(struct making *making, const char *name, struct slice value)
+static void set(struct change *change, const char *name, struct slice value)
 {
-    CHECK(making->count < SETTINGS_MAX);
-    making->pairs[making->count] = (struct broker_setting_pair){slice_text(name), value};
-    making->changes[making->count++] =
+    CHECK(change->count < SETTINGS_MAX);
+    change->pairs[change->count] = (struct broker_setting_pair){slice_text(name), value};
+    change->changes[change->count++] =
         (struct broker_setting_change){.name = slice_text(name), .value = value};
 }
 
@@ -73,138 +73,138 @@ static struct slice number(char *text, int64_t value)
 
 /* Maps options that have a Kafka equivalent to topic settings. The rest is stored as JSON in the
  * nats.stream setting. */
-static bool add_settings(struct making *making)
+static bool add_settings(struct change *change)
 {
-    const struct jetstream_stream_config *config = making->config;
+    const struct jetstream_stream_config *config = change->config;
     struct jetstream_stream_config rest = *config;
     int64_t age_ms =
         config->max_age_ns > 0 ? MAX(config->max_age_ns / JETSTREAM_NS_PER_MS, INT64_C(1)) : -1;
-    bool is_hidden = broker_topic_name_is_hidden(text_slice(&making->topic));
-    if (!is_hidden && jetstream_reserved_bind(config, &making->subjects))
+    bool is_hidden = broker_topic_name_is_hidden(text_slice(&change->topic));
+    if (!is_hidden && jetstream_reserved_bind(config, &change->subjects))
         rest.subject_count = 0;
-    rest.mandate = making->request->mandate;
-    jetstream_stream_config_write(&rest, JETSTREAM_METADATA_OWN, &making->note);
-    set(making, BROKER_NOTE_NAME, text_slice(&making->note));
-    set(making, BROKER_BINDING_NAME, text_slice(&making->subjects));
-    set(making, "retention.ms", number(making->numbers[0], age_ms));
-    set(making, "retention.bytes",
-        number(making->numbers[1], config->max_bytes > 0 ? config->max_bytes : -1));
-    set(making, "max.message.bytes",
-        number(making->numbers[2], making->request->js->options.payload_size_max + BATCH_MORE));
-    set(making, "message.timestamp.type", SLICE_LITERAL("LogAppendTime"));
-    set(making, "segment.bytes", SLICE_LITERAL(SEGMENT_BYTES));
-    set(making, "leat.durability",
+    rest.run_as = change->request->run_as;
+    jetstream_stream_config_write(&rest, JETSTREAM_METADATA_OWN, &change->note);
+    set(change, BROKER_STREAM_CONFIG_NAME, text_slice(&change->note));
+    set(change, BROKER_BINDING_NAME, text_slice(&change->subjects));
+    set(change, "retention.ms", number(change->numbers[0], age_ms));
+    set(change, "retention.bytes",
+        number(change->numbers[1], config->max_bytes > 0 ? config->max_bytes : -1));
+    set(change, "max.message.bytes",
+        number(change->numbers[2], change->request->js->options.payload_size_max + BATCH_MORE));
+    set(change, "message.timestamp.type", SLICE_LITERAL("LogAppendTime"));
+    set(change, "segment.bytes", SLICE_LITERAL(SEGMENT_BYTES));
+    set(change, "leat.durability",
         config->storage == JETSTREAM_STORAGE_MEMORY || config->persist == JETSTREAM_PERSIST_ASYNC
             ? SLICE_LITERAL("async")
             : SLICE_LITERAL("fsync"));
-    return !making->subjects.failed && !making->note.failed;
+    return !change->subjects.failed && !change->note.failed;
 }
 
 /* Takes ownership of the configuration. On error, rejects the request and returns NULL. */
-static struct making *making_new(struct jetstream_request *request,
+static struct change *change_new(struct jetstream_request *request,
                                  struct jetstream_stream_config *take_config)
 {
-    struct making *making = calloc(1, sizeof(*making));
-    if (!making) {
+    struct change *change = calloc(1, sizeof(*change));
+    if (!change) {
         jetstream_stream_config_free(take_config);
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return NULL;
     }
-    making->request = request;
-    making->config = take_config;
-    text_init(&making->topic);
-    text_init(&making->subjects);
-    text_init(&making->note);
-    if (!jetstream_account_topic(request->account, take_config->name, &making->topic)) {
-        making_free(making);
-        struct jetstream_fault fault;
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                               "stream name is too long for this account");
-        jetstream_api_refuse(request, &fault);
+    change->request = request;
+    change->config = take_config;
+    text_init(&change->topic);
+    text_init(&change->subjects);
+    text_init(&change->note);
+    if (!jetstream_account_topic(request->account, take_config->name, &change->topic)) {
+        change_free(change);
+        struct jetstream_api_error api_error;
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                                   "stream name is too long for this account");
+        jetstream_api_refuse(request, &api_error);
         return NULL;
     }
-    if (add_settings(making))
-        return making;
-    making_free(making);
+    if (add_settings(change))
+        return change;
+    change_free(change);
     jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     return NULL;
 }
 
-static void making_done(struct making *making, const struct broker_call *call,
+static void change_done(struct change *change, const struct broker_call *call,
                         enum jetstream_error error)
 {
-    struct jetstream_request *request = making->request;
+    struct jetstream_request *request = change->request;
     struct jetstream *js = request->js;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (!call->err) {
         request->is_done = true;
         request->is_settled = false; /* new limits may have removed more messages */
-        making_free(making);
+        change_free(change);
         jetstream_stream_request_retry(request);
         jetstream_drain_release(js);
         return;
     }
     if (strstr(call->diag.text, "overlap"))
-        jetstream_fault_set(&fault, JETSTREAM_ERROR_STREAM_SUBJECT_OVERLAP);
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_SUBJECT_OVERLAP);
     else
-        jetstream_fault_format(&fault, error, "%s",
-                               call->diag.text[0] ? call->diag.text : err_text(call->err));
-    making_free(making);
-    jetstream_api_refuse(request, &fault);
+        jetstream_api_error_format(&api_error, error, "%s",
+                                   call->diag.text[0] ? call->diag.text : err_text(call->err));
+    change_free(change);
+    jetstream_api_refuse(request, &api_error);
     jetstream_drain_release(js);
 }
 
 static void topic_created(struct broker_call *call)
 {
-    making_done(CONTAINER_OF(call, struct making, create.call), call,
+    change_done(CONTAINER_OF(call, struct change, create.call), call,
                 JETSTREAM_ERROR_STREAM_CREATE);
 }
 
 static void topic_altered(struct broker_call *call)
 {
-    making_done(CONTAINER_OF(call, struct making, alter.call), call, JETSTREAM_ERROR_STREAM_UPDATE);
+    change_done(CONTAINER_OF(call, struct change, alter.call), call, JETSTREAM_ERROR_STREAM_UPDATE);
 }
 
-static void topic_create(struct making *making)
+static void topic_create(struct change *change)
 {
-    making->create = (struct broker_topic_create){
+    change->create = (struct broker_topic_create){
         .call.done = topic_created,
-        .name = text_slice(&making->topic),
+        .name = text_slice(&change->topic),
         .partition_count = 1,
         .replication_factor = -1,
-        .settings = making->pairs,
-        .setting_count = making->count,
+        .settings = change->pairs,
+        .setting_count = change->count,
         .is_kept = true,
     };
-    jetstream_drain_hold(making->request->js);
-    broker_topic_create(making->request->js->core, &making->create);
+    jetstream_drain_hold(change->request->js);
+    broker_topic_create(change->request->js->core, &change->create);
 }
 
-static void topic_alter(struct making *making, const struct broker_topic *topic)
+static void topic_alter(struct change *change, const struct broker_topic *topic)
 {
-    making->alter = (struct broker_settings_alter){
+    change->alter = (struct broker_settings_alter){
         .call.done = topic_altered,
         .topic_id = topic->id,
-        .changes = making->changes,
-        .change_count = making->count,
+        .changes = change->changes,
+        .change_count = change->count,
         .is_kept = true,
     };
-    jetstream_drain_hold(making->request->js);
-    broker_settings_alter(making->request->js->core, &making->alter);
+    jetstream_drain_hold(change->request->js);
+    broker_settings_alter(change->request->js->core, &change->alter);
 }
 
-static void adoption_checked(void *arg, const struct jetstream_fault *fault)
+static void adoption_checked(void *arg, const struct jetstream_api_error *api_error)
 {
-    struct making *making = arg;
-    struct jetstream_request *request = making->request;
+    struct change *change = arg;
+    struct jetstream_request *request = change->request;
     struct jetstream *js = request->js;
-    const struct broker_topic *topic = broker_topic_find_id(js->core, &making->alter.topic_id);
-    if (!fault && topic && !jetstream_stream_find(request->account, making->config->name)) {
-        topic_alter(making, topic);
+    const struct broker_topic *topic = broker_topic_find_id(js->core, &change->alter.topic_id);
+    if (!api_error && topic && !jetstream_stream_find(request->account, change->config->name)) {
+        topic_alter(change, topic);
     } else {
-        making_free(making);
-        if (fault)
-            jetstream_api_refuse(request, fault);
+        change_free(change);
+        if (api_error)
+            jetstream_api_refuse(request, api_error);
         else if (topic) /* another request adopted the topic in the meantime */
             jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NAME_EXIST);
         else
@@ -213,15 +213,15 @@ static void adoption_checked(void *arg, const struct jetstream_fault *fault)
     jetstream_drain_release(js);
 }
 
-static void topic_adopt(struct making *making, const struct broker_topic *topic)
+static void topic_adopt(struct change *change, const struct broker_topic *topic)
 {
-    making->alter.topic_id = topic->id;
-    jetstream_drain_hold(making->request->js);
-    jetstream_adopt_check(&(struct jetstream_adopt_options){.request = making->request,
-                                                            .config = making->config,
+    change->alter.topic_id = topic->id;
+    jetstream_drain_hold(change->request->js);
+    jetstream_adopt_check(&(struct jetstream_adopt_options){.request = change->request,
+                                                            .config = change->config,
                                                             .topic = topic,
                                                             .done = adoption_checked,
-                                                            .arg = making});
+                                                            .arg = change});
 }
 
 /* --- STREAM.CREATE, STREAM.UPDATE ------------------------------------------------------------- */
@@ -229,38 +229,38 @@ static void topic_adopt(struct making *making, const struct broker_topic *topic)
 /* Whether the existing consumers satisfy the stream's changed consumer limits. */
 static bool suits_consumers(const struct jetstream_stream *stream,
                             const struct jetstream_stream_config *config,
-                            struct jetstream_fault *fault)
+                            struct jetstream_api_error *api_error)
 {
     const struct jetstream_stream_config *before = stream->config;
     int64_t inactive_ns = config->consumer_inactive_ns;
     int64_t ack_pending = config->consumer_max_ack_pending;
-    const struct jetstream_outlet *outlet = jetstream_outlet_after(stream, SLICE_NULL);
+    const struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
     struct text names;
     if ((inactive_ns <= 0 || inactive_ns == before->consumer_inactive_ns) &&
         (ack_pending <= 0 || ack_pending == before->consumer_max_ack_pending))
         return true;
     text_init(&names);
-    for (; outlet; outlet = jetstream_outlet_after(stream, outlet->name)) {
+    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
         const struct jetstream_consumer_config *consumer =
-            jetstream_consumer_config_of(outlet->consumer);
+            jetstream_consumer_config_of(dispatcher->consumer);
         if ((inactive_ns <= 0 || consumer->inactive_ns <= inactive_ns) &&
             (ack_pending <= 0 || consumer->max_ack_pending <= ack_pending))
             continue;
         text_add_text(&names, names.size > 0 ? ", " : "");
-        text_add(&names, outlet->name);
+        text_add(&names, dispatcher->name);
     }
-    bool is_fine = names.size == 0 && !names.failed;
-    if (!is_fine)
-        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_UPDATE,
-                               "change to limits violates consumers: %.*s",
-                               (int)MIN(names.size, (size_t)200), (const char *)names.data);
+    bool is_ok = names.size == 0 && !names.failed;
+    if (!is_ok)
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_UPDATE,
+                                   "change to limits violates consumers: %.*s",
+                                   (int)MIN(names.size, (size_t)200), (const char *)names.data);
     text_deinit(&names);
-    return is_fine;
+    return is_ok;
 }
 
 /* Whether the subjects overlap those of another stream of the account or, in $G, of a topic. */
-static bool is_taken(const struct jetstream_account *account,
-                     const struct jetstream_stream_config *config)
+static bool subjects_overlap(const struct jetstream_account *account,
+                             const struct jetstream_stream_config *config)
 {
     struct core *core = account->js->core;
     const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
@@ -295,32 +295,33 @@ static const struct broker_topic *topic_of(const struct jetstream_account *accou
 
 /* Checks the configuration against permissions, account limits, other streams and topics. */
 static bool fits(const struct jetstream_request *request,
-                 const struct jetstream_stream_config *config, struct jetstream_fault *fault)
+                 const struct jetstream_stream_config *config,
+                 struct jetstream_api_error *api_error)
 {
     const struct jetstream_account *account = request->account;
     const struct broker_topic *topic = topic_of(account, config->name);
     bool is_new = !jetstream_stream_find(account, config->name);
     int64_t max = account->limits.streams_max;
-    if (!jetstream_reserved_check(request, config, fault) ||
-        !jetstream_reserved_fits(account, config, fault))
+    if (!jetstream_reserved_check(request, config, api_error) ||
+        !jetstream_reserved_fits(account, config, api_error))
         return false;
-    if (!jetstream_maker_copies(request, config)) {
-        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                               "a mirror or a source requires the ACL operation WRITE on the "
-                               "stream that receives the messages");
+    if (!jetstream_creator_may_copy(request, config)) {
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                                   "a mirror or a source requires the ACL operation WRITE on the "
+                                   "stream that receives the messages");
         return false;
     }
-    if (is_taken(account, config)) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_SUBJECT_OVERLAP);
+    if (subjects_overlap(account, config)) {
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_STREAM_SUBJECT_OVERLAP);
         return false;
     }
     if (is_new && max >= 0 && account->streams.count >= (size_t)max) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_MAXIMUM_STREAMS_LIMIT);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_MAXIMUM_STREAMS_LIMIT);
         return false;
     }
     if (topic && topic->partition_count > 1) {
-        jetstream_fault_format(
-            fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+        jetstream_api_error_format(
+            api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
             "a topic with this name exists and has %u partitions; a stream needs exactly one",
             topic->partition_count);
         return false;
@@ -328,8 +329,8 @@ static bool fits(const struct jetstream_request *request,
     return true;
 }
 
-static void answer_made(struct jetstream_request *request, const struct jetstream_stream *stream,
-                        bool is_creation)
+static void send_created(struct jetstream_request *request, const struct jetstream_stream *stream,
+                         bool is_creation)
 {
     jetstream_api_begin(request);
     text_add_text(&request->out, ",");
@@ -352,12 +353,12 @@ static struct jetstream_stream_limits limits_of(const struct jetstream_account *
 static struct jetstream_stream_config *read_config(struct jetstream_request *request,
                                                    struct slice name,
                                                    enum jetstream_stream_action action,
-                                                   struct jetstream_fault *fault)
+                                                   struct jetstream_api_error *api_error)
 {
     struct jetstream_stream_limits limits = limits_of(request->account);
     struct jetstream_stream_config *config =
-        jetstream_stream_config_read(request->body, name, action, &limits, fault);
-    if (!config || jetstream_origin_fit(request->account, config, fault))
+        jetstream_stream_config_read(request->body, name, action, &limits, api_error);
+    if (!config || jetstream_source_config_resolve(request->account, config, api_error))
         return config;
     jetstream_stream_config_free(config);
     return NULL;
@@ -367,7 +368,7 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
 {
     struct jetstream *js = request->js;
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (request->is_restored && !stream) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NOT_FOUND);
         return;
@@ -376,14 +377,14 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
         if (jetstream_stream_enter(stream, request)) {
             if (!request->is_restored)
                 jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_CREATED);
-            answer_made(request, stream, true);
+            send_created(request, stream, true);
         }
         return;
     }
     struct jetstream_stream_config *config =
-        read_config(request, rest, JETSTREAM_STREAM_CREATE, &fault);
+        read_config(request, rest, JETSTREAM_STREAM_CREATE, &api_error);
     if (!config) {
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     if (stream) {
@@ -392,71 +393,71 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
         if (!is_equal)
             jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NAME_EXIST);
         else if (jetstream_stream_enter(stream, request))
-            answer_made(request, stream, true);
+            send_created(request, stream, true);
         return;
     }
-    if (!fits(request, config, &fault)) {
+    if (!fits(request, config, &api_error)) {
         jetstream_stream_config_free(config);
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct making *making = making_new(request, config);
+    struct change *change = change_new(request, config);
     const struct broker_topic *topic =
-        making ? broker_topic_find(js->core, text_slice(&making->topic)) : NULL;
-    if (making && topic)
-        topic_adopt(making, topic);
-    else if (making)
-        topic_create(making);
+        change ? broker_topic_find(js->core, text_slice(&change->topic)) : NULL;
+    if (change && topic)
+        topic_adopt(change, topic);
+    else if (change)
+        topic_create(change);
 }
 
-void jetstream_api_stream_make(struct jetstream_request *request, struct slice name,
-                               struct slice json)
+void jetstream_api_stream_create_topic(struct jetstream_request *request, struct slice name,
+                                       struct slice json)
 {
     struct jetstream_stream_limits limits = limits_of(request->account);
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct jetstream_stream_config *config =
-        jetstream_stream_config_read(json, name, JETSTREAM_STREAM_RESTORE, &limits, &fault);
-    if (!config || !fits(request, config, &fault)) {
+        jetstream_stream_config_read(json, name, JETSTREAM_STREAM_RESTORE, &limits, &api_error);
+    if (!config || !fits(request, config, &api_error)) {
         jetstream_stream_config_free(config);
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct making *making = making_new(request, config);
-    if (making)
-        topic_create(making);
+    struct change *change = change_new(request, config);
+    if (change)
+        topic_create(change);
 }
 
 void jetstream_api_stream_update(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     /* Startup repeats only the removals that follow from the newest configuration. */
     if (stream && (!jetstream_stream_enter(stream, request) ||
                    !jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_UPDATE)))
         return;
     if (request->is_done && stream) {
         jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_UPDATED);
-        answer_made(request, stream, false);
+        send_created(request, stream, false);
         return;
     }
     struct jetstream_stream_config *config =
-        read_config(request, rest, JETSTREAM_STREAM_UPDATE, &fault);
+        read_config(request, rest, JETSTREAM_STREAM_UPDATE, &api_error);
     if (!config) {
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    bool is_fine = stream != NULL;
+    bool is_ok = stream != NULL;
     if (!stream)
-        jetstream_fault_set(&fault, JETSTREAM_ERROR_STREAM_NOT_FOUND);
-    if (!is_fine || !jetstream_stream_config_may_change(stream->config, config, &fault) ||
-        !suits_consumers(stream, config, &fault) || !fits(request, config, &fault)) {
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
+    if (!is_ok || !jetstream_stream_config_may_change(stream->config, config, &api_error) ||
+        !suits_consumers(stream, config, &api_error) || !fits(request, config, &api_error)) {
         jetstream_stream_config_free(config);
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct making *making = making_new(request, config);
-    if (making)
-        topic_alter(making, stream->topic);
+    struct change *change = change_new(request, config);
+    if (change)
+        topic_alter(change, stream->topic);
 }
 
 /* --- STREAM.NAMES, STREAM.LIST, STREAM.INFO --------------------------------------------------- */
@@ -465,7 +466,7 @@ static bool is_listed(const struct jetstream_request *request,
                       const struct jetstream_stream *stream, struct slice filter)
 {
     const struct jetstream_stream_config *config = stream->config;
-    if (!jetstream_maker_sees(request, stream))
+    if (!jetstream_creator_may_describe(request, stream))
         return false;
     if (filter.size == 0)
         return true;
@@ -525,21 +526,21 @@ static void add_info(const struct jetstream_stream *stream, struct text *out)
 void jetstream_api_stream_names(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_request_page page;
-    struct jetstream_fault fault;
-    if (jetstream_request_streams(request->body, &request->arena, &page, &fault))
+    struct jetstream_api_error api_error;
+    if (jetstream_request_streams(request->body, &request->arena, &page, &api_error))
         add_page(request, &page, NAMES_MAX, add_name);
     else
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
 }
 
 /* Every listed stream must be open to report its state. */
 void jetstream_api_stream_list(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_request_page page;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct jetstream_stream *stream = jetstream_stream_after(request->account, SLICE_NULL);
-    if (!jetstream_request_streams(request->body, &request->arena, &page, &fault)) {
-        jetstream_api_refuse(request, &fault);
+    if (!jetstream_request_streams(request->body, &request->arena, &page, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     for (; stream; stream = jetstream_stream_after(request->account, stream->name))
@@ -551,16 +552,16 @@ void jetstream_api_stream_list(struct jetstream_request *request, struct slice r
 void jetstream_api_stream_info(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
-    struct jetstream_request_info asked;
-    struct jetstream_fault fault;
+    struct jetstream_request_info params;
+    struct jetstream_api_error api_error;
     if (!stream)
         return;
-    if (!jetstream_request_info(request->body, &request->arena, &asked, &fault)) {
-        jetstream_api_refuse(request, &fault);
+    if (!jetstream_request_info(request->body, &request->arena, &params, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    bool lists = asked.subjects_filter.size > 0;
-    enum err err = lists ? jetstream_listing_find(stream, request, &asked) : ERR_OK;
+    bool lists = params.subjects_filter.size > 0;
+    enum err err = lists ? jetstream_listing_find(stream, request, &params) : ERR_OK;
     if (err == ERR_AGAIN) {
         jetstream_stream_request_retry(request);
         return;
@@ -571,11 +572,11 @@ void jetstream_api_stream_info(struct jetstream_request *request, struct slice r
     }
     uint64_t total = lists ? request->listing->total : 0;
     if (lists)
-        asked.subjects = text_slice(&request->listing->text);
+        params.subjects = text_slice(&request->listing->text);
     jetstream_api_begin(request);
     text_add_format(&request->out, ",\"total\":%" PRIu64 ",\"offset\":%" PRIu64 ",\"limit\":%d,",
-                    total, total > 0 ? asked.offset : 0, total > 0 ? JETSTREAM_LISTING_MAX : 0);
-    jetstream_info_stream(stream, JETSTREAM_INFO_ASKED, &asked, &request->out);
+                    total, total > 0 ? params.offset : 0, total > 0 ? JETSTREAM_LISTING_MAX : 0);
+    jetstream_info_stream(stream, JETSTREAM_INFO_REQUESTED, &params, &request->out);
     text_add_text(&request->out, "}");
     jetstream_api_send(request);
 }
@@ -592,14 +593,14 @@ static void topic_deleted(struct broker_call *call)
     struct deletion *deletion = CONTAINER_OF(call, struct deletion, delete.call);
     struct jetstream_request *request = deletion->request;
     struct jetstream *js = request->js;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     enum err err = call->err;
     if (err)
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_DELETE, "%s",
-                               call->diag.text[0] ? call->diag.text : err_text(err));
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_DELETE, "%s",
+                                   call->diag.text[0] ? call->diag.text : err_text(err));
     free(deletion);
     if (err)
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_refuse(request, &api_error);
     else
         jetstream_api_succeed(request);
     jetstream_drain_release(js);
@@ -629,10 +630,11 @@ void jetstream_api_stream_delete(struct jetstream_request *request, struct slice
 static void purge_durable(void *arg, enum err err)
 {
     struct jetstream_request *request = arg;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (err) {
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_PURGE_FAILED, "%s", err_text(err));
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_PURGE_FAILED, "%s",
+                                   err_text(err));
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     jetstream_api_send(request);
@@ -640,11 +642,11 @@ static void purge_durable(void *arg, enum err err)
 
 void jetstream_api_stream_purge(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_request_purge asked;
-    struct jetstream_fault fault;
+    struct jetstream_request_purge params;
+    struct jetstream_api_error api_error;
     uint64_t count = 0;
-    if (!jetstream_request_purge(request->body, &request->arena, &asked, &fault)) {
-        jetstream_api_refuse(request, &fault);
+    if (!jetstream_request_purge(request->body, &request->arena, &params, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
@@ -655,12 +657,12 @@ void jetstream_api_stream_purge(struct jetstream_request *request, struct slice 
         return;
     }
     if (stream->config->deny_purge) {
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_PURGE_FAILED,
-                               "stream purge not permitted");
-        jetstream_api_refuse(request, &fault);
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_PURGE_FAILED,
+                                   "stream purge not permitted");
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    enum err err = jetstream_purge(stream, request, &asked, &count);
+    enum err err = jetstream_purge(stream, request, &params, &count);
     if (err == ERR_AGAIN) {
         jetstream_stream_request_retry(request);
         return;

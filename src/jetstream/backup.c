@@ -144,7 +144,8 @@ enum err jetstream_backup_write(const struct jetstream_backup_item *item, bool i
 /* --- the older format: message blocks --------------------------------------------------------- */
 
 /* Returns ERR_NOT_FOUND for a record that is skipped. */
-static enum err read_record(struct slice in, size_t *out_size, struct jetstream_backup_item *out)
+static enum err read_record(struct slice in, size_t *in_flight_size,
+                            struct jetstream_backup_item *out)
 {
     if (in.size < RECORD_HEAD + RECORD_SUM)
         return ERR_CORRUPT;
@@ -160,7 +161,7 @@ static enum err read_record(struct slice in, size_t *out_size, struct jetstream_
     size_t header_size = has_headers ? le32_get(subject + subject_size) : 0;
     if (header_size > size - head - RECORD_SUM)
         return ERR_CORRUPT;
-    *out_size = size;
+    *in_flight_size = size;
     *out = (struct jetstream_backup_item){
         .kind = seq & IS_TOMBSTONE ? JETSTREAM_BACKUP_DELETED : JETSTREAM_BACKUP_MESSAGE,
         .seq = seq & ~(IS_TOMBSTONE | IS_ERASED),

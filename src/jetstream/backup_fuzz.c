@@ -1,7 +1,7 @@
 // Fuzz target for decompressed backups and the consumer states in them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/backup.h"
-#include "jetstream/consumer_foreign.h"
+#include "jetstream/consumer_import.h"
 #include "jetstream/json_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -12,7 +12,7 @@ static void use_consumer(const struct jetstream_backup_item *item)
         item->is_json ? jetstream_json_member(item->payload, "state") : item->payload;
     struct text text;
     text_init(&text);
-    if (jetstream_consumer_foreign_read(state, item->is_json, &text))
+    if (jetstream_consumer_import_read(state, item->is_json, &text))
         CHECK(text.size > 0);
     text_deinit(&text);
 }

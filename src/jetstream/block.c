@@ -29,8 +29,8 @@ static uint8_t bits_of(uint64_t value)
 
 /* --- Memory --- */
 
-static struct jetstream_block *make(struct budget *budget, const struct plan *plan,
-                                    bool is_optional)
+static struct jetstream_block *allocate(struct budget *budget, const struct plan *plan,
+                                        bool is_optional)
 {
     struct jetstream_block_place fields[JETSTREAM_BLOCK_FIELDS];
     size_t strides[2] = {0};
@@ -206,7 +206,7 @@ struct jetstream_block *jetstream_block_open(struct budget *budget,
         plan.rows = MIN(plan.rows, messages_max);
         plan.entries = MIN(plan.entries, plan.rows);
     }
-    struct jetstream_block *block = make(budget, &plan, false);
+    struct jetstream_block *block = allocate(budget, &plan, false);
     if (!block || !like)
         return block;
     block->number = like->number;
@@ -261,7 +261,7 @@ struct jetstream_block *jetstream_block_pack(struct budget *budget,
     plan.bits[JETSTREAM_BLOCK_PREVIOUS] = greatest(block, JETSTREAM_BLOCK_PREVIOUS, &plan) ? 32 : 0;
     plan.bits[JETSTREAM_BLOCK_FIRST] = bits_of(block->live - 1U);
     plan.bits[JETSTREAM_BLOCK_COUNT] = bits_of(greatest(block, JETSTREAM_BLOCK_COUNT, &plan));
-    struct jetstream_block *packed = make(budget, &plan, is_optional);
+    struct jetstream_block *packed = allocate(budget, &plan, is_optional);
     if (!packed)
         return NULL;
     packed->number = block->number;

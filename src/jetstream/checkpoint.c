@@ -7,7 +7,7 @@
 #include "jetstream/account.h"
 #include "jetstream/checkpoint_state.h"
 #include "jetstream/drain.h"
-#include "jetstream/index_steps.h"
+#include "jetstream/index_delta.h"
 #include "jetstream/limits.h"
 #include "jetstream/load.h"
 #include "jetstream/memory.h"
@@ -18,14 +18,14 @@
 
 #define MESSAGES_MIN 10000 /* smaller streams get no checkpoint; their logs load as fast */
 #define MESSAGES_DUE 50000 /* since the last checkpoint */
-#define STEPS_FEW    ((size_t)3 << 20) /* bytes of deltas that startup replays quickly */
-#define STEPS_MANY   ((size_t)8 << 20) /* above this, writing new pieces pays off */
+#define DELTAS_FEW   ((size_t)3 << 20) /* bytes of deltas that startup replays quickly */
+#define DELTAS_MANY  ((size_t)8 << 20) /* above this, writing new pieces pays off */
 /* A checkpoint is due when new message ids and deltas exceed this fraction of the memory budget. */
-#define NEWS_SHARE 32
-#define RUNS_MAX   512
-#define PAUSE_NS   UINT64_C(250000000)   /* between two checkpoints */
-#define IDLE_NS    UINT64_C(5000000000)  /* an idle stream gets one even after few changes */
-#define RETRY_NS   UINT64_C(60000000000) /* after an error */
+#define CHANGES_SHARE 32
+#define RUNS_MAX      512
+#define PAUSE_NS      UINT64_C(250000000)   /* between two checkpoints */
+#define IDLE_NS       UINT64_C(5000000000)  /* an idle stream gets one even after few changes */
+#define RETRY_NS      UINT64_C(60000000000) /* after an error */
 
 /* --- lifecycle -------------------------------------------------------------------------------- */
 
@@ -33,17 +33,17 @@ static void free_checkpoint(struct jetstream_checkpoint *checkpoint)
 {
     if (checkpoint->index)
         jetstream_index_release(checkpoint->index);
-    jetstream_ledger_free(&checkpoint->ledger);
-    text_deinit(&checkpoint->lives);
+    jetstream_checkpoint_file_free(&checkpoint->file);
+    text_deinit(&checkpoint->ttls);
     budget_overhead_set(&checkpoint->overhead, 0);
     free(checkpoint);
 }
 
 static void remove_run(struct core_work *work)
 {
-    struct jetstream_ledger *ledger =
-        &CONTAINER_OF(work, struct jetstream_checkpoint, work)->ledger;
-    jetstream_ledger_remove(ledger);
+    struct jetstream_checkpoint_file *file =
+        &CONTAINER_OF(work, struct jetstream_checkpoint, work)->file;
+    jetstream_checkpoint_file_remove(file);
 }
 
 static void remove_done(struct core *core, struct core_work *work)
@@ -80,7 +80,7 @@ static void submit(struct jetstream_checkpoint *checkpoint, void (*run)(struct c
 
 /* Resubmits the job after a pause as long as its last run, which leaves half of the disk time to
  * other work. There is no pause during shutdown. */
-static void go_on(struct jetstream_checkpoint *checkpoint)
+static void resubmit(struct jetstream_checkpoint *checkpoint)
 {
     struct core *core = checkpoint->js->core;
     uint64_t now_ns = core_os(core)->ops->mono_ns(core_os(core));
@@ -97,7 +97,7 @@ static void pause_over(struct core *core, struct core_timer *timer)
     submit(checkpoint, checkpoint->work.run, checkpoint->work.done);
 }
 
-/* Marks the checkpoint busy for a worker thread, and references the stream until let_go(). */
+/* Marks the checkpoint busy for a worker thread, and references the stream until release(). */
 static void hold(struct jetstream_checkpoint *checkpoint)
 {
     checkpoint->is_busy = true;
@@ -105,7 +105,7 @@ static void hold(struct jetstream_checkpoint *checkpoint)
 }
 
 /* Returns false if the stream was closed in the meantime; the checkpoint is then freed. */
-static bool let_go(struct jetstream_checkpoint *checkpoint)
+static bool release(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
     bool is_closed = stream->stage == JETSTREAM_STAGE_CLOSED;
@@ -125,18 +125,18 @@ static void save_one(struct jetstream_checkpoint *checkpoint);
 /* Must not be called while a worker thread is using the checkpoint file. */
 static void count_overhead(struct jetstream_checkpoint *checkpoint)
 {
-    size_t size = sizeof(*checkpoint) + checkpoint->ledger.rest.size;
-    for (size_t i = 0; i < COUNT_OF(checkpoint->ledger.fresh); i++)
-        size += checkpoint->ledger.fresh[i].size;
+    size_t size = sizeof(*checkpoint) + checkpoint->file.rest.size;
+    for (size_t i = 0; i < COUNT_OF(checkpoint->file.fresh); i++)
+        size += checkpoint->file.fresh[i].size;
     budget_overhead_set(&checkpoint->overhead, size);
 }
 
-static bool has_many_news(const struct jetstream_checkpoint *checkpoint)
+static bool has_many_changes(const struct jetstream_checkpoint *checkpoint)
 {
     const struct jetstream_stream *stream = checkpoint->stream;
-    size_t size = stream->repeats.unsaved_size + stream->index->steps.size;
+    size_t size = stream->dedup.unsaved_size + stream->index->deltas.size;
     return stream->next_seq - checkpoint->seq >= MESSAGES_DUE ||
-           size > checkpoint->js->budget->size_max / NEWS_SHARE;
+           size > checkpoint->js->budget->size_max / CHANGES_SHARE;
 }
 
 static void saved_one(struct jetstream *js)
@@ -144,25 +144,25 @@ static void saved_one(struct jetstream *js)
     if (--js->saves_left > 0)
         return;
     /* Deletions of obsolete removal records may still be in flight. */
-    js->memos_drained = js->saved;
+    js->holds_released = js->saved;
     jetstream_drain_hold(js);
     jetstream_drain_release(js);
 }
 
-/* Called when the file holds the stream's state as of the last take_news(). */
+/* Called when the file holds the stream's state as of the last collect_changes(). */
 static void published(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
-    checkpoint->ledger.is_published = false;
+    checkpoint->file.is_published = false;
     checkpoint->seq = checkpoint->cut_seq;
     if (stream->stage != JETSTREAM_STAGE_CLOSED)
-        jetstream_removals_forget(stream, checkpoint->cut_removals);
+        jetstream_removals_erase_before(stream, checkpoint->cut_removals);
 }
 
 static void written(struct jetstream_checkpoint *checkpoint, enum err err)
 {
     struct jetstream_stream *stream = checkpoint->stream;
-    struct jetstream_ledger *ledger = &checkpoint->ledger;
+    struct jetstream_checkpoint_file *file = &checkpoint->file;
     struct jetstream *js = checkpoint->js;
     bool is_last = checkpoint->is_last;
     checkpoint->is_held = false; /* the drain hold is released below */
@@ -171,15 +171,15 @@ static void written(struct jetstream_checkpoint *checkpoint, enum err err)
             core_logger(js->core), "jetstream",
             "cannot write a checkpoint; the next start reads more of the log stream=%.*s error=%s",
             (int)stream->name.size, (const char *)stream->name.data, err_text(err));
-    if (err && ledger->shelf.fd < 0) {
-        jetstream_index_cut_anew(stream->index);
+    if (err && file->shadow.fd < 0) {
+        jetstream_index_image_reset(stream->index);
         checkpoint->seq = 0;
     }
-    ledger->is_chained = !err;
-    checkpoint->has_lost_lives |= err != ERR_OK;
+    file->is_chained = !err;
+    checkpoint->must_write_all_ttls |= err != ERR_OK;
     checkpoint->next_ns = core_now_ns(js->core) + (err ? RETRY_NS : PAUSE_NS);
     stream->checkpoint_at = checkpoint->seq + JETSTREAM_CHECKPOINT_FIRST;
-    bool is_there = let_go(checkpoint);
+    bool is_there = release(checkpoint);
     if (is_last)
         saved_one(js);
     else if (is_there && checkpoint->wants_last)
@@ -188,51 +188,51 @@ static void written(struct jetstream_checkpoint *checkpoint, enum err err)
 }
 
 /* Returns the pieces that were being written to the index, a few per turn. */
-static void end_some(struct core *core, struct core_task *task)
+static void finish_some(struct core *core, struct core_task *task)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(task, struct jetstream_checkpoint, task);
-    struct jetstream_ledger *ledger = &checkpoint->ledger;
-    if (!jetstream_index_cut_end(checkpoint->stream->index, &ledger->cut, !ledger->err)) {
+    struct jetstream_checkpoint_file *file = &checkpoint->file;
+    if (!jetstream_index_image_end(checkpoint->stream->index, &file->capture, !file->err)) {
         core_task_post_long(core, task);
         return;
     }
     struct jetstream_stream *stream = checkpoint->stream;
-    if (ledger->is_map_refused)
+    if (file->is_map_refused)
         log_warn(core_logger(core), "jetstream",
                  "checkpoint cannot be mapped, the index stays in memory stream=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data);
-    ledger->is_map_refused = false;
+    file->is_map_refused = false;
     size_t used = budget_used(stream->js->budget);
-    jetstream_index_remap(stream->index, ledger->mapped, ledger->mapped_size);
+    jetstream_index_remap(stream->index, file->mapped, file->mapped_size);
     jetstream_memory_trim(stream->js->budget, used);
-    ledger->mapped = NULL;
-    written(checkpoint, ledger->err);
+    file->mapped = NULL;
+    written(checkpoint, file->err);
 }
 
 /* Collects the deltas and the other state so far for the worker thread. Returns false if out of
  * memory. */
-static bool take_news(struct jetstream_checkpoint *checkpoint)
+static bool collect_changes(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
-    struct jetstream_ledger *ledger = &checkpoint->ledger;
-    struct text *steps = &ledger->fresh[JETSTREAM_NOTES_STEPS];
+    struct jetstream_checkpoint_file *file = &checkpoint->file;
+    struct text *deltas = &file->fresh[JETSTREAM_NOTES_DELTAS];
     checkpoint->cut_seq = stream->next_seq;
     checkpoint->cut_removals = checkpoint->removals_next;
-    bool is_whole = jetstream_checkpoint_write_rest(checkpoint);
-    if (ledger->is_chained)
-        ledger->is_chained = jetstream_index_steps_take(stream->index, steps);
-    if (!ledger->is_chained)
-        text_deinit(steps);
-    ledger->steps_next++;
-    ledger->has_fresh = ledger->is_chained;
-    jetstream_repeats_saved(&stream->repeats);
+    bool is_whole = jetstream_checkpoint_write_extra(checkpoint);
+    if (file->is_chained)
+        file->is_chained = jetstream_index_delta_take(stream->index, deltas);
+    if (!file->is_chained)
+        text_deinit(deltas);
+    file->deltas_next++;
+    file->has_fresh = file->is_chained;
+    jetstream_dedup_saved(&stream->dedup);
     count_overhead(checkpoint);
     return is_whole;
 }
 
 static void write_run(struct core_work *work)
 {
-    jetstream_ledger_write(&CONTAINER_OF(work, struct jetstream_checkpoint, work)->ledger);
+    jetstream_checkpoint_file_write(&CONTAINER_OF(work, struct jetstream_checkpoint, work)->file);
 }
 
 static void write_done(struct core *core, struct core_work *work);
@@ -264,72 +264,72 @@ static void write_if_durable(struct jetstream_checkpoint *checkpoint)
 static void write_done(struct core *core, struct core_work *work)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(work, struct jetstream_checkpoint, work);
-    struct jetstream_ledger *ledger = &checkpoint->ledger;
+    struct jetstream_checkpoint_file *file = &checkpoint->file;
     const struct jetstream_stream *stream = checkpoint->stream;
-    if (ledger->is_published)
+    if (file->is_published)
         published(checkpoint);
     count_overhead(checkpoint);
-    bool is_due = ledger->is_chained && stream->stage == JETSTREAM_STAGE_OPEN &&
+    bool is_due = file->is_chained && stream->stage == JETSTREAM_STAGE_OPEN &&
                   !jetstream_prune_is_busy(stream) && !checkpoint->js->drained &&
-                  has_many_news(checkpoint);
-    if (!ledger->is_over && is_due && (!take_news(checkpoint) || !ledger->has_fresh)) {
-        ledger->err = ERR_NO_MEMORY;
-        ledger->is_over = true;
+                  has_many_changes(checkpoint);
+    if (!file->is_over && is_due && (!collect_changes(checkpoint) || !file->has_fresh)) {
+        file->err = ERR_NO_MEMORY;
+        file->is_over = true;
     }
-    if (ledger->is_over)
+    if (file->is_over)
         core_task_post_long(core, &checkpoint->task);
     else if (is_due)
         write_if_durable(checkpoint);
     else
-        go_on(checkpoint);
+        resubmit(checkpoint);
 }
 
 /* Whether to write new pieces as well, so that startup replays fewer deltas. */
-static bool wants_pieces(const struct jetstream_checkpoint *checkpoint, bool is_at_rest)
+static bool wants_pieces(const struct jetstream_checkpoint *checkpoint, bool is_idle)
 {
-    const struct jetstream_ledger *ledger = &checkpoint->ledger;
-    size_t size = ledger->steps_size + ledger->fresh[JETSTREAM_NOTES_STEPS].size;
-    if (!ledger->is_chained || size > STEPS_MANY || ledger->run_count > RUNS_MAX)
+    const struct jetstream_checkpoint_file *file = &checkpoint->file;
+    size_t size = file->deltas_size + file->fresh[JETSTREAM_NOTES_DELTAS].size;
+    if (!file->is_chained || size > DELTAS_MANY || file->run_count > RUNS_MAX)
         return true;
-    return (is_at_rest || size > STEPS_FEW) &&
-           jetstream_index_cut_is_cheap(checkpoint->stream->index);
+    return (is_idle || size > DELTAS_FEW) &&
+           jetstream_index_image_is_cheap(checkpoint->stream->index);
 }
 
 /* Starts a checkpoint. Returns false if out of memory. */
-static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_at_rest)
+static bool checkpoint_start(struct jetstream_checkpoint *checkpoint, bool is_idle)
 {
     struct jetstream_index *index = checkpoint->stream->index;
-    struct jetstream_ledger *ledger = &checkpoint->ledger;
-    bool is_good = take_news(checkpoint);
-    if (is_good && wants_pieces(checkpoint, is_at_rest)) {
-        is_good = jetstream_index_cut(index, &ledger->cut) || ledger->is_chained;
-        ledger->steps_from = ledger->steps_next;
-        if (!ledger->is_chained)
-            jetstream_index_steps_start(index);
+    struct jetstream_checkpoint_file *file = &checkpoint->file;
+    bool is_good = collect_changes(checkpoint);
+    if (is_good && wants_pieces(checkpoint, is_idle)) {
+        is_good = jetstream_index_image(index, &file->capture) || file->is_chained;
+        file->deltas_from = file->deltas_next;
+        if (!file->is_chained)
+            jetstream_index_delta_start(index);
     }
     if (!is_good) {
-        checkpoint->has_lost_lives = true;
+        checkpoint->must_write_all_ttls = true;
         checkpoint->next_ns = core_now_ns(checkpoint->js->core) + RETRY_NS;
         return false;
     }
-    ledger->done = 0;
-    ledger->is_over = false;
+    file->done = 0;
+    file->is_over = false;
     hold(checkpoint);
     write_if_durable(checkpoint);
     return true;
 }
 
 /* Cancels the checkpoint: its messages will never be durable, or the file is no longer needed. */
-static void give_up(struct jetstream_checkpoint *checkpoint)
+static void cancel(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream *js = checkpoint->js;
     bool was_held = checkpoint->is_held;
-    while (!jetstream_index_cut_end(checkpoint->stream->index, &checkpoint->ledger.cut, false))
+    while (!jetstream_index_image_end(checkpoint->stream->index, &checkpoint->file.capture, false))
         continue;
     checkpoint->is_waiting = checkpoint->is_held = false;
-    checkpoint->has_lost_lives = true;
+    checkpoint->must_write_all_ttls = true;
     checkpoint->stream->checkpoint_at = checkpoint->seq + JETSTREAM_CHECKPOINT_FIRST;
-    (void)let_go(checkpoint);
+    (void)release(checkpoint);
     if (was_held)
         jetstream_drain_release(js);
 }
@@ -338,9 +338,9 @@ static void give_up(struct jetstream_checkpoint *checkpoint)
 
 static void check_run(struct core_work *work)
 {
-    struct jetstream_ledger *ledger =
-        &CONTAINER_OF(work, struct jetstream_checkpoint, work)->ledger;
-    ledger->err = jetstream_ledger_check(ledger);
+    struct jetstream_checkpoint_file *file =
+        &CONTAINER_OF(work, struct jetstream_checkpoint, work)->file;
+    file->err = jetstream_checkpoint_file_check(file);
 }
 
 /* The pieces are already in use while they are verified, so the index can no longer be trusted. */
@@ -351,7 +351,7 @@ static void damaged(struct jetstream_checkpoint *checkpoint)
               "the checkpoint is damaged and was removed; requests wait while the stream's log is "
               "read again stream=%.*s",
               (int)stream->name.size, (const char *)stream->name.data);
-    jetstream_ledger_discard(&checkpoint->ledger);
+    jetstream_checkpoint_file_discard(&checkpoint->file);
     checkpoint->is_off = true;
     if (checkpoint->wants_last)
         save_one(checkpoint);
@@ -362,15 +362,15 @@ static void damaged(struct jetstream_checkpoint *checkpoint)
 static void check_done(struct core *core, struct core_work *work)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(work, struct jetstream_checkpoint, work);
-    const struct jetstream_ledger *ledger = &checkpoint->ledger;
+    const struct jetstream_checkpoint_file *file = &checkpoint->file;
     uint64_t now_ns = core_os(core)->ops->mono_ns(core_os(core));
-    if (!let_go(checkpoint))
+    if (!release(checkpoint))
         return;
-    if (ledger->err)
+    if (file->err)
         damaged(checkpoint);
     else if (checkpoint->wants_last)
         save_one(checkpoint);
-    else if (ledger->unchecked_count > 0)
+    else if (file->unchecked_count > 0)
         core_timer_set(core, &checkpoint->check, now_ns * 2 - checkpoint->began_ns);
 }
 
@@ -398,7 +398,7 @@ static bool is_large(const struct jetstream_checkpoint *checkpoint)
     return checkpoint->seq > 0 || state.messages >= MESSAGES_MIN;
 }
 
-static void look_again(struct core *core, struct core_timer *timer)
+static void idle_check(struct core *core, struct core_timer *timer)
 {
     struct jetstream_checkpoint *checkpoint =
         CONTAINER_OF(timer, struct jetstream_checkpoint, timer);
@@ -414,7 +414,7 @@ static void look_again(struct core *core, struct core_timer *timer)
         core_timer_set(core, timer, core_now_ns(core) + IDLE_NS);
 }
 
-static struct jetstream_checkpoint *make(struct jetstream_stream *stream)
+static struct jetstream_checkpoint *checkpoint_new(struct jetstream_stream *stream)
 {
     struct jetstream_checkpoint *checkpoint = calloc(1, sizeof(*checkpoint));
     struct jetstream *js = stream->js;
@@ -423,16 +423,16 @@ static struct jetstream_checkpoint *make(struct jetstream_stream *stream)
     checkpoint->stream = stream;
     checkpoint->js = js;
     checkpoint->overhead.budget = js->budget;
-    checkpoint->has_lost_lives = true;
-    core_task_init(&checkpoint->task, end_some);
-    core_timer_init(&checkpoint->timer, look_again);
+    checkpoint->must_write_all_ttls = true;
+    core_task_init(&checkpoint->task, finish_some);
+    core_timer_init(&checkpoint->timer, idle_check);
     core_timer_init(&checkpoint->pause, pause_over);
     core_timer_init(&checkpoint->check, check_some);
-    text_init(&checkpoint->lives);
+    text_init(&checkpoint->ttls);
     /* A random base avoids the record numbers of an earlier checkpoint. */
     checkpoint->removals_first = checkpoint->removals_next = (uint32_t)core_random(js->core);
-    if (jetstream_ledger_init(&checkpoint->ledger, core_os(js->core), js->options.data_dir,
-                              &stream->topic->id))
+    if (jetstream_checkpoint_file_init(&checkpoint->file, core_os(js->core), js->options.data_dir,
+                                       &stream->topic->id))
         return checkpoint;
     free_checkpoint(checkpoint);
     return NULL;
@@ -443,11 +443,11 @@ static bool can_have_one(const struct jetstream_stream *stream)
     return stream->js->options.data_dir && stream->config->storage != JETSTREAM_STORAGE_MEMORY;
 }
 
-void jetstream_checkpoint_look(struct jetstream_stream *stream)
+void jetstream_checkpoint_start_if_due(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
     if (!stream->checkpoint && can_have_one(stream))
-        stream->checkpoint = make(stream);
+        stream->checkpoint = checkpoint_new(stream);
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     if (!checkpoint) {
         stream->checkpoint_at = stream->next_seq + MESSAGES_DUE;
@@ -459,15 +459,15 @@ void jetstream_checkpoint_look(struct jetstream_stream *stream)
         return;
     if (!is_large(checkpoint)) {
         stream->checkpoint_at = stream->next_seq + JETSTREAM_CHECKPOINT_FIRST;
-        text_clear(&checkpoint->lives);
-        checkpoint->has_lost_lives = true;
+        text_clear(&checkpoint->ttls);
+        checkpoint->must_write_all_ttls = true;
         return;
     }
     if (!core_timer_is_set(&checkpoint->timer))
         core_timer_set(core, &checkpoint->timer, core_now_ns(core) + IDLE_NS);
-    if (has_many_news(checkpoint) && jetstream_limits_are_settled(stream) &&
+    if (has_many_changes(checkpoint) && jetstream_limits_are_settled(stream) &&
         core_now_ns(core) >= checkpoint->next_ns &&
-        (checkpoint->ledger.is_chained || jetstream_index_cut_is_cheap(stream->index)))
+        (checkpoint->file.is_chained || jetstream_index_image_is_cheap(stream->index)))
         (void)checkpoint_start(checkpoint, false);
 }
 
@@ -477,11 +477,11 @@ static void read_done(struct core *core, struct core_work *work)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(work, struct jetstream_checkpoint, work);
     struct jetstream_stream *stream = checkpoint->stream;
-    if (stream->stage == JETSTREAM_STAGE_LOADING && !checkpoint->ledger.err && !checkpoint->index) {
+    if (stream->stage == JETSTREAM_STAGE_LOADING && !checkpoint->file.err && !checkpoint->index) {
         submit(checkpoint, jetstream_checkpoint_load_run, read_done);
         return;
     }
-    if (!let_go(checkpoint))
+    if (!release(checkpoint))
         return;
     int64_t from = checkpoint->index ? jetstream_checkpoint_install(checkpoint) : -1;
     if (from < 0)
@@ -494,10 +494,10 @@ bool jetstream_checkpoint_load(struct jetstream_stream *stream)
 {
     if (!can_have_one(stream))
         return false;
-    struct jetstream_checkpoint *checkpoint = make(stream);
+    struct jetstream_checkpoint *checkpoint = checkpoint_new(stream);
     if (!checkpoint)
         return false;
-    if (!jetstream_ledger_is_there(&checkpoint->ledger)) {
+    if (!jetstream_checkpoint_file_exists(&checkpoint->file)) {
         free_checkpoint(checkpoint);
         return false;
     }
@@ -507,18 +507,18 @@ bool jetstream_checkpoint_load(struct jetstream_stream *stream)
     return true;
 }
 
-bool jetstream_checkpoint_is_true(struct jetstream_stream *stream)
+bool jetstream_checkpoint_matches_log(struct jetstream_stream *stream)
 {
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     if (!checkpoint || checkpoint->seq == 0)
         return true;
-    if (checkpoint->proof_seq > 0) {
+    if (checkpoint->verify_seq > 0) {
         jetstream_checkpoint_discard(checkpoint);
         return false;
     }
     stream->checkpoint_at = checkpoint->seq + JETSTREAM_CHECKPOINT_FIRST;
-    jetstream_ledger_forget(&checkpoint->ledger);
-    if (checkpoint->ledger.unchecked_count > 0)
+    jetstream_checkpoint_file_release(&checkpoint->file);
+    if (checkpoint->file.unchecked_count > 0)
         check_some(stream->js->core, &checkpoint->check);
     return true;
 }
@@ -534,7 +534,7 @@ static void save_one(struct jetstream_checkpoint *checkpoint)
     core_timer_cancel(js->core, &stream->schedules.timer);
     core_timer_cancel(js->core, &checkpoint->timer);
     checkpoint->wants_last = false;
-    checkpoint->is_last = checkpoint->ledger.is_last = true;
+    checkpoint->is_last = checkpoint->file.is_last = true;
     jetstream_prune_finish(stream);
     if (checkpoint->is_off || stream->stage != JETSTREAM_STAGE_OPEN ||
         !checkpoint_start(checkpoint, true))
@@ -549,16 +549,16 @@ void jetstream_checkpoint_save(struct jetstream *js, void (*done)(struct jetstre
     for (; account && js->is_ready; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
         for (; stream; stream = jetstream_stream_after(account, stream->name)) {
-            if (stream->stage != JETSTREAM_STAGE_OPEN || stream->appends_out > 0 ||
+            if (stream->stage != JETSTREAM_STAGE_OPEN || stream->appends_in_flight > 0 ||
                 !can_have_one(stream))
                 continue;
             if (!stream->checkpoint)
-                stream->checkpoint = make(stream);
+                stream->checkpoint = checkpoint_new(stream);
             struct jetstream_checkpoint *checkpoint = stream->checkpoint;
             if (!checkpoint || !is_large(checkpoint))
                 continue;
             if (checkpoint->is_waiting)
-                give_up(checkpoint);
+                cancel(checkpoint);
             js->saves_left++;
             checkpoint->wants_last = checkpoint->is_busy;
             if (!checkpoint->is_busy)
@@ -568,7 +568,7 @@ void jetstream_checkpoint_save(struct jetstream *js, void (*done)(struct jetstre
     saved_one(js);
 }
 
-bool jetstream_checkpoint_writes(const struct jetstream_stream *stream)
+bool jetstream_checkpoint_is_writing(const struct jetstream_stream *stream)
 {
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     return checkpoint && checkpoint->is_busy && !checkpoint->is_waiting;
@@ -582,12 +582,12 @@ void jetstream_checkpoint_close(struct jetstream_stream *stream)
     core_timer_cancel(stream->js->core, &checkpoint->timer);
     core_timer_cancel(stream->js->core, &checkpoint->check);
     if (stream->is_deleted)
-        jetstream_removals_forget(stream, checkpoint->removals_next);
+        jetstream_removals_erase_before(stream, checkpoint->removals_next);
     if (checkpoint->is_waiting) {
-        give_up(checkpoint); /* also frees the checkpoint */
+        cancel(checkpoint); /* also frees the checkpoint */
     } else if (core_timer_is_set(&checkpoint->pause)) {
         core_timer_cancel(stream->js->core, &checkpoint->pause);
-        give_up(checkpoint);
+        cancel(checkpoint);
     } else if (!checkpoint->is_busy) {
         stream->checkpoint = NULL;
         end(checkpoint, stream->is_deleted);

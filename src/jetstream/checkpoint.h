@@ -8,8 +8,8 @@
 // applied to the log. Without a checkpoint, the whole log is read.
 #pragma once
 
+#include "jetstream/record_iter.h"
 #include "jetstream/state.h"
-#include "jetstream/walk.h"
 
 struct jetstream_checkpoint;
 
@@ -17,7 +17,7 @@ struct jetstream_checkpoint;
 
 /* An earlier release writes this topic at shutdown. If it exists, the checkpoints are out of
  * date. */
-#define JETSTREAM_CHECKPOINT_EARLIER "__jetstream_images"
+#define JETSTREAM_CHECKPOINT_LEGACY_TOPIC "__jetstream_images"
 
 /* Deletes the checkpoints of deleted streams, or all of them if an earlier release has run since.
  * Call it before the reactor runs. */
@@ -27,27 +27,27 @@ void jetstream_checkpoint_open(struct jetstream *js);
  * there is no checkpoint. */
 NODISCARD bool jetstream_checkpoint_load(struct jetstream_stream *stream);
 /* Called by load.c for a message that the checkpoint covers, to verify the checkpoint. */
-NODISCARD enum err jetstream_checkpoint_prove(struct jetstream_stream *stream,
-                                              const struct jetstream_walk *walk,
-                                              const struct record *record);
+NODISCARD enum err jetstream_checkpoint_verify_record(struct jetstream_stream *stream,
+                                                      const struct jetstream_record_iter *iter,
+                                                      const struct record *record);
 /* Call after the log is read. Returns false if the log does not match the checkpoint; the log is
  * then being read again from its start. */
-bool jetstream_checkpoint_is_true(struct jetstream_stream *stream);
+bool jetstream_checkpoint_matches_log(struct jetstream_stream *stream);
 /* Starts a checkpoint if one is due. Called when the stream's durable sequence advances. */
-void jetstream_checkpoint_look(struct jetstream_stream *stream);
-static inline void jetstream_checkpoint_news(struct jetstream_stream *stream)
+void jetstream_checkpoint_start_if_due(struct jetstream_stream *stream);
+static inline void jetstream_checkpoint_poll(struct jetstream_stream *stream)
 {
     if (stream->next_seq >= stream->checkpoint_at)
-        jetstream_checkpoint_look(stream);
+        jetstream_checkpoint_start_if_due(stream);
 }
 /* Records a TTL or a special message for the next checkpoint. The caller has already added it to
  * the TTL heap or the map. */
-void jetstream_checkpoint_note(struct jetstream_stream *stream, uint64_t seq, int64_t until_ms,
-                               unsigned special);
+void jetstream_checkpoint_add_ttl(struct jetstream_stream *stream, uint64_t seq, int64_t until_ms,
+                                  unsigned special);
 /* Writes the final checkpoints of all streams, after the clients have disconnected. done may be
  * called from within this call. */
 void jetstream_checkpoint_save(struct jetstream *js, void (*done)(struct jetstream *js));
 /* Whether a worker thread is using the file. No other stream may open it meanwhile. */
-bool jetstream_checkpoint_writes(const struct jetstream_stream *stream);
+bool jetstream_checkpoint_is_writing(const struct jetstream_stream *stream);
 /* Called when the stream is closed. */
 void jetstream_checkpoint_close(struct jetstream_stream *stream);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/account.h"
 #include "jetstream/checkpoint.h"
-#include "jetstream/ledger.h"
+#include "jetstream/checkpoint_file.h"
 #include "jetstream/stream.h"
 
 struct cleaning {
@@ -16,7 +16,7 @@ static void file_found(void *arg, const char *name, bool is_directory)
 {
     struct cleaning *cleaning = arg;
     uint8_t id[sizeof(struct uuid)];
-    if (is_directory || !jetstream_ledger_is_name(name, id) ||
+    if (is_directory || !jetstream_checkpoint_file_is_name(name, id) ||
         map_get(&cleaning->ids, slice_make(id, sizeof(id))))
         return;
     text_add(&cleaning->gone, slice_make(name, strlen(name) + 1));
@@ -32,7 +32,7 @@ void jetstream_checkpoint_open(struct jetstream *js)
     text_init(&cleaning.path);
     text_init(&cleaning.gone);
     bool is_known = true;
-    bool is_earlier = broker_topic_find(js->core, SLICE_LITERAL(JETSTREAM_CHECKPOINT_EARLIER));
+    bool is_earlier = broker_topic_find(js->core, SLICE_LITERAL(JETSTREAM_CHECKPOINT_LEGACY_TOPIC));
     struct jetstream_account *account = is_earlier ? NULL : jetstream_account_after(js, NULL);
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
@@ -41,7 +41,7 @@ void jetstream_checkpoint_open(struct jetstream *js)
                 map_put(&cleaning.ids, slice_make(stream->topic->id.bytes, sizeof(struct uuid)),
                         stream, NULL);
     }
-    text_add_format(&cleaning.path, "%s/" JETSTREAM_CHECKPOINT_FOLDER, js->options.data_dir);
+    text_add_format(&cleaning.path, "%s/" JETSTREAM_CHECKPOINT_DIR, js->options.data_dir);
     if (is_known && !cleaning.path.failed)
         (void)os->ops->list(os, cleaning.path.data, file_found, &cleaning);
     size_t folder = cleaning.path.size;

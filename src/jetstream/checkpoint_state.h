@@ -3,7 +3,7 @@
 #pragma once
 
 #include "jetstream/checkpoint.h"
-#include "jetstream/ledger.h"
+#include "jetstream/checkpoint_file.h"
 
 struct jetstream_checkpoint {
     struct jetstream_stream *stream;
@@ -13,7 +13,7 @@ struct jetstream_checkpoint {
     struct core_timer timer;
     struct core_timer pause;
     struct core_timer check;
-    struct jetstream_ledger ledger;
+    struct jetstream_checkpoint_file file;
     bool is_busy;    /* a worker job is running or due; holds a stream reference */
     bool is_waiting; /* waiting for the covered messages to be durable */
     bool is_held;    /* holds up a drain */
@@ -26,22 +26,22 @@ struct jetstream_checkpoint {
     uint64_t seen_seq;             /* next_seq when the timer last fired */
     uint64_t next_ns;              /* earliest time for the next checkpoint */
     uint64_t began_ns;             /* start of the current worker job */
-    uint64_t proof_seq;            /* while loading: must be found in the log; 0 once found */
-    struct text lives;             /* struct jetstream_life entries since the last checkpoint */
-    bool has_lost_lives;
+    uint64_t verify_seq;           /* while loading: must be found in the log; 0 once found */
+    struct text ttls;              /* struct jetstream_ttl_note entries since the last checkpoint */
+    bool must_write_all_ttls;
     struct budget_overhead overhead; /* accounts for the file's buffers */
     uint32_t removals_first;         /* first removal record in effect (removals.h) */
     uint32_t removals_next;
     uint32_t cut_removals;
 };
 
-/* Serializes everything except the index into the file's buffers (checkpoint_rest.c). Returns false
- * if out of memory. */
-NODISCARD bool jetstream_checkpoint_write_rest(struct jetstream_checkpoint *checkpoint);
+/* Serializes everything except the index into the file's buffers (checkpoint_extra.c). Returns
+ * false if out of memory. */
+NODISCARD bool jetstream_checkpoint_write_extra(struct jetstream_checkpoint *checkpoint);
 /* Restores that state; the stream must already have its index. Returns false if the data is corrupt
  * or memory runs out. */
-NODISCARD bool jetstream_checkpoint_read_rest(struct jetstream_checkpoint *checkpoint,
-                                              const void *mapped);
+NODISCARD bool jetstream_checkpoint_read_extra(struct jetstream_checkpoint *checkpoint,
+                                               const void *mapped);
 
 /* --- checkpoint_load.c ------------------------------------------------------------------------ */
 

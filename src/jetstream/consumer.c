@@ -34,10 +34,10 @@ void jetstream_consumer_random_text(struct jetstream_consumer *consumer, char *o
 
 /* --- lifecycle --- */
 
-static int compare_spent(const struct tree_node *a, const struct tree_node *b)
+static int compare_exhausted(const struct tree_node *a, const struct tree_node *b)
 {
-    uint64_t left = CONTAINER_OF(a, struct jetstream_spent, node)->seq;
-    uint64_t right = CONTAINER_OF(b, struct jetstream_spent, node)->seq;
+    uint64_t left = CONTAINER_OF(a, struct jetstream_exhausted, node)->seq;
+    uint64_t right = CONTAINER_OF(b, struct jetstream_exhausted, node)->seq;
     return left < right ? -1 : left > right;
 }
 
@@ -82,8 +82,8 @@ struct jetstream_consumer *jetstream_consumer_new(const struct jetstream_consume
                                             .index = options->index,
                                             .budget = options->budget,
                                             .account = options->account,
-                                            .wants = options->wants,
-                                            .wants_arg = options->wants_arg,
+                                            .has_interest = options->has_interest,
+                                            .interest_arg = options->interest_arg,
                                             .random = options->random,
                                             .active_ns = options->now_ns,
                                             .pause_until_ns = config->pause_until_ns,
@@ -91,7 +91,7 @@ struct jetstream_consumer *jetstream_consumer_new(const struct jetstream_consume
                                             .deadline_ns = options->now_ns};
     list_init(&consumer->requests);
     list_init(&consumer->events);
-    tree_init(&consumer->spent, compare_spent);
+    tree_init(&consumer->exhausted, compare_exhausted);
     jetstream_unacked_init(&consumer->unacked, options->budget, &config->ack_wait_ns, 1);
     use_waits(consumer);
     jetstream_consumer_push_start(consumer, options->now_ns);
@@ -156,7 +156,7 @@ enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
         }
         jetstream_filter_free(consumer->filter);
         consumer->filter = filter;
-        jetstream_consumer_heads_find_again(consumer);
+        jetstream_consumer_heads_restart(consumer);
     }
     consumer->config = take_config;
     use_waits(consumer);
@@ -167,7 +167,7 @@ enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
         for (struct jetstream_unacked_message *message =
                  jetstream_unacked_first(&consumer->unacked);
              message; message = jetstream_unacked_next(&consumer->unacked, message))
-            (void)!jetstream_unacked_again(&consumer->unacked, message);
+            (void)!jetstream_unacked_enqueue(&consumer->unacked, message);
     }
     if (before->pause_until_ns != take_config->pause_until_ns)
         jetstream_consumer_pause(consumer, take_config->pause_until_ns);
@@ -179,32 +179,33 @@ enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
 
 void jetstream_consumer_pause(struct jetstream_consumer *consumer, int64_t until_ns)
 {
-    consumer->is_pause_news = consumer->is_pause_news || consumer->pause_until_ns != until_ns;
+    consumer->has_pause_advisory =
+        consumer->has_pause_advisory || consumer->pause_until_ns != until_ns;
     consumer->pause_until_ns = until_ns;
     consumer->config->pause_until_ns = until_ns;
     consumer->version++;
 }
 
-static bool reset_refused(struct jetstream_fault *fault, const char *why)
+static bool reset_refused(struct jetstream_api_error *api_error, const char *why)
 {
-    jetstream_fault_format(fault, JETSTREAM_ERROR_CONSUMER_INVALID_RESET, "%s", why);
+    jetstream_api_error_format(api_error, JETSTREAM_ERROR_CONSUMER_INVALID_RESET, "%s", why);
     return false;
 }
 
 bool jetstream_consumer_reset(struct jetstream_consumer *consumer, uint64_t seq, uint64_t *out_seq,
-                              struct jetstream_fault *fault)
+                              struct jetstream_api_error *api_error)
 {
     const struct jetstream_consumer_config *config = consumer->config;
     if (seq == 0) {
         seq = consumer->ack_floor.stream_seq + 1;
     } else if (config->deliver == JETSTREAM_DELIVER_BY_START_SEQUENCE) {
         if (seq < config->start_seq)
-            return reset_refused(fault, "below start seq");
+            return reset_refused(api_error, "below start seq");
     } else if (config->deliver == JETSTREAM_DELIVER_BY_START_TIME) {
         if (seq < jetstream_index_at_time(consumer->index, config->start_time_ns / MILLISECOND_NS))
-            return reset_refused(fault, "below start time");
+            return reset_refused(api_error, "below start time");
     } else if (config->deliver != JETSTREAM_DELIVER_ALL) {
-        return reset_refused(fault, "not allowed");
+        return reset_refused(api_error, "not allowed");
     }
     jetstream_consumer_ack_clear(consumer);
     jetstream_consumer_heads_free(consumer);
@@ -259,22 +260,22 @@ static enum jetstream_hold find_hold(const struct jetstream_consumer *consumer, 
 }
 
 /* Finds the next message to redeliver. */
-static enum jetstream_hold find_again(struct jetstream_consumer *consumer,
-                                      struct jetstream_next *out)
+static enum jetstream_hold find_redelivery(struct jetstream_consumer *consumer,
+                                           struct jetstream_next *out)
 {
     int64_t deliver_max = consumer->config->max_deliver;
-    struct jetstream_unacked_message *again = NULL;
-    while ((again = jetstream_unacked_wanted(&consumer->unacked))) {
-        if (deliver_max > 0 && (int64_t)again->count >= deliver_max) {
-            if (!jetstream_consumer_ack_give_up(consumer, again))
+    struct jetstream_unacked_message *redelivery = NULL;
+    while ((redelivery = jetstream_unacked_peek_queue(&consumer->unacked))) {
+        if (deliver_max > 0 && (int64_t)redelivery->count >= deliver_max) {
+            if (!jetstream_consumer_ack_give_up(consumer, redelivery))
                 return JETSTREAM_HOLD_MEMORY;
-        } else if (!jetstream_index_get(consumer->index, again->seq, &out->message)) {
-            jetstream_consumer_ack_drop(consumer, again, true);
+        } else if (!jetstream_index_get(consumer->index, redelivery->seq, &out->message)) {
+            jetstream_consumer_ack_drop(consumer, redelivery, true);
         } else {
             break;
         }
     }
-    out->again = again;
+    out->redelivery = redelivery;
     return JETSTREAM_HOLD_NONE;
 }
 
@@ -295,7 +296,7 @@ static enum jetstream_hold find_new(struct jetstream_consumer *consumer, uint64_
             return JETSTREAM_HOLD_DURABLE;
         if (jetstream_index_get(consumer->index, seq, &out->message))
             return JETSTREAM_HOLD_NONE;
-        jetstream_consumer_pass(consumer, seq);
+        jetstream_consumer_advance(consumer, seq);
     }
     struct jetstream_index_state state;
     jetstream_index_state(consumer->index, &state);
@@ -311,21 +312,21 @@ static enum jetstream_hold find_next(struct jetstream_consumer *consumer, uint64
         (consumer->config->ack != JETSTREAM_ACK_NONE &&
          !jetstream_unacked_reserve(&consumer->unacked)))
         return JETSTREAM_HOLD_MEMORY;
-    out->again = NULL;
+    out->redelivery = NULL;
     if (consumer->unacked.queued > 0)
-        hold = find_again(consumer, out);
-    if (!hold && !out->again)
+        hold = find_redelivery(consumer, out);
+    if (!hold && !out->redelivery)
         hold = find_new(consumer, durable_seq, out);
     if (hold)
         return hold;
     uint64_t pending =
         out->message.subject.data ? jetstream_consumer_pending(consumer) : consumer->run.pending;
-    out->delivery =
-        (struct jetstream_delivery){.count = out->again ? (uint64_t)out->again->count + 1 : 1,
-                                    .stream_seq = out->message.seq,
-                                    .consumer_seq = consumer->delivered.consumer_seq + 1,
-                                    .time_ns = jetstream_time_ns(out->message.time_ms),
-                                    .pending = pending - (out->again ? 0 : 1)};
+    out->delivery = (struct jetstream_delivery){
+        .count = out->redelivery ? (uint64_t)out->redelivery->count + 1 : 1,
+        .stream_seq = out->message.seq,
+        .consumer_seq = consumer->delivered.consumer_seq + 1,
+        .time_ns = jetstream_time_ns(out->message.time_ms),
+        .pending = pending - (out->redelivery ? 0 : 1)};
     return JETSTREAM_HOLD_NONE;
 }
 
@@ -333,7 +334,7 @@ static enum jetstream_hold find_next(struct jetstream_consumer *consumer, uint64
 static bool is_replay_due(struct jetstream_consumer *consumer, const struct jetstream_next *next,
                           int64_t now_ns)
 {
-    if (!next->again && next->message.seq > consumer->replay_until)
+    if (!next->redelivery && next->message.seq > consumer->replay_until)
         consumer->replay_until = 0;
     int64_t distance = next->delivery.time_ns - consumer->replay_message_ns;
     if (consumer->replay_until == 0 || consumer->replay_message_ns == 0 ||
@@ -349,7 +350,7 @@ void jetstream_consumer_delivered(struct jetstream_consumer *consumer, uint64_t 
     consumer->version++;
     delivered->consumer_seq++;
     delivered->last_active_ns = now_ns;
-    jetstream_consumer_pass(consumer, seq);
+    jetstream_consumer_advance(consumer, seq);
     consumer->delivered_before = delivered->stream_seq;
     delivered->stream_seq = seq;
     if (consumer->config->ack != JETSTREAM_ACK_NONE) {
@@ -366,11 +367,11 @@ static void deliver(struct jetstream_consumer *consumer, const struct jetstream_
 {
     out->kind = JETSTREAM_STEP_MESSAGE;
     out->delivery = next->delivery;
-    if (next->again) {
+    if (next->redelivery) {
         consumer->version++;
         consumer->delivered.consumer_seq++;
         consumer->delivered.last_active_ns = now_ns;
-        jetstream_unacked_resend(&consumer->unacked, next->again, now_ns);
+        jetstream_unacked_resend(&consumer->unacked, next->redelivery, now_ns);
     } else {
         jetstream_consumer_delivered(consumer, next->message.seq, now_ns);
     }
@@ -389,7 +390,7 @@ void jetstream_consumer_undelivered(struct jetstream_consumer *consumer,
     if (consumer->config->deliver_subject.size > 0)
         consumer->push.has_subscriber = false;
     else
-        jetstream_consumer_gone(consumer, to);
+        jetstream_consumer_pull_cancel(consumer, to);
     consumer->version++;
     if (is_newest)
         consumer->delivered.consumer_seq--;
@@ -399,7 +400,7 @@ void jetstream_consumer_undelivered(struct jetstream_consumer *consumer,
         return;
     if (message)
         jetstream_unacked_remove(&consumer->unacked, message);
-    jetstream_consumer_pass_back(consumer, seq);
+    jetstream_consumer_rewind(consumer, seq);
     consumer->delivered.stream_seq = consumer->delivered_before;
     if (consumer->config->ack == JETSTREAM_ACK_NONE) {
         consumer->ack_floor.consumer_seq = consumer->delivered.consumer_seq;
@@ -429,7 +430,7 @@ static enum jetstream_hold try_deliver(struct jetstream_consumer *consumer, uint
         deliver(consumer, &next, now_ns, out);
         return JETSTREAM_HOLD_NONE;
     }
-    if (!jetstream_consumer_push_may(consumer, &next, now_ns))
+    if (!jetstream_consumer_push_allowed(consumer, &next, now_ns))
         return JETSTREAM_HOLD_RATE;
     out->to = consumer->config->deliver_subject;
     deliver(consumer, &next, now_ns, out);
@@ -453,11 +454,11 @@ static int64_t inactive_at(const struct jetstream_consumer *consumer)
     return at;
 }
 
-static void tell_pause(struct jetstream_consumer *consumer, int64_t now_ns)
+static void report_pause(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     bool is_paused = now_ns < consumer->pause_until_ns;
     bool is_over = consumer->pause_until_ns > 0 && !is_paused;
-    if (consumer->is_pause_news || is_over) {
+    if (consumer->has_pause_advisory || is_over) {
         struct text until;
         text_init(&until);
         jetstream_json_time(&until, consumer->pause_until_ns);
@@ -467,7 +468,7 @@ static void tell_pause(struct jetstream_consumer *consumer, int64_t now_ns)
             until.size > 0 ? until.data : "null");
         text_deinit(&until);
     }
-    consumer->is_pause_news = false;
+    consumer->has_pause_advisory = false;
     if (is_over)
         consumer->pause_until_ns = 0;
 }
@@ -477,15 +478,15 @@ static bool prepare(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     if (consumer->trimmed_seq > 0 && jetstream_consumer_ack_trim(consumer))
         return true;
-    if (consumer->pause_until_ns > 0 || consumer->is_pause_news)
-        tell_pause(consumer, now_ns);
+    if (consumer->pause_until_ns > 0 || consumer->has_pause_advisory)
+        report_pause(consumer, now_ns);
     if (consumer->pin[0])
         jetstream_consumer_pin_expire(consumer, now_ns);
     return consumer->unacked.count == 0 || jetstream_consumer_ack_expire(consumer, now_ns);
 }
 
 /* Handles the heartbeats and expiries that are due when no message can be delivered. */
-static void tidy(struct jetstream_consumer *consumer, int64_t now_ns)
+static void poll_idle(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     enum jetstream_hold hold = consumer->hold;
     /* While max_ack_pending blocks delivery, one-shot requests wait until some request is due for a
@@ -494,8 +495,8 @@ static void tidy(struct jetstream_consumer *consumer, int64_t now_ns)
                   hold == JETSTREAM_HOLD_FIT ||
                   (hold == JETSTREAM_HOLD_UNACKED && now_ns >= consumer->requests_ns);
     if (consumer->request_count > 0)
-        jetstream_consumer_pull_tidy(consumer, is_end, now_ns);
-    jetstream_consumer_push_tidy(consumer, now_ns);
+        jetstream_consumer_pull_poll(consumer, is_end, now_ns);
+    jetstream_consumer_push_poll(consumer, now_ns);
     if (now_ns >= inactive_at(consumer)) {
         jetstream_consumer_pull_check(consumer, now_ns);
         if (consumer->request_count == 0)
@@ -538,7 +539,7 @@ bool jetstream_consumer_next(struct jetstream_consumer *consumer, uint64_t durab
         if (!consumer->hold)
             return true;
         if (list_empty(&consumer->events))
-            tidy(consumer, now_ns);
+            poll_idle(consumer, now_ns);
         if (list_empty(&consumer->events)) {
             consumer->deadline_ns = find_deadline(consumer, now_ns);
             return false;
@@ -560,10 +561,10 @@ bool jetstream_consumer_needs(struct jetstream_consumer *consumer, uint64_t seq)
         return true;
     return jetstream_consumer_heads_has(consumer, seq) ||
            jetstream_unacked_find(&consumer->unacked, seq) ||
-           jetstream_consumer_spent_find(consumer, seq);
+           jetstream_consumer_exhausted_find(consumer, seq);
 }
 
-bool jetstream_consumer_is_hungry(const struct jetstream_consumer *consumer)
+bool jetstream_consumer_is_waiting(const struct jetstream_consumer *consumer)
 {
     int64_t pending_max = consumer->config->max_ack_pending;
     return !find_hold(consumer, 0) &&

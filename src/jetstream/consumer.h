@@ -18,16 +18,16 @@ struct jetstream_position {
 };
 
 /* Returns true if the reply subject of a request has a subscriber. */
-typedef bool (*jetstream_consumer_wants_fn)(void *arg, struct slice reply);
+typedef bool (*jetstream_consumer_interest_fn)(void *arg, struct slice reply);
 
 struct jetstream_consumer_options {
     struct jetstream_consumer_config *take_config;
     const struct jetstream_stream_config *stream; /* must stay valid until _set_stream() */
     struct jetstream_index *index;                /* must outlive the consumer */
     struct budget *budget;
-    struct slice account;              /* for advisories; may be null; outlives the consumer */
-    jetstream_consumer_wants_fn wants; /* NULL: always true */
-    void *wants_arg;
+    struct slice account; /* for advisories; may be null; outlives the consumer */
+    jetstream_consumer_interest_fn has_interest; /* NULL: always true */
+    void *interest_arg;
     uint64_t random; /* for pin ids and flow control subjects */
     int64_t now_ns;  /* since the Unix epoch, like all times here */
 };
@@ -62,7 +62,7 @@ void jetstream_consumer_set_reader(struct jetstream_consumer *consumer,
 void jetstream_consumer_pull(struct jetstream_consumer *consumer, struct slice reply,
                              struct slice body, int64_t now_ns);
 /* Reports that the reply subject of a pull request has lost its last subscriber. */
-void jetstream_consumer_gone(struct jetstream_consumer *consumer, struct slice reply);
+void jetstream_consumer_pull_cancel(struct jetstream_consumer *consumer, struct slice reply);
 /* Ends every waiting request as if it had expired. */
 void jetstream_consumer_time_out(struct jetstream_consumer *consumer);
 /* Reports whether the deliver subject of a push consumer has subscribers. */
@@ -102,16 +102,16 @@ void jetstream_consumer_purged(struct jetstream_consumer *consumer, uint64_t seq
 void jetstream_consumer_pause(struct jetstream_consumer *consumer, int64_t until_ns);
 /* Handles CONSUMER.RESET; `seq` 0 resets to the ack floor. */
 NODISCARD bool jetstream_consumer_reset(struct jetstream_consumer *consumer, uint64_t seq,
-                                        uint64_t *out_seq, struct jetstream_fault *fault);
+                                        uint64_t *out_seq, struct jetstream_api_error *api_error);
 /* Handles CONSUMER.UNPIN. */
 NODISCARD bool jetstream_consumer_unpin(struct jetstream_consumer *consumer, struct slice group,
-                                        struct jetstream_fault *fault);
+                                        struct jetstream_api_error *api_error);
 /* Ends every waiting request with a status such as "409 Consumer Deleted". Call it when the
  * consumer is deleted or closed. */
 void jetstream_consumer_end(struct jetstream_consumer *consumer, const char *status);
 /* At shutdown, drops every waiting request and passes its status to the callback. */
 void jetstream_consumer_dismiss(struct jetstream_consumer *consumer,
-                                void (*tell)(void *arg, struct slice reply, struct slice header),
+                                void (*notify)(void *arg, struct slice reply, struct slice header),
                                 void *arg);
 
 /* --- Output steps --- */
@@ -146,27 +146,27 @@ struct jetstream_step {
 bool jetstream_consumer_next(struct jetstream_consumer *consumer, uint64_t durable_seq,
                              int64_t now_ns, struct jetstream_step *out);
 
-#define JETSTREAM_STRETCH_REQUESTS_MAX 16
-#define JETSTREAM_STRETCH_MESSAGES_MAX 256
+#define JETSTREAM_DELIVERY_RUN_REQUESTS_MAX 16
+#define JETSTREAM_DELIVERY_RUN_MESSAGES_MAX 256
 
 /* A run of first deliveries that jetstream_consumer_next() would return consecutively for waiting
  * pull requests. Message i of the run goes to to[i % to_count]. */
-struct jetstream_stretch {
+struct jetstream_delivery_run {
     size_t count;                    /* messages */
     struct jetstream_delivery first; /* the other deliveries count up from this one */
-    struct slice to[JETSTREAM_STRETCH_REQUESTS_MAX];
+    struct slice to[JETSTREAM_DELIVERY_RUN_REQUESTS_MAX];
     size_t to_count;
     uint64_t batch; /* batch size of the first request */
 };
 
-/* Returns false if no run is available. Otherwise jetstream_consumer_stretch_pass() may follow,
+/* Returns false if no run is available. Otherwise jetstream_consumer_run_commit() may follow,
  * with no other call for this consumer in between. */
-bool jetstream_consumer_stretch(struct jetstream_consumer *consumer, uint64_t durable_seq,
-                                int64_t now_ns, struct jetstream_stretch *out);
+bool jetstream_consumer_run_next(struct jetstream_consumer *consumer, uint64_t durable_seq,
+                                 int64_t now_ns, struct jetstream_delivery_run *out);
 /* Records that the first `count` messages of the run were sent. */
-void jetstream_consumer_stretch_pass(struct jetstream_consumer *consumer,
-                                     const struct jetstream_stretch *stretch, size_t count,
-                                     int64_t now_ns);
+void jetstream_consumer_run_commit(struct jetstream_consumer *consumer,
+                                   const struct jetstream_delivery_run *run, size_t count,
+                                   int64_t now_ns);
 /* Returns INT64_MAX if there is no deadline. */
 int64_t jetstream_consumer_deadline(const struct jetstream_consumer *consumer);
 /* Returns true if the message is still undelivered or unacknowledged. */
@@ -178,7 +178,7 @@ bool jetstream_consumer_count_some(struct jetstream_consumer *consumer, int64_t 
 uint64_t jetstream_consumer_next_seq(const struct jetstream_consumer *consumer);
 /* Returns true if the consumer could deliver a new message now: it has a request or a subscriber,
  * and is below max_ack_pending. */
-bool jetstream_consumer_is_hungry(const struct jetstream_consumer *consumer);
+bool jetstream_consumer_is_waiting(const struct jetstream_consumer *consumer);
 
 /* --- State --- */
 
@@ -199,21 +199,22 @@ void jetstream_consumer_state(struct jetstream_consumer *consumer, int64_t now_n
 void jetstream_consumer_write_groups(const struct jetstream_consumer *consumer, struct text *out);
 /* Appends a human-readable reason why nothing is being delivered, such as "1000 messages are
  * unacknowledged, max_ack_pending is 1000". */
-void jetstream_consumer_why(struct jetstream_consumer *consumer, int64_t now_ns, struct text *out);
+void jetstream_consumer_explain(struct jetstream_consumer *consumer, int64_t now_ns,
+                                struct text *out);
 /* Returns a suggested remedy for that reason, or NULL if no action is needed. */
-const char *jetstream_consumer_fix(struct jetstream_consumer *consumer, int64_t now_ns);
+const char *jetstream_consumer_remedy(struct jetstream_consumer *consumer, int64_t now_ns);
 
 /* Consumer state imported from another server. */
 struct jetstream_unacked_message;
-struct jetstream_consumer_known {
+struct jetstream_consumer_imported {
     struct jetstream_position delivered;
     struct jetstream_position ack_floor;
     const struct jetstream_unacked_message *unacked; /* sorted by seq */
     size_t count;
 };
 /* Encodes imported state in the format of jetstream_consumer_encode(). */
-void jetstream_consumer_encode_known(const struct jetstream_consumer_known *known,
-                                     struct text *out);
+void jetstream_consumer_encode_imported(const struct jetstream_consumer_imported *imported,
+                                        struct text *out);
 /* Encodes the durable state: positions, unacknowledged messages and delivery counts. */
 void jetstream_consumer_encode(const struct jetstream_consumer *consumer, struct text *out);
 /* Loads encoded state into a new consumer. After ERR_CORRUPT or ERR_NO_MEMORY the consumer can only

@@ -11,52 +11,55 @@
 
 /* --- messages that have reached max_deliver --- */
 
-static struct jetstream_spent *spent_of(const struct tree_node *node)
+static struct jetstream_exhausted *exhausted_of(const struct tree_node *node)
 {
-    return node ? CONTAINER_OF(node, struct jetstream_spent, node) : NULL;
+    return node ? CONTAINER_OF(node, struct jetstream_exhausted, node) : NULL;
 }
 
-static void spent_free(struct jetstream_consumer *consumer, struct jetstream_spent *spent)
+static void exhausted_free(struct jetstream_consumer *consumer,
+                           struct jetstream_exhausted *exhausted)
 {
-    tree_remove(&consumer->spent, &spent->node);
+    tree_remove(&consumer->exhausted, &exhausted->node);
     if (consumer->budget)
-        budget_release(consumer->budget, sizeof(*spent));
-    free(spent);
+        budget_release(consumer->budget, sizeof(*exhausted));
+    free(exhausted);
 }
 
-struct jetstream_spent *jetstream_consumer_spent_find(const struct jetstream_consumer *consumer,
-                                                      uint64_t seq)
+struct jetstream_exhausted *
+jetstream_consumer_exhausted_find(const struct jetstream_consumer *consumer, uint64_t seq)
 {
-    const struct jetstream_spent key = {.seq = seq};
-    return consumer->spent.count > 0 ? spent_of(tree_find(&consumer->spent, &key.node)) : NULL;
+    const struct jetstream_exhausted key = {.seq = seq};
+    return consumer->exhausted.count > 0 ? exhausted_of(tree_find(&consumer->exhausted, &key.node))
+                                         : NULL;
 }
 
-bool jetstream_consumer_spent_add(struct jetstream_consumer *consumer, uint64_t seq, uint32_t count)
+bool jetstream_consumer_exhausted_add(struct jetstream_consumer *consumer, uint64_t seq,
+                                      uint32_t count)
 {
-    if (consumer->budget && !budget_charge(consumer->budget, sizeof(struct jetstream_spent)))
+    if (consumer->budget && !budget_charge(consumer->budget, sizeof(struct jetstream_exhausted)))
         return false;
-    struct jetstream_spent *spent = malloc(sizeof(*spent));
-    if (!spent) {
+    struct jetstream_exhausted *exhausted = malloc(sizeof(*exhausted));
+    if (!exhausted) {
         if (consumer->budget)
-            budget_release(consumer->budget, sizeof(*spent));
+            budget_release(consumer->budget, sizeof(*exhausted));
         return false;
     }
-    *spent = (struct jetstream_spent){.seq = seq, .count = count};
-    CHECK(!tree_insert(&consumer->spent, &spent->node));
+    *exhausted = (struct jetstream_exhausted){.seq = seq, .count = count};
+    CHECK(!tree_insert(&consumer->exhausted, &exhausted->node));
     return true;
 }
 
-static void spent_trim(struct jetstream_consumer *consumer, uint64_t seq)
+static void exhausted_trim(struct jetstream_consumer *consumer, uint64_t seq)
 {
-    struct jetstream_spent *spent = NULL;
-    while ((spent = spent_of(tree_first(&consumer->spent))) && spent->seq < seq)
-        spent_free(consumer, spent);
+    struct jetstream_exhausted *exhausted = NULL;
+    while ((exhausted = exhausted_of(tree_first(&consumer->exhausted))) && exhausted->seq < seq)
+        exhausted_free(consumer, exhausted);
 }
 
 void jetstream_consumer_ack_clear(struct jetstream_consumer *consumer)
 {
     jetstream_unacked_clear(&consumer->unacked);
-    spent_trim(consumer, UINT64_MAX);
+    exhausted_trim(consumer, UINT64_MAX);
 }
 
 /* --- completing a delivery --- */
@@ -80,7 +83,7 @@ static void settle(struct jetstream_consumer *consumer, struct jetstream_unacked
 bool jetstream_consumer_ack_give_up(struct jetstream_consumer *consumer,
                                     struct jetstream_unacked_message *message)
 {
-    if (!jetstream_consumer_spent_add(consumer, message->seq, message->count))
+    if (!jetstream_consumer_exhausted_add(consumer, message->seq, message->count))
         return false;
     jetstream_consumer_event_advisory(
         consumer, "ADVISORY.CONSUMER.MAX_DELIVERIES", "advisory.v1.max_deliver",
@@ -133,7 +136,7 @@ bool jetstream_consumer_ack_expire(struct jetstream_consumer *consumer, int64_t 
         if (deliver_max > 0 && known >= deliver_max) {
             has_memory = jetstream_consumer_ack_give_up(consumer, message);
         } else {
-            has_memory = jetstream_unacked_again(&consumer->unacked, message) == ERR_OK;
+            has_memory = jetstream_unacked_enqueue(&consumer->unacked, message) == ERR_OK;
             count += has_memory;
         }
     }
@@ -168,7 +171,7 @@ void jetstream_consumer_ack_until(struct jetstream_consumer *consumer,
     struct jetstream_unacked_message *message = NULL;
     while ((message = jetstream_unacked_first(&consumer->unacked)) && message->seq <= seq)
         jetstream_unacked_remove(&consumer->unacked, message);
-    spent_trim(consumer, seq + 1);
+    exhausted_trim(consumer, seq + 1);
     jetstream_consumer_event_finished(consumer, floor->stream_seq + 1, seq);
     floor->consumer_seq =
         MAX(floor->consumer_seq, MIN(done->consumer_seq, consumer->delivered.consumer_seq));
@@ -191,20 +194,21 @@ static bool acknowledge(struct jetstream_consumer *consumer,
         return true;
     }
     struct jetstream_unacked_message *message = jetstream_unacked_find(&consumer->unacked, seq);
-    struct jetstream_spent *spent = NULL;
+    struct jetstream_exhausted *exhausted = NULL;
     if (message) {
         if (may_sample)
             sample(consumer, delivery, message, now_ns);
         settle(consumer, message);
-    } else if ((spent = jetstream_consumer_spent_find(consumer, seq))) {
-        spent_free(consumer, spent);
+    } else if ((exhausted = jetstream_consumer_exhausted_find(consumer, seq))) {
+        exhausted_free(consumer, exhausted);
     } /* otherwise a reset skipped the message, or it was already acknowledged */
     jetstream_consumer_event_finished(consumer, seq, seq);
     return true;
 }
 
-static void refuse(struct jetstream_consumer *consumer, const struct jetstream_delivery *delivery,
-                   struct slice options, int64_t now_ns)
+static void handle_nak(struct jetstream_consumer *consumer,
+                       const struct jetstream_delivery *delivery, struct slice options,
+                       int64_t now_ns)
 {
     struct jetstream_unacked_message *message =
         jetstream_unacked_find(&consumer->unacked, delivery->stream_seq);
@@ -223,14 +227,14 @@ static void refuse(struct jetstream_consumer *consumer, const struct jetstream_d
         (void)!jetstream_unacked_touch(&consumer->unacked, message, sent_ns);
         consumer->active_ns = MAX(now_ns, sent_ns);
     } else {
-        (void)!jetstream_unacked_again(&consumer->unacked, message);
+        (void)!jetstream_unacked_enqueue(&consumer->unacked, message);
     }
 }
 
 static void progress(struct jetstream_consumer *consumer, uint64_t seq, int64_t now_ns)
 {
     struct jetstream_unacked_message *message = jetstream_unacked_find(&consumer->unacked, seq);
-    if (!message || message->place > 0)
+    if (!message || message->ticket > 0)
         return;
     consumer->version++;
     (void)!jetstream_unacked_touch(&consumer->unacked, message, now_ns);
@@ -242,22 +246,22 @@ void jetstream_consumer_ack(struct jetstream_consumer *consumer,
 {
     enum jetstream_ack policy = consumer->config->ack;
     struct slice rest = SLICE_NULL;
-    bool is_answered = true;
+    bool needs_reply = true;
     if (policy == JETSTREAM_ACK_NONE || policy == JETSTREAM_ACK_FLOW_CONTROL)
         return;
     consumer->active_ns = now_ns;
     switch (body.size == 0 ? JETSTREAM_REQUEST_ACK : jetstream_request_ack(body, &rest)) {
     case JETSTREAM_REQUEST_ACK:
-        is_answered = acknowledge(consumer, delivery, now_ns, true);
+        needs_reply = acknowledge(consumer, delivery, now_ns, true);
         break;
     case JETSTREAM_REQUEST_NAK:
-        refuse(consumer, delivery, rest, now_ns);
+        handle_nak(consumer, delivery, rest, now_ns);
         break;
     case JETSTREAM_REQUEST_WPI:
         progress(consumer, delivery->stream_seq, now_ns);
         break;
     case JETSTREAM_REQUEST_TERM:
-        is_answered = acknowledge(consumer, delivery, now_ns, false);
+        needs_reply = acknowledge(consumer, delivery, now_ns, false);
         terminated(consumer, delivery, rest);
         break;
     case JETSTREAM_REQUEST_NXT:
@@ -267,7 +271,7 @@ void jetstream_consumer_ack(struct jetstream_consumer *consumer,
     case JETSTREAM_REQUEST_NONE:
         break;
     }
-    if (is_answered && reply.size > 0)
+    if (needs_reply && reply.size > 0)
         jetstream_consumer_event_acked(consumer, reply);
 }
 
@@ -276,13 +280,13 @@ void jetstream_consumer_ack(struct jetstream_consumer *consumer,
 bool jetstream_consumer_removed(struct jetstream_consumer *consumer, uint64_t seq)
 {
     struct jetstream_unacked_message *message = jetstream_unacked_find(&consumer->unacked, seq);
-    struct jetstream_spent *spent = jetstream_consumer_spent_find(consumer, seq);
+    struct jetstream_exhausted *exhausted = jetstream_consumer_exhausted_find(consumer, seq);
     if (consumer->heads.until > 0)
         jetstream_consumer_heads_remove(consumer, seq);
     if (message)
         jetstream_consumer_ack_drop(consumer, message, true);
-    if (spent) {
-        spent_free(consumer, spent);
+    if (exhausted) {
+        exhausted_free(consumer, exhausted);
         consumer->version++;
     }
     return message != NULL;
@@ -291,7 +295,7 @@ bool jetstream_consumer_removed(struct jetstream_consumer *consumer, uint64_t se
 static void trim(struct jetstream_consumer *consumer, uint64_t seq)
 {
     jetstream_consumer_heads_trim(consumer, seq);
-    spent_trim(consumer, seq);
+    exhausted_trim(consumer, seq);
 }
 
 bool jetstream_consumer_trimmed(struct jetstream_consumer *consumer, uint64_t seq)

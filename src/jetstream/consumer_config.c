@@ -5,14 +5,14 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "jetstream/consumer_config_form.h"
+#include "jetstream/consumer_config_draft.h"
 
-#define MADE_UP_NAME_SIZE 8
-#define WHOLE_SIZE_MAX    1024 /* larger requests are not retained verbatim */
-#define ARENA_SIZE        512  /* small, as there may be many; most configurations fit */
+#define GENERATED_NAME_SIZE 8
+#define WHOLE_SIZE_MAX      1024 /* larger requests are not retained verbatim */
+#define ARENA_SIZE          512  /* small, as there may be many; most configurations fit */
 
-#define AT(member)        .offset = offsetof(struct jetstream_consumer_form, member)
-#define MORE(member)      .more = offsetof(struct jetstream_consumer_form, member)
+#define AT(member)        .offset = offsetof(struct jetstream_consumer_draft, member)
+#define MORE(member)      .more = offsetof(struct jetstream_consumer_draft, member)
 #define FIELDS(fields_)   .fields = (fields_), .count = COUNT_OF(fields_)
 #define CHOICES(choices_) .choices = (choices_)
 #define OMITS_ZERO        .omits_zero = true
@@ -97,8 +97,8 @@ static const struct jetstream_json_field fields[] = {
           OMITS_ZERO),
     FIELD("priority_timeout", INT, "time.Duration", AT(config.priority_timeout_ns), OMITS_ZERO),
     /* only in the stored form */
-    FIELD("made_up_name", TEXT, "string", AT(made_up_name), OMITS_ZERO),
-    FIELD("leat_mandate", TEXT, "string", AT(config.mandate), OMITS_ZERO),
+    FIELD("made_up_name", TEXT, "string", AT(generated_name), OMITS_ZERO),
+    FIELD("leat_mandate", TEXT, "string", AT(config.run_as), OMITS_ZERO),
 };
 static const struct jetstream_json_object shown = {
     .go_name = "ConsumerConfig",
@@ -130,77 +130,77 @@ void jetstream_consumer_config_free(struct jetstream_consumer_config *config)
 }
 
 /* The strings of the result point into a copy of the JSON. */
-static struct jetstream_consumer_form *read_form(struct slice json,
-                                                 const struct jetstream_json_object *object,
-                                                 struct jetstream_fault *fault)
+static struct jetstream_consumer_draft *read_draft(struct slice json,
+                                                   const struct jetstream_json_object *object,
+                                                   struct jetstream_api_error *api_error)
 {
     struct diag diag;
-    struct jetstream_consumer_form *form = calloc(1, sizeof(*form));
-    if (!form) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+    struct jetstream_consumer_draft *draft = calloc(1, sizeof(*draft));
+    if (!draft) {
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return NULL;
     }
-    arena_init(&form->config.arena, 0);
-    form->config.arena.size_first = ARENA_SIZE;
-    struct slice copy = arena_copy(&form->config.arena, slice_or_empty(json));
-    enum err err = copy.data ? jetstream_json_read(copy, object, &form->config.arena, form, &diag)
+    arena_init(&draft->config.arena, 0);
+    draft->config.arena.size_first = ARENA_SIZE;
+    struct slice copy = arena_copy(&draft->config.arena, slice_or_empty(json));
+    enum err err = copy.data ? jetstream_json_read(copy, object, &draft->config.arena, draft, &diag)
                              : ERR_NO_MEMORY;
     if (!err)
-        return form;
+        return draft;
     if (err == ERR_NO_MEMORY)
-        jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     else
-        jetstream_fault_format(fault, JETSTREAM_ERROR_INVALID_JSON, "%s", diag.text);
-    jetstream_consumer_config_free(&form->config);
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_INVALID_JSON, "%s", diag.text);
+    jetstream_consumer_config_free(&draft->config);
     return NULL;
 }
 
 /* The name in the subject must match the names in the body. */
-static enum jetstream_error check_names(struct jetstream_consumer_form *form,
+static enum jetstream_error check_names(struct jetstream_consumer_draft *draft,
                                         const struct jetstream_consumer_subject *subject)
 {
-    struct slice name = subject->name.data ? subject->name : slice_or_empty(form->config.name);
-    if (!slice_equal(form->stream, subject->stream))
+    struct slice name = subject->name.data ? subject->name : slice_or_empty(draft->config.name);
+    if (!slice_equal(draft->stream, subject->stream))
         return JETSTREAM_ERROR_STREAM_MISMATCH;
     if (memchr(name.data, '/', name.size) || memchr(name.data, '\\', name.size))
         return JETSTREAM_ERROR_CONSUMER_NAME_CONTAINS_PATH_SEPARATORS;
-    if (subject->is_durable && form->durable.size == 0)
+    if (subject->is_durable && draft->durable.size == 0)
         return JETSTREAM_ERROR_CONSUMER_DURABLE_NAME_NOT_SET;
-    if (!subject->name.data && form->durable.size > 0)
+    if (!subject->name.data && draft->durable.size > 0)
         return JETSTREAM_ERROR_CONSUMER_EPHEMERAL_WITH_DURABLE_NAME;
-    if (form->durable.size > 0 && !slice_equal(form->durable, name))
+    if (draft->durable.size > 0 && !slice_equal(draft->durable, name))
         return JETSTREAM_ERROR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT;
-    form->config.name = name;
-    if (subject->filter.size > 0 && form->filter_list_count > 0)
+    draft->config.name = name;
+    if (subject->filter.size > 0 && draft->filter_list_count > 0)
         return JETSTREAM_ERROR_CONSUMER_MULTIPLE_FILTERS_NOT_ALLOWED;
-    if (subject->filter.size > 0 && !slice_equal(subject->filter, form->filter))
+    if (subject->filter.size > 0 && !slice_equal(subject->filter, draft->filter))
         return JETSTREAM_ERROR_CONSUMER_CREATE_FILTER_SUBJECT_MISMATCH;
-    if (form->config.replicas > 1)
+    if (draft->config.replicas > 1)
         return JETSTREAM_ERROR_STREAM_REPLICAS_NOT_SUPPORTED;
     return JETSTREAM_ERROR_NONE;
 }
 
 /* Copies the fields that the request holds separately into the configuration. */
-static bool finish(struct jetstream_consumer_form *form)
+static bool finish(struct jetstream_consumer_draft *draft)
 {
-    struct jetstream_consumer_config *config = &form->config;
-    config->is_durable = form->durable.size > 0;
-    config->replays_original = form->replay == JETSTREAM_REPLAY_ORIGINAL;
-    config->has_filter_list = form->filter_list_count > 0;
-    config->filters = form->filter_list;
-    config->filter_count = form->filter_list_count;
-    if (!form->has_pause)
+    struct jetstream_consumer_config *config = &draft->config;
+    config->is_durable = draft->durable.size > 0;
+    config->replays_original = draft->replay == JETSTREAM_REPLAY_ORIGINAL;
+    config->has_filter_list = draft->filter_list_count > 0;
+    config->filters = draft->filter_list;
+    config->filter_count = draft->filter_list_count;
+    if (!draft->has_pause)
         config->pause_until_ns = 0;
     if (config->deliver_subject.size == 0)
         config->deliver_subject = SLICE_NULL;
     if (config->deliver_group.size == 0)
         config->deliver_group = SLICE_NULL;
-    if (form->filter.size == 0)
+    if (draft->filter.size == 0)
         return true;
     config->filters = arena_alloc_array(&config->arena, 1, sizeof(*config->filters));
     config->filter_count = 1;
     if (config->filters)
-        config->filters[0] = form->filter;
+        config->filters[0] = draft->filter;
     return config->filters;
 }
 
@@ -208,14 +208,14 @@ static bool finish(struct jetstream_consumer_form *form)
 static bool set_name(struct jetstream_consumer_config *config, uint64_t random)
 {
     static const char letters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    char made_up[MADE_UP_NAME_SIZE];
+    char generated[GENERATED_NAME_SIZE];
     config->has_name = config->name.size > 0;
-    for (size_t i = 0; i < sizeof(made_up); i++) {
-        made_up[i] = letters[random % (sizeof(letters) - 1)];
+    for (size_t i = 0; i < sizeof(generated); i++) {
+        generated[i] = letters[random % (sizeof(letters) - 1)];
         random /= sizeof(letters) - 1;
     }
     config->name = arena_copy(
-        &config->arena, config->has_name ? config->name : slice_make(made_up, sizeof(made_up)));
+        &config->arena, config->has_name ? config->name : slice_make(generated, sizeof(generated)));
     return config->name.data;
 }
 
@@ -238,35 +238,35 @@ struct jetstream_consumer_config *
 jetstream_consumer_config_read(struct slice json, const struct jetstream_consumer_subject *subject,
                                const struct jetstream_stream_config *stream,
                                enum jetstream_consumer_action *out_action,
-                               struct jetstream_fault *fault)
+                               struct jetstream_api_error *api_error)
 {
-    struct jetstream_consumer_form *form = read_form(json, &request, fault);
-    if (!form)
+    struct jetstream_consumer_draft *draft = read_draft(json, &request, api_error);
+    if (!draft)
         return NULL;
-    form->ack_pending_max = subject->ack_pending_max;
-    form->request_batch_max = subject->request_batch_max;
-    enum jetstream_error error = check_names(form, subject);
+    draft->ack_pending_max = subject->ack_pending_max;
+    draft->request_batch_max = subject->request_batch_max;
+    enum jetstream_error error = check_names(draft, subject);
     if (!error && !stream)
         error = JETSTREAM_ERROR_STREAM_NOT_FOUND;
-    if (!error && !finish(form))
+    if (!error && !finish(draft))
         error = JETSTREAM_ERROR_INSUFFICIENT_RESOURCES;
     if (error)
-        jetstream_fault_set(fault, error);
-    bool is_good = !error && jetstream_consumer_config_check(form, stream, fault);
-    if (is_good && !set_name(&form->config, subject->random)) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        jetstream_api_error_set(api_error, error);
+    bool is_good = !error && jetstream_consumer_config_check(draft, stream, api_error);
+    if (is_good && !set_name(&draft->config, subject->random)) {
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         is_good = false;
     }
     if (!is_good) {
-        jetstream_consumer_config_free(&form->config);
+        jetstream_consumer_config_free(&draft->config);
         return NULL;
     }
-    *out_action = form->action;
+    *out_action = draft->action;
     if (json.size <= WHOLE_SIZE_MAX)
-        return &form->config;
-    struct jetstream_consumer_config *config = shrink(&form->config);
+        return &draft->config;
+    struct jetstream_consumer_config *config = shrink(&draft->config);
     if (!config)
-        jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     return config;
 }
 
@@ -278,28 +278,28 @@ struct jetstream_consumer_config *jetstream_consumer_config_restore(struct slice
 struct jetstream_consumer_config *jetstream_consumer_config_import(struct slice json,
                                                                    struct slice name)
 {
-    struct jetstream_fault fault;
-    struct jetstream_consumer_form *form = read_form(json, &stored, &fault);
-    if (!form)
+    struct jetstream_api_error api_error;
+    struct jetstream_consumer_draft *draft = read_draft(json, &stored, &api_error);
+    if (!draft)
         return NULL;
-    struct jetstream_consumer_config *config = &form->config;
+    struct jetstream_consumer_config *config = &draft->config;
     config->has_name = config->name.size > 0;
     if (!config->has_name)
-        config->name = form->made_up_name;
+        config->name = draft->generated_name;
     if (config->name.size == 0 && name.size > 0)
         config->name = arena_copy(&config->arena, name);
-    if (config->name.size > 0 && finish(form) &&
-        jetstream_consumer_config_read_sample(config, &fault))
+    if (config->name.size > 0 && finish(draft) &&
+        jetstream_consumer_config_read_sample(config, &api_error))
         return config;
     jetstream_consumer_config_free(config);
     return NULL;
 }
 
 /* The result borrows the configuration's strings and arrays. */
-static struct jetstream_consumer_form form_of(const struct jetstream_consumer_config *config)
+static struct jetstream_consumer_draft draft_of(const struct jetstream_consumer_config *config)
 {
     bool has_one = !config->has_filter_list && config->filter_count > 0;
-    struct jetstream_consumer_form form = {
+    struct jetstream_consumer_draft draft = {
         .config = *config,
         .durable = config->is_durable ? config->name : SLICE_NULL,
         .has_start_time = config->deliver == JETSTREAM_DELIVER_BY_START_TIME,
@@ -310,8 +310,8 @@ static struct jetstream_consumer_form form_of(const struct jetstream_consumer_co
         .replay = config->replays_original ? JETSTREAM_REPLAY_ORIGINAL : JETSTREAM_REPLAY_INSTANT,
     };
     if (!config->has_name)
-        form.config.name = SLICE_NULL;
-    return form;
+        draft.config.name = SLICE_NULL;
+    return draft;
 }
 
 bool jetstream_consumer_config_filters_equal(const struct jetstream_consumer_config *a,
@@ -328,8 +328,8 @@ bool jetstream_consumer_config_filters_equal(const struct jetstream_consumer_con
 bool jetstream_consumer_config_equal(const struct jetstream_consumer_config *a,
                                      const struct jetstream_consumer_config *b)
 {
-    struct jetstream_consumer_form left = form_of(a);
-    struct jetstream_consumer_form right = form_of(b);
+    struct jetstream_consumer_draft left = draft_of(a);
+    struct jetstream_consumer_draft right = draft_of(b);
     left.has_pause = right.has_pause = false;
     return !a->has_default_inactive && !b->has_default_inactive &&
            jetstream_json_equal(&shown, &left, &right);
@@ -345,19 +345,19 @@ static const char *required_level(const struct jetstream_consumer_config *config
 void jetstream_consumer_config_write(const struct jetstream_consumer_config *config,
                                      enum jetstream_metadata metadata, struct text *out)
 {
-    struct jetstream_consumer_form form = form_of(config);
+    struct jetstream_consumer_draft draft = draft_of(config);
     struct jetstream_metadata_list list = {config->metadata, config->metadata_count};
     if (metadata == JETSTREAM_METADATA_OWN) {
-        form.made_up_name = config->has_name ? SLICE_NULL : config->name;
-        jetstream_json_write(&stored, &form, out);
+        draft.generated_name = config->has_name ? SLICE_NULL : config->name;
+        jetstream_json_write(&stored, &draft, out);
         return;
     }
     if (!jetstream_metadata_extend(&list, metadata, required_level(config))) {
         out->failed = true;
         return;
     }
-    form.config.metadata = list.pairs;
-    form.config.metadata_count = list.count;
-    jetstream_json_write(&shown, &form, out);
+    draft.config.metadata = list.pairs;
+    draft.config.metadata_count = list.count;
+    jetstream_json_write(&shown, &draft, out);
     free(list.pairs);
 }

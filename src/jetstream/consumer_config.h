@@ -69,7 +69,7 @@ struct jetstream_consumer_config {
     int64_t priority_timeout_ns;
     struct jetstream_pair *metadata;
     size_t metadata_count;
-    struct slice mandate; /* push consumers: whose rights delivery runs with; empty: unrestricted */
+    struct slice run_as; /* push consumers: whose rights delivery runs with; empty: unrestricted */
 };
 
 enum jetstream_consumer_action {
@@ -97,7 +97,7 @@ struct jetstream_consumer_config *
 jetstream_consumer_config_read(struct slice json, const struct jetstream_consumer_subject *subject,
                                const struct jetstream_stream_config *stream,
                                enum jetstream_consumer_action *out_action,
-                               struct jetstream_fault *fault);
+                               struct jetstream_api_error *api_error);
 /* Like jetstream_stream_config_restore(). */
 struct jetstream_consumer_config *jetstream_consumer_config_restore(struct slice json);
 /* The same for a backup, whose JSON may lack a server-generated name. */
@@ -114,6 +114,6 @@ bool jetstream_consumer_config_equal(const struct jetstream_consumer_config *a,
  * caller must check that a deliver subject has no subscriber before it is replaced. */
 NODISCARD bool jetstream_consumer_config_may_change(const struct jetstream_consumer_config *before,
                                                     struct jetstream_consumer_config *after,
-                                                    struct jetstream_fault *fault);
+                                                    struct jetstream_api_error *api_error);
 void jetstream_consumer_config_write(const struct jetstream_consumer_config *config,
                                      enum jetstream_metadata metadata, struct text *out);

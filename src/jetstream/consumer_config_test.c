@@ -14,7 +14,7 @@
 static const struct row {
     const char *subject;
     const char *body;
-    const char *words;
+    const char *description;
 } refused[] = {
     {"CREATE.S.C", "", "10056 stream name in subject does not match request"},
     {"CREATE.S.C", "null", "10056 stream name in subject does not match request"},
@@ -290,7 +290,7 @@ static const struct row accepted[] = {
 static const struct {
     const char *before;
     const char *after;
-    const char *words;
+    const char *description;
 } changes[] = {
     {"", "\"deliver_policy\":\"new\"", "10012 deliver policy can not be updated"},
     {"", "\"mem_storage\":true", "10012 storage type can not be updated"},
@@ -326,15 +326,15 @@ struct streams {
 static void open_streams(struct streams *streams)
 {
     const struct jetstream_stream_limits limits = {.duplicate_window_ns = -1};
-    struct jetstream_fault fault;
-    streams->limits =
-        jetstream_stream_config_read(SLICE_LITERAL("{\"name\":\"S\",\"subjects\":[\"s.>\"]}"),
-                                     SLICE_LITERAL("S"), JETSTREAM_STREAM_CREATE, &limits, &fault);
+    struct jetstream_api_error api_error;
+    streams->limits = jetstream_stream_config_read(
+        SLICE_LITERAL("{\"name\":\"S\",\"subjects\":[\"s.>\"]}"), SLICE_LITERAL("S"),
+        JETSTREAM_STREAM_CREATE, &limits, &api_error);
     streams->queue = jetstream_stream_config_read(
         SLICE_LITERAL("{\"name\":\"W\",\"subjects\":[\"w.>\"],\"retention\":\"workqueue\","
                       "\"consumer_limits\":{\"max_ack_pending\":50,"
                       "\"inactive_threshold\":60000000000}}"),
-        SLICE_LITERAL("W"), JETSTREAM_STREAM_CREATE, &limits, &fault);
+        SLICE_LITERAL("W"), JETSTREAM_STREAM_CREATE, &limits, &api_error);
     assert_true(streams->limits && streams->queue);
 }
 
@@ -346,7 +346,8 @@ static void close_streams(struct streams *streams)
 
 /* CREATE.<stream>[.<name>[.<filter>]] or DURABLE.CREATE.<stream>.<name> */
 static struct jetstream_consumer_config *make(const struct streams *streams, const char *subject,
-                                              struct slice body, struct jetstream_fault *fault)
+                                              struct slice body,
+                                              struct jetstream_api_error *api_error)
 {
     struct jetstream_consumer_subject parts = {.random = 12345};
     enum jetstream_consumer_action action;
@@ -358,23 +359,24 @@ static struct jetstream_consumer_config *make(const struct streams *streams, con
     if (stream[1] && stream[3])
         parts.filter = slice_text(stream + 4);
     return jetstream_consumer_config_read(
-        body, &parts, *stream == 'W' ? streams->queue : streams->limits, &action, fault);
+        body, &parts, *stream == 'W' ? streams->queue : streams->limits, &action, api_error);
 }
 
 /* Compares the JSON of the error with "10025 invalid JSON: ...". */
-static void expect_fault(const char *body, const struct jetstream_fault *fault, const char *wanted)
+static void expect_error(const char *body, const struct jetstream_api_error *api_error,
+                         const char *wanted)
 {
     struct text json;
-    struct text words;
+    struct text description;
     text_init(&json);
-    text_init(&words);
-    jetstream_fault_write(fault, &json);
-    text_add_format(&words, "\"err_code\":%.5s,\"description\":", wanted);
-    jetstream_json_text(&words, slice_text(wanted + 6));
-    if (!strstr(json.data, words.data))
-        fail_msg("%s: %s, not %s", body, json.data, words.data);
+    text_init(&description);
+    jetstream_api_error_write(api_error, &json);
+    text_add_format(&description, "\"err_code\":%.5s,\"description\":", wanted);
+    jetstream_json_text(&description, slice_text(wanted + 6));
+    if (!strstr(json.data, description.data))
+        fail_msg("%s: %s, not %s", body, json.data, description.data);
     text_deinit(&json);
-    text_deinit(&words);
+    text_deinit(&description);
 }
 
 static void refuses_as_nats_server_does(void **state)
@@ -382,10 +384,10 @@ static void refuses_as_nats_server_does(void **state)
     struct streams streams;
     open_streams(&streams);
     for (size_t i = 0; i < COUNT_OF(refused); i++) {
-        struct jetstream_fault fault = {0};
-        if (make(&streams, refused[i].subject, slice_text(refused[i].body), &fault))
+        struct jetstream_api_error api_error = {0};
+        if (make(&streams, refused[i].subject, slice_text(refused[i].body), &api_error))
             fail_msg("%s: accepted", refused[i].body);
-        expect_fault(refused[i].body, &fault, refused[i].words);
+        expect_error(refused[i].body, &api_error, refused[i].description);
     }
     close_streams(&streams);
 }
@@ -397,14 +399,14 @@ static void completes_as_nats_server_does(void **state)
     open_streams(&streams);
     text_init(&text);
     for (size_t i = 0; i < COUNT_OF(accepted); i++) {
-        struct jetstream_fault fault = {0};
+        struct jetstream_api_error api_error = {0};
         struct jetstream_consumer_config *config =
-            make(&streams, accepted[i].subject, slice_text(accepted[i].body), &fault);
+            make(&streams, accepted[i].subject, slice_text(accepted[i].body), &api_error);
         if (!config)
-            fail_msg("%s: %d %s", accepted[i].body, fault.error, fault.words);
+            fail_msg("%s: %d %s", accepted[i].body, api_error.error, api_error.description);
         text_clear(&text);
         jetstream_consumer_config_write(config, JETSTREAM_METADATA_FULL, &text);
-        assert_string_equal(text.data, accepted[i].words);
+        assert_string_equal(text.data, accepted[i].description);
         /* The stored form must produce the same output. */
         text_clear(&text);
         jetstream_consumer_config_write(config, JETSTREAM_METADATA_OWN, &text);
@@ -418,7 +420,7 @@ static void completes_as_nats_server_does(void **state)
         jetstream_consumer_config_free(config);
         text_clear(&text);
         jetstream_consumer_config_write(again, JETSTREAM_METADATA_FULL, &text);
-        assert_string_equal(text.data, accepted[i].words);
+        assert_string_equal(text.data, accepted[i].description);
         jetstream_consumer_config_free(again);
     }
     text_deinit(&text);
@@ -428,13 +430,13 @@ static void completes_as_nats_server_does(void **state)
 static struct jetstream_consumer_config *make_durable(const struct streams *streams,
                                                       const char *more)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     char body[300];
     int size = snprintf(body, sizeof(body),
                         "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"%s%s}}",
                         *more ? "," : "", more);
     struct jetstream_consumer_config *config =
-        make(streams, "DURABLE.CREATE.S.C", slice_make(body, (size_t)size), &fault);
+        make(streams, "DURABLE.CREATE.S.C", slice_make(body, (size_t)size), &api_error);
     assert_non_null(config);
     return config;
 }
@@ -444,15 +446,15 @@ static void changes_as_nats_server_does(void **state)
     struct streams streams;
     open_streams(&streams);
     for (size_t i = 0; i < COUNT_OF(changes); i++) {
-        struct jetstream_fault fault = {0};
+        struct jetstream_api_error api_error = {0};
         struct jetstream_consumer_config *before = make_durable(&streams, changes[i].before);
         struct jetstream_consumer_config *after = make_durable(&streams, changes[i].after);
         assert_false(jetstream_consumer_config_equal(before, after));
-        bool is_done = jetstream_consumer_config_may_change(before, after, &fault);
-        if (is_done != !changes[i].words)
-            fail_msg("%s: %s", changes[i].after, is_done ? "done" : fault.words);
-        if (changes[i].words)
-            expect_fault(changes[i].after, &fault, changes[i].words);
+        bool is_done = jetstream_consumer_config_may_change(before, after, &api_error);
+        if (is_done != !changes[i].description)
+            fail_msg("%s: %s", changes[i].after, is_done ? "done" : api_error.description);
+        if (changes[i].description)
+            expect_error(changes[i].after, &api_error, changes[i].description);
         jetstream_consumer_config_free(before);
         jetstream_consumer_config_free(after);
     }
@@ -462,13 +464,13 @@ static void changes_as_nats_server_does(void **state)
 static void an_update_keeps_the_pause(void **state)
 {
     struct streams streams;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     open_streams(&streams);
     struct jetstream_consumer_config *before =
         make_durable(&streams, "\"pause_until\":\"2099-01-01T00:00:00Z\"");
     struct jetstream_consumer_config *after = make_durable(&streams, "");
     assert_true(jetstream_consumer_config_equal(before, after));
-    assert_true(jetstream_consumer_config_may_change(before, after, &fault));
+    assert_true(jetstream_consumer_config_may_change(before, after, &api_error));
     assert_true(after->pause_until_ns > 0 && after->pause_until_ns == before->pause_until_ns);
     jetstream_consumer_config_free(before);
     jetstream_consumer_config_free(after);
@@ -478,7 +480,7 @@ static void an_update_keeps_the_pause(void **state)
 static void a_long_request_is_not_kept(void **state)
 {
     struct streams streams;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct text text;
     open_streams(&streams);
     text_init(&text);
@@ -487,7 +489,7 @@ static void a_long_request_is_not_kept(void **state)
         text_add_text(&text, "          ");
     text_add_text(&text, "\"config\":{\"description\":\"x\"}}");
     struct jetstream_consumer_config *config =
-        make(&streams, "CREATE.S", text_slice(&text), &fault);
+        make(&streams, "CREATE.S", text_slice(&text), &api_error);
     assert_non_null(config);
     assert_true(config->arena.size_total < 100000);
     assert_true(slice_equal_text(config->description, "x"));
@@ -502,13 +504,13 @@ static void a_missing_stream_is_noticed_late(void **state)
     const struct jetstream_consumer_subject subject = {.stream = SLICE_LITERAL("S"),
                                                        .name = SLICE_LITERAL("C")};
     enum jetstream_consumer_action action;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     assert_null(jetstream_consumer_config_read(SLICE_LITERAL("{\"stream_name\":\"S\"}"), &subject,
-                                               NULL, &action, &fault));
-    assert_int_equal(fault.error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
+                                               NULL, &action, &api_error));
+    assert_int_equal(api_error.error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     assert_null(jetstream_consumer_config_read(SLICE_LITERAL("{\"stream_name\":\"T\"}"), &subject,
-                                               NULL, &action, &fault));
-    assert_int_equal(fault.error, JETSTREAM_ERROR_STREAM_MISMATCH);
+                                               NULL, &action, &api_error));
+    assert_int_equal(api_error.error, JETSTREAM_ERROR_STREAM_MISMATCH);
 }
 
 int main(void)

@@ -176,7 +176,7 @@ void jetstream_consumer_event_withdraw(struct jetstream_consumer *consumer, uint
         last->last--;
 }
 
-static void finished_rest(struct jetstream_consumer *consumer, size_t capacity_max)
+static void finished_reset(struct jetstream_consumer *consumer, size_t capacity_max)
 {
     struct jetstream_finished *finished = &consumer->finished;
     finished->at = finished->count = 0;
@@ -192,15 +192,15 @@ static void finished_rest(struct jetstream_consumer *consumer, size_t capacity_m
 
 bool jetstream_consumer_event_next(struct jetstream_consumer *consumer, struct jetstream_step *out)
 {
-    event_free(consumer, consumer->shown);
-    consumer->shown = NULL;
+    event_free(consumer, consumer->current_event);
+    consumer->current_event = NULL;
     struct jetstream_finished *finished = &consumer->finished;
     struct list *node = list_first(&consumer->events);
     struct jetstream_event *event = node ? LIST_ENTRY(node, struct jetstream_event, node) : NULL;
     /* The reply to a double ack may have to wait for the removal of its message. */
     if (event && (event->kind != JETSTREAM_STEP_ACKED || finished->at == finished->count)) {
         list_remove(node);
-        consumer->shown = event;
+        consumer->current_event = event;
         *out = (struct jetstream_step){.kind = event->kind,
                                        .to = event->to,
                                        .reply = event->reply,
@@ -215,15 +215,15 @@ bool jetstream_consumer_event_next(struct jetstream_consumer *consumer, struct j
                                    .delivery.stream_seq = range->last,
                                    .finished_first = range->first};
     if (finished->at == finished->count)
-        finished_rest(consumer, RANGES_MIN);
+        finished_reset(consumer, RANGES_MIN);
     return true;
 }
 
 void jetstream_consumer_event_free(struct jetstream_consumer *consumer)
 {
-    event_free(consumer, consumer->shown);
-    consumer->shown = NULL;
+    event_free(consumer, consumer->current_event);
+    consumer->current_event = NULL;
     for (struct list *node; (node = list_pop_front(&consumer->events));)
         event_free(consumer, LIST_ENTRY(node, struct jetstream_event, node));
-    finished_rest(consumer, 0);
+    finished_reset(consumer, 0);
 }

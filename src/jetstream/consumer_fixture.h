@@ -30,10 +30,10 @@ struct consumer_fixture {
     struct jetstream_consumer *consumer;
     struct jetstream_delivery last;                        /* the most recent delivery */
     struct jetstream_delivery deliveries[FIXTURE_SEQ_MAX]; /* the latest delivery of each message */
-    struct text told;
+    struct text trace;
     int64_t now_ns;
-    jetstream_consumer_wants_fn wants;
-    void *wants_arg;
+    jetstream_consumer_interest_fn has_interest;
+    void *interest_arg;
 };
 
 static inline void fixture_publish(struct consumer_fixture *f, const char *subject, size_t size)
@@ -55,7 +55,7 @@ static inline void fixture_open(struct consumer_fixture *f)
     budget_init(&f->budget, (size_t)64 << 20);
     f->index = jetstream_index_new(&(struct jetstream_index_options){.first_seq = 1});
     assert_non_null(f->index);
-    text_init(&f->told);
+    text_init(&f->trace);
 }
 
 /* Copies a configuration and applies the defaults that the tests need. */
@@ -80,8 +80,8 @@ static inline void fixture_start(struct consumer_fixture *f,
     struct jetstream_consumer_options options = {.stream = &f->stream,
                                                  .index = f->index,
                                                  .budget = &f->budget,
-                                                 .wants = f->wants,
-                                                 .wants_arg = f->wants_arg,
+                                                 .has_interest = f->has_interest,
+                                                 .interest_arg = f->interest_arg,
                                                  .random = 7,
                                                  .now_ns = f->now_ns};
     jetstream_consumer_free(f->consumer);
@@ -94,7 +94,7 @@ static inline void fixture_close(struct consumer_fixture *f)
 {
     jetstream_consumer_free(f->consumer);
     jetstream_index_free(f->index);
-    text_deinit(&f->told);
+    text_deinit(&f->trace);
     assert_int_equal(budget_used(&f->budget), 0);
 }
 
@@ -109,43 +109,43 @@ static inline struct slice fixture_short(struct slice to)
 
 /* Renders a message as "to seq", with *count for a redelivery. Renders a status without its final
  * empty line and with "|" between lines. */
-static inline void fixture_tell(struct consumer_fixture *f, const struct jetstream_step *step)
+static inline void fixture_trace(struct consumer_fixture *f, const struct jetstream_step *step)
 {
-    struct text *told = &f->told;
+    struct text *trace = &f->trace;
     const struct jetstream_delivery *delivery = &step->delivery;
-    text_add_text(told, told->size > 0 ? "\n" : "");
-    text_add(told, fixture_short(step->to));
+    text_add_text(trace, trace->size > 0 ? "\n" : "");
+    text_add(trace, fixture_short(step->to));
     switch (step->kind) {
     case JETSTREAM_STEP_MESSAGE:
         f->last = f->deliveries[delivery->stream_seq % FIXTURE_SEQ_MAX] = *delivery;
-        text_add_format(told, " %" PRIu64, delivery->stream_seq);
+        text_add_format(trace, " %" PRIu64, delivery->stream_seq);
         if (delivery->count > 1)
-            text_add_format(told, "*%" PRIu64, delivery->count);
+            text_add_format(trace, "*%" PRIu64, delivery->count);
         if (step->pin_id.data)
-            text_add_text(told, " pinned");
+            text_add_text(trace, " pinned");
         break;
     case JETSTREAM_STEP_STATUS:
-        text_add_text(told, " ");
+        text_add_text(trace, " ");
         for (size_t i = strlen("NATS/1.0 "); i + 4 < step->text.size; i++)
             if (step->text.data[i] != '\r')
-                text_add(told, step->text.data[i] == '\n' ? slice_text("|")
-                                                          : slice_make(&step->text.data[i], 1));
+                text_add(trace, step->text.data[i] == '\n' ? slice_text("|")
+                                                           : slice_make(&step->text.data[i], 1));
         break;
     case JETSTREAM_STEP_ACKED:
-        text_add_text(told, " acked");
+        text_add_text(trace, " acked");
         break;
     case JETSTREAM_STEP_ADVISORY:
         /* Skip the prefix that all advisories share. */
-        text_add_text(told, " ");
-        text_add(told, slice_make(step->text.data + strlen(FIXTURE_NAMES),
-                                  step->text.size - strlen(FIXTURE_NAMES)));
+        text_add_text(trace, " ");
+        text_add(trace, slice_make(step->text.data + strlen(FIXTURE_NAMES),
+                                   step->text.size - strlen(FIXTURE_NAMES)));
         break;
     case JETSTREAM_STEP_FINISHED:
-        text_add_format(told, "finished %" PRIu64 "-%" PRIu64, step->finished_first,
+        text_add_format(trace, "finished %" PRIu64 "-%" PRIu64, step->finished_first,
                         delivery->stream_seq);
         break;
     case JETSTREAM_STEP_EXPIRED:
-        text_add_text(told, "expired");
+        text_add_text(trace, "expired");
         break;
     }
 }
@@ -154,11 +154,11 @@ static inline void fixture_tell(struct consumer_fixture *f, const struct jetstre
 static inline const char *fixture_run(struct consumer_fixture *f)
 {
     struct jetstream_step step;
-    text_clear(&f->told);
+    text_clear(&f->trace);
     while (jetstream_consumer_next(f->consumer, UINT64_MAX, f->now_ns, &step))
-        fixture_tell(f, &step);
+        fixture_trace(f, &step);
     assert_true(jetstream_consumer_deadline(f->consumer) > f->now_ns);
-    return f->told.size > 0 ? f->told.data : "";
+    return f->trace.size > 0 ? f->trace.data : "";
 }
 
 /* Advances to the consumer's next deadline, which must be `ns` away, and runs it. */
@@ -187,13 +187,13 @@ static inline const char *fixture_state(struct consumer_fixture *f)
 {
     struct jetstream_consumer_state state;
     jetstream_consumer_state(f->consumer, f->now_ns, &state);
-    text_clear(&f->told);
-    text_add_format(&f->told,
+    text_clear(&f->trace);
+    text_add_format(&f->trace,
                     "delivered %" PRIu64 "/%" PRIu64 " floor %" PRIu64 "/%" PRIu64
                     " unacked %" PRIu64 " redelivered %" PRIu64 " waiting %" PRIu64
                     " pending %" PRIu64,
                     state.delivered.consumer_seq, state.delivered.stream_seq,
                     state.ack_floor.consumer_seq, state.ack_floor.stream_seq, state.ack_pending,
                     state.redelivered, state.waiting, state.pending);
-    return f->told.data;
+    return f->trace.data;
 }

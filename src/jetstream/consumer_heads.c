@@ -82,13 +82,13 @@ static bool sort_one(struct jetstream_heads *heads)
 }
 
 /* Checks whether one head was removed during the search. Returns false when all are checked. */
-static bool prove_one(struct jetstream_consumer *consumer)
+static bool verify_one(struct jetstream_consumer *consumer)
 {
     struct jetstream_heads *heads = &consumer->heads;
     struct jetstream_message message;
-    if (!heads->is_disturbed || heads->proved == heads->count)
+    if (!heads->has_removals || heads->verified == heads->count)
         return false;
-    uint64_t seq = heads->seqs[heads->proved++];
+    uint64_t seq = heads->seqs[heads->verified++];
     if (!(seq & JETSTREAM_HEAD_GONE) && !jetstream_index_get(consumer->index, seq, &message))
         jetstream_consumer_heads_remove(consumer, seq);
     return true;
@@ -123,12 +123,12 @@ bool jetstream_consumer_heads_find_some(struct jetstream_consumer *consumer)
         if (sort_one(heads))
             continue;
         heads->left = heads->count;
-        heads->stage = JETSTREAM_HEADS_PROVE;
+        heads->stage = JETSTREAM_HEADS_VERIFY;
     }
-    for (size_t i = 0; heads->stage == JETSTREAM_HEADS_PROVE; i++) {
+    for (size_t i = 0; heads->stage == JETSTREAM_HEADS_VERIFY; i++) {
         if (i == STEPS_AT_ONCE)
             return false;
-        if (prove_one(consumer))
+        if (verify_one(consumer))
             continue;
         heads->stage = JETSTREAM_HEADS_FOUND;
         text_deinit(&heads->name);
@@ -159,13 +159,13 @@ enum err jetstream_consumer_heads_find(struct jetstream_consumer *consumer, uint
     return ERR_OK;
 }
 
-void jetstream_consumer_heads_find_again(struct jetstream_consumer *consumer)
+void jetstream_consumer_heads_restart(struct jetstream_consumer *consumer)
 {
     struct jetstream_heads *heads = &consumer->heads;
     if (heads->stage == JETSTREAM_HEADS_FOUND)
         return;
     heads->stage = JETSTREAM_HEADS_COLLECT;
-    heads->filter = heads->count = heads->left = heads->proved = 0;
+    heads->filter = heads->count = heads->left = heads->verified = 0;
     text_clear(&heads->name);
 }
 
@@ -182,7 +182,7 @@ void jetstream_consumer_heads_free(struct jetstream_consumer *consumer)
 
 static bool are_in_order(const struct jetstream_heads *heads)
 {
-    return heads->stage == JETSTREAM_HEADS_FOUND || heads->stage == JETSTREAM_HEADS_PROVE;
+    return heads->stage == JETSTREAM_HEADS_FOUND || heads->stage == JETSTREAM_HEADS_VERIFY;
 }
 
 static uint64_t *entry_of(const struct jetstream_consumer *consumer, uint64_t seq)
@@ -205,7 +205,7 @@ static uint64_t *entry_of(const struct jetstream_consumer *consumer, uint64_t se
 void jetstream_consumer_heads_remove(struct jetstream_consumer *consumer, uint64_t seq)
 {
     if (!are_in_order(&consumer->heads)) {
-        consumer->heads.is_disturbed = true;
+        consumer->heads.has_removals = true;
         return;
     }
     uint64_t *entry = entry_of(consumer, seq);
@@ -228,8 +228,8 @@ void jetstream_consumer_heads_trim(struct jetstream_consumer *consumer, uint64_t
 {
     struct jetstream_heads *heads = &consumer->heads;
     if (heads->stage != JETSTREAM_HEADS_FOUND) {
-        heads->is_disturbed = true;
-        heads->proved = 0;
+        heads->has_removals = true;
+        heads->verified = 0;
         return;
     }
     for (; heads->at < heads->count; heads->at++) {

@@ -12,7 +12,7 @@ void jetstream_consumer_state(struct jetstream_consumer *consumer, int64_t now_n
     bool is_pull = config->deliver_subject.size == 0;
     bool is_paused = now_ns < consumer->pause_until_ns;
     if (consumer->request_count > 0) {
-        jetstream_consumer_pull_tidy(consumer, false, now_ns);
+        jetstream_consumer_pull_poll(consumer, false, now_ns);
         jetstream_consumer_pull_check(consumer, now_ns);
     }
     *out = (struct jetstream_consumer_state){
@@ -20,8 +20,9 @@ void jetstream_consumer_state(struct jetstream_consumer *consumer, int64_t now_n
         .ack_floor = consumer->ack_floor,
         .ack_pending = consumer->unacked.count,
         /* With max_deliver 1, nothing counts as redelivered. */
-        .redelivered =
-            config->max_deliver == 1 ? 0 : consumer->unacked.redelivered + consumer->spent.count,
+        .redelivered = config->max_deliver == 1
+                           ? 0
+                           : consumer->unacked.redelivered + consumer->exhausted.count,
         .waiting = consumer->request_count,
         .pending = jetstream_consumer_pending(consumer),
         .push_bound = !is_pull && consumer->push.has_subscriber,
@@ -30,7 +31,8 @@ void jetstream_consumer_state(struct jetstream_consumer *consumer, int64_t now_n
     };
 }
 
-void jetstream_consumer_why(struct jetstream_consumer *consumer, int64_t now_ns, struct text *out)
+void jetstream_consumer_explain(struct jetstream_consumer *consumer, int64_t now_ns,
+                                struct text *out)
 {
     const struct jetstream_consumer_config *config = consumer->config;
     const struct jetstream_push *push = &consumer->push;
@@ -87,7 +89,7 @@ void jetstream_consumer_why(struct jetstream_consumer *consumer, int64_t now_ns,
     }
 }
 
-const char *jetstream_consumer_fix(struct jetstream_consumer *consumer, int64_t now_ns)
+const char *jetstream_consumer_remedy(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     static const char *const fixes[] = {
         [JETSTREAM_HOLD_PAUSED] = "wait until then, or resume it: nats consumer resume",

@@ -23,7 +23,7 @@ struct model {
     uint64_t last; /* sequence of the newest message */
     uint64_t first_new;
     uint64_t consumer_seq;
-    uint64_t stretched; /* messages delivered in runs */
+    uint64_t run_messages; /* messages delivered in runs */
     struct known messages[MESSAGES_MAX + 1];
 };
 
@@ -75,27 +75,27 @@ static void check_delivery(struct model *m, const struct jetstream_delivery *del
 }
 
 /* A run must yield the same messages as jetstream_consumer_next(), or a prefix of them. */
-static void run_stretch(struct model *m)
+static void deliver_run(struct model *m)
 {
-    struct jetstream_stretch stretch;
-    if (!jetstream_consumer_stretch(m->f.consumer, m->last, m->f.now_ns, &stretch))
+    struct jetstream_delivery_run run;
+    if (!jetstream_consumer_run_next(m->f.consumer, m->last, m->f.now_ns, &run))
         return;
-    struct jetstream_delivery delivery = stretch.first;
-    size_t count = pick(m, stretch.count + 1);
+    struct jetstream_delivery delivery = run.first;
+    size_t count = pick(m, run.count + 1);
     for (size_t i = 0; i < count; i++) {
         check_delivery(m, &delivery);
         delivery.stream_seq++;
         delivery.consumer_seq++;
         delivery.pending--;
     }
-    m->stretched += count;
-    jetstream_consumer_stretch_pass(m->f.consumer, &stretch, count, m->f.now_ns);
+    m->run_messages += count;
+    jetstream_consumer_run_commit(m->f.consumer, &run, count, m->f.now_ns);
 }
 
 static void run(struct model *m)
 {
     struct jetstream_step step;
-    run_stretch(m);
+    deliver_run(m);
     while (jetstream_consumer_next(m->f.consumer, m->last, m->f.now_ns, &step)) {
         if (step.kind == JETSTREAM_STEP_MESSAGE)
             check_delivery(m, &step.delivery);
@@ -245,7 +245,7 @@ static void play(uint64_t seed, int64_t pending_max, int64_t deliver_max, size_t
         run(m);
     }
     finish(m);
-    assert_true(filter_count > 0 || m->stretched > 0);
+    assert_true(filter_count > 0 || m->run_messages > 0);
     fixture_close(&m->f);
     free(m);
 }

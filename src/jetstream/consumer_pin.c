@@ -42,7 +42,7 @@ void jetstream_consumer_pin_expire(struct jetstream_consumer *consumer, int64_t 
 }
 
 bool jetstream_consumer_unpin(struct jetstream_consumer *consumer, struct slice group,
-                              struct jetstream_fault *fault)
+                              struct jetstream_api_error *api_error)
 {
     const struct jetstream_consumer_config *config = consumer->config;
     for (size_t i = 0; i < config->priority_group_count; i++) {
@@ -51,7 +51,7 @@ bool jetstream_consumer_unpin(struct jetstream_consumer *consumer, struct slice 
             return true;
         }
     }
-    jetstream_fault_set(fault, JETSTREAM_ERROR_CONSUMER_INVALID_PRIORITY_GROUP);
+    jetstream_api_error_set(api_error, JETSTREAM_ERROR_CONSUMER_INVALID_PRIORITY_GROUP);
     return false;
 }
 

@@ -33,7 +33,7 @@ struct jetstream_pull {
     bool no_wait;
     bool has_pin;
     char pin[JETSTREAM_PIN_SIZE + 1];
-    uint8_t bytes_behind[];
+    uint8_t strings[];
 };
 
 static struct jetstream_pull *pull_of(struct list *node)
@@ -43,10 +43,10 @@ static struct jetstream_pull *pull_of(struct list *node)
 
 /* --- the request list --- */
 
-static bool add(struct jetstream_consumer *consumer, const struct jetstream_request_pull *wanted,
+static bool add(struct jetstream_consumer *consumer, const struct jetstream_request_pull *parsed,
                 struct slice reply, int64_t now_ns)
 {
-    size_t size = sizeof(struct jetstream_pull) + reply.size + wanted->group.size;
+    size_t size = sizeof(struct jetstream_pull) + reply.size + parsed->group.size;
     if (consumer->budget && !budget_charge_passing(consumer->budget, size))
         return false;
     struct jetstream_pull *request = malloc(size);
@@ -55,34 +55,34 @@ static bool add(struct jetstream_consumer *consumer, const struct jetstream_requ
             budget_release(consumer->budget, size);
         return false;
     }
-    uint8_t *group = request->bytes_behind + reply.size;
+    uint8_t *group = request->strings + reply.size;
     *request = (struct jetstream_pull){
         .size = size,
-        .reply = slice_make(request->bytes_behind, reply.size),
-        .group = wanted->group.size > 0 ? slice_make(group, wanted->group.size) : SLICE_NULL,
-        .batch = wanted->batch,
-        .bytes = wanted->max_bytes,
+        .reply = slice_make(request->strings, reply.size),
+        .group = parsed->group.size > 0 ? slice_make(group, parsed->group.size) : SLICE_NULL,
+        .batch = parsed->batch,
+        .bytes = parsed->max_bytes,
         .expires_ns = JETSTREAM_NEVER_NS,
-        .heartbeat_ns = wanted->heartbeat_ns,
+        .heartbeat_ns = parsed->heartbeat_ns,
         .heartbeat_at_ns = JETSTREAM_NEVER_NS,
-        .min_pending = wanted->min_pending,
-        .min_ack_pending = wanted->min_ack_pending,
-        .priority = wanted->has_options ? wanted->priority : PRIORITY_NONE,
-        .no_wait = wanted->no_wait,
-        .has_pin = wanted->pin_id.size > 0};
-    memcpy(request->bytes_behind, reply.data, reply.size);
-    if (wanted->group.size > 0)
-        memcpy(group, wanted->group.data, wanted->group.size);
-    if (wanted->pin_id.size == JETSTREAM_PIN_SIZE)
-        memcpy(request->pin, wanted->pin_id.data, JETSTREAM_PIN_SIZE);
+        .min_pending = parsed->min_pending,
+        .min_ack_pending = parsed->min_ack_pending,
+        .priority = parsed->has_options ? parsed->priority : PRIORITY_NONE,
+        .no_wait = parsed->no_wait,
+        .has_pin = parsed->pin_id.size > 0};
+    memcpy(request->strings, reply.data, reply.size);
+    if (parsed->group.size > 0)
+        memcpy(group, parsed->group.data, parsed->group.size);
+    if (parsed->pin_id.size == JETSTREAM_PIN_SIZE)
+        memcpy(request->pin, parsed->pin_id.data, JETSTREAM_PIN_SIZE);
     /* The clock has millisecond resolution. Without one more step, the request could expire before
      * a client timeout of the same length. */
     int64_t start_ns = now_ns + CLOCK_STEP_NS;
-    if (wanted->expires_ns > 0 &&
-        __builtin_add_overflow(start_ns, wanted->expires_ns, &request->expires_ns))
+    if (parsed->expires_ns > 0 &&
+        __builtin_add_overflow(start_ns, parsed->expires_ns, &request->expires_ns))
         request->expires_ns = JETSTREAM_NEVER_NS;
-    if (wanted->heartbeat_ns > 0)
-        request->heartbeat_at_ns = start_ns + wanted->heartbeat_ns;
+    if (parsed->heartbeat_ns > 0)
+        request->heartbeat_at_ns = start_ns + parsed->heartbeat_ns;
     struct list *at = &consumer->requests;
     if (consumer->config->priority == JETSTREAM_PRIORITY_PRIORITIZED)
         while (at->prev != &consumer->requests && pull_of(at->prev)->priority > request->priority)
@@ -137,14 +137,14 @@ void jetstream_consumer_pull_clear(struct jetstream_consumer *consumer)
 void jetstream_consumer_pull_check(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     consumer->checked_ns = now_ns;
-    if (!consumer->wants)
+    if (!consumer->has_interest)
         return;
     list_for_each_safe (node, following, &consumer->requests)
-        if (!consumer->wants(consumer->wants_arg, pull_of(node)->reply))
+        if (!consumer->has_interest(consumer->interest_arg, pull_of(node)->reply))
             drop(consumer, pull_of(node));
 }
 
-void jetstream_consumer_gone(struct jetstream_consumer *consumer, struct slice reply)
+void jetstream_consumer_pull_cancel(struct jetstream_consumer *consumer, struct slice reply)
 {
     list_for_each_safe (node, following, &consumer->requests)
         if (slice_equal(pull_of(node)->reply, reply))
@@ -152,7 +152,7 @@ void jetstream_consumer_gone(struct jetstream_consumer *consumer, struct slice r
 }
 
 void jetstream_consumer_dismiss(struct jetstream_consumer *consumer,
-                                void (*tell)(void *arg, struct slice reply, struct slice header),
+                                void (*notify)(void *arg, struct slice reply, struct slice header),
                                 void *arg)
 {
     struct text header;
@@ -163,7 +163,7 @@ void jetstream_consumer_dismiss(struct jetstream_consumer *consumer,
         text_add_format(&header, "NATS/1.0 409 Server Shutdown\r\n" PENDING_HEADERS "\r\n",
                         request->batch, request->bytes);
         if (!header.failed)
-            tell(arg, request->reply, text_slice(&header));
+            notify(arg, request->reply, text_slice(&header));
         drop(consumer, request);
     }
     text_deinit(&header);
@@ -184,7 +184,7 @@ void jetstream_consumer_time_out(struct jetstream_consumer *consumer)
         end(consumer, pull_of(node), "408 Request Timeout");
 }
 
-void jetstream_consumer_pull_tidy(struct jetstream_consumer *consumer, bool is_end, int64_t now_ns)
+void jetstream_consumer_pull_poll(struct jetstream_consumer *consumer, bool is_end, int64_t now_ns)
 {
     if (now_ns < consumer->requests_ns && !(is_end && consumer->one_shot_count > 0))
         return;
@@ -295,10 +295,10 @@ static void serve(struct jetstream_consumer *consumer, struct jetstream_pull *re
     out->is_last = request->batch <= 0 && request->bytes <= 0;
 }
 
-uint64_t jetstream_consumer_pull_turns(const struct jetstream_consumer *consumer, int64_t now_ns,
-                                       struct jetstream_stretch *out)
+uint64_t jetstream_consumer_pull_plan_run(const struct jetstream_consumer *consumer, int64_t now_ns,
+                                          struct jetstream_delivery_run *out)
 {
-    int64_t rounds = JETSTREAM_STRETCH_MESSAGES_MAX;
+    int64_t rounds = JETSTREAM_DELIVERY_RUN_MESSAGES_MAX;
     out->to_count = 0;
     list_for_each (node, &consumer->requests) {
         const struct jetstream_pull *request = pull_of(node);
@@ -314,17 +314,17 @@ uint64_t jetstream_consumer_pull_turns(const struct jetstream_consumer *consumer
 }
 
 void jetstream_consumer_pull_served(struct jetstream_consumer *consumer,
-                                    const struct jetstream_stretch *stretch, size_t count,
+                                    const struct jetstream_delivery_run *run, size_t count,
                                     int64_t now_ns)
 {
     /* Full rounds leave the order unchanged, and only the last round can complete a request. */
-    size_t rounds = MAX(count / stretch->to_count, (size_t)1) - 1;
+    size_t rounds = MAX(count / run->to_count, (size_t)1) - 1;
     for (struct list *node = consumer->requests.next; rounds > 0 && node != &consumer->requests;
          node = node->next) {
         pull_of(node)->delivered += (int64_t)rounds;
         pull_of(node)->batch -= (int64_t)rounds;
     }
-    for (count -= rounds * stretch->to_count; count > 0; count--) {
+    for (count -= rounds * run->to_count; count > 0; count--) {
         jetstream_consumer_pull_free(consumer, consumer->served);
         consumer->served = NULL;
         count_served(consumer, pull_of(consumer->requests.next), now_ns);
@@ -376,14 +376,14 @@ bool jetstream_consumer_pull_take(struct jetstream_consumer *consumer, struct je
 
 /* Returns false, with the status in `out`, if the request exceeds the consumer's limits. */
 static bool check_limits(const struct jetstream_consumer_config *config,
-                         const struct jetstream_request_pull *wanted, struct text *out)
+                         const struct jetstream_request_pull *parsed, struct text *out)
 {
-    if (config->max_batch > 0 && wanted->batch > config->max_batch) {
+    if (config->max_batch > 0 && parsed->batch > config->max_batch) {
         text_add_format(out, "409 Exceeded MaxRequestBatch of %" PRId64, config->max_batch);
-    } else if (config->max_expires_ns > 0 && wanted->expires_ns > config->max_expires_ns) {
+    } else if (config->max_expires_ns > 0 && parsed->expires_ns > config->max_expires_ns) {
         text_add_text(out, "409 Exceeded MaxRequestExpires of ");
         jetstream_time_write_duration(out, config->max_expires_ns);
-    } else if (config->max_bytes > 0 && wanted->max_bytes > config->max_bytes) {
+    } else if (config->max_bytes > 0 && parsed->max_bytes > config->max_bytes) {
         text_add_format(out, "409 Exceeded MaxRequestMaxBytes of %" PRId64, config->max_bytes);
     }
     return out->size == 0;
@@ -399,26 +399,26 @@ static bool has_group(const struct jetstream_consumer_config *config, struct sli
 
 /* Returns NULL if the request is valid for the consumer's priority policy, else a status. */
 static const char *check_priority(struct jetstream_consumer *consumer,
-                                  const struct jetstream_request_pull *wanted, int64_t now_ns)
+                                  const struct jetstream_request_pull *parsed, int64_t now_ns)
 {
     const struct jetstream_consumer_config *config = consumer->config;
     enum jetstream_priority policy = config->priority;
-    if (!wanted->has_options)
+    if (!parsed->has_options)
         return NULL;
-    if ((wanted->min_pending || wanted->min_ack_pending) && policy != JETSTREAM_PRIORITY_OVERFLOW)
+    if ((parsed->min_pending || parsed->min_ack_pending) && policy != JETSTREAM_PRIORITY_OVERFLOW)
         return "400 Bad Request - Not a Overflow Priority consumer";
-    if (wanted->pin_id.size > 0 && policy != JETSTREAM_PRIORITY_PINNED)
+    if (parsed->pin_id.size > 0 && policy != JETSTREAM_PRIORITY_PINNED)
         return "400 Bad Request - Not a Pinned Client Priority consumer";
-    if (wanted->priority < 0 || wanted->priority > 9)
+    if (parsed->priority < 0 || parsed->priority > 9)
         return "400 Bad Request - Priority must be between 0 and 9";
     if (policy == JETSTREAM_PRIORITY_NONE)
         return NULL;
-    if (wanted->group.size == 0)
+    if (parsed->group.size == 0)
         return "400 Bad Request - Priority Group missing";
-    if (!has_group(config, wanted->group))
+    if (!has_group(config, parsed->group))
         return "400 Bad Request - Invalid Priority Group";
-    if (consumer->pin[0] && wanted->pin_id.size > 0) {
-        if (!slice_equal_text(wanted->pin_id, consumer->pin))
+    if (consumer->pin[0] && parsed->pin_id.size > 0) {
+        if (!slice_equal_text(parsed->pin_id, consumer->pin))
             return "423 Nats-Pin-Id mismatch";
         jetstream_consumer_pin_extend(consumer, now_ns);
     }
@@ -427,47 +427,47 @@ static const char *check_priority(struct jetstream_consumer *consumer,
 
 /* Checks a no_wait request. Returns NULL if it may be queued, else a status. */
 static const char *check_no_wait(struct jetstream_consumer *consumer,
-                                 const struct jetstream_request_pull *wanted, int64_t now_ns)
+                                 const struct jetstream_request_pull *parsed, int64_t now_ns)
 {
     uint64_t available = jetstream_consumer_pending(consumer) + consumer->unacked.queued;
-    uint64_t asked = 0;
+    uint64_t requested = 0;
     consumer->active_ns = now_ns;
     if (available == 0)
-        return wanted->expires_ns == 0 ? "404 No Messages" : NULL;
-    jetstream_consumer_pull_tidy(consumer, false, now_ns);
+        return parsed->expires_ns == 0 ? "404 No Messages" : NULL;
+    jetstream_consumer_pull_poll(consumer, false, now_ns);
     jetstream_consumer_pull_check(consumer, now_ns);
     list_for_each (node, &consumer->requests)
-        asked += (uint64_t)MAX(pull_of(node)->batch, 0);
-    return available < asked ? "408 Requests Pending" : NULL;
+        requested += (uint64_t)MAX(pull_of(node)->batch, 0);
+    return available < requested ? "408 Requests Pending" : NULL;
 }
 
 /* Queues the request, or returns an error status. NULL means that no status is sent. */
 static const char *enter(struct jetstream_consumer *consumer, struct slice reply,
-                         const struct jetstream_request_pull *wanted, int64_t now_ns)
+                         const struct jetstream_request_pull *parsed, int64_t now_ns)
 {
     size_t waiting_max = (size_t)MAX(consumer->config->max_waiting, 1);
-    const char *refusal = check_priority(consumer, wanted, now_ns);
+    const char *refusal = check_priority(consumer, parsed, now_ns);
     if (refusal)
         return refusal;
     if (consumer->request_count >= waiting_max)
-        jetstream_consumer_pull_tidy(consumer, false, now_ns);
+        jetstream_consumer_pull_poll(consumer, false, now_ns);
     if (consumer->request_count >= waiting_max && now_ns - consumer->checked_ns >= CHECK_NS)
         jetstream_consumer_pull_check(consumer, now_ns);
-    if (wanted->no_wait)
-        refusal = check_no_wait(consumer, wanted, now_ns);
+    if (parsed->no_wait)
+        refusal = check_no_wait(consumer, parsed, now_ns);
     if (refusal)
         return refusal;
     consumer->active_ns = now_ns;
-    if (consumer->request_count < waiting_max && add(consumer, wanted, reply, now_ns))
+    if (consumer->request_count < waiting_max && add(consumer, parsed, reply, now_ns))
         return NULL;
     /* A client that uses heartbeats would retry at once, so it gets no status. */
-    return wanted->heartbeat_ns > 0 ? NULL : "409 Exceeded MaxWaiting";
+    return parsed->heartbeat_ns > 0 ? NULL : "409 Exceeded MaxWaiting";
 }
 
 void jetstream_consumer_pull(struct jetstream_consumer *consumer, struct slice reply,
                              struct slice body, int64_t now_ns)
 {
-    struct jetstream_request_pull wanted;
+    struct jetstream_request_pull parsed;
     struct diag diag = {.text = ""};
     struct arena arena;
     struct text limit;
@@ -478,12 +478,12 @@ void jetstream_consumer_pull(struct jetstream_consumer *consumer, struct slice r
     text_init(&limit);
     if (consumer->config->deliver_subject.size > 0)
         refusal = "409 Consumer is push based";
-    else if (!jetstream_request_pull(body, &arena, &wanted, &diag))
+    else if (!jetstream_request_pull(body, &arena, &parsed, &diag))
         refusal = "400 Bad Request - ";
-    else if (!check_limits(consumer->config, &wanted, &limit))
+    else if (!check_limits(consumer->config, &parsed, &limit))
         refusal = limit.data;
     else
-        refusal = enter(consumer, reply, &wanted, now_ns);
+        refusal = enter(consumer, reply, &parsed, now_ns);
     if (refusal)
         jetstream_consumer_event_status(consumer, reply, SLICE_NULL, "NATS/1.0 %s%s\r\n", refusal,
                                         diag.text);

@@ -31,24 +31,24 @@ static void requests_take_turns(void **state)
 }
 
 /* Delivers up to count_max messages of the next run and records which request gets each. */
-static void pass_stretch(struct consumer_fixture *f, uint64_t durable_seq, size_t count_max,
-                         struct text *order)
+static void pass_run(struct consumer_fixture *f, uint64_t durable_seq, size_t count_max,
+                     struct text *order)
 {
-    struct jetstream_stretch stretch;
-    assert_true(jetstream_consumer_stretch(f->consumer, durable_seq, f->now_ns, &stretch));
-    size_t count = MIN(stretch.count, count_max);
+    struct jetstream_delivery_run run;
+    assert_true(jetstream_consumer_run_next(f->consumer, durable_seq, f->now_ns, &run));
+    size_t count = MIN(run.count, count_max);
     for (size_t i = 0; i < count; i++) {
-        text_add(order, stretch.to[i % stretch.to_count]);
-        text_add_format(order, "%d ", (int)(stretch.first.stream_seq + i));
+        text_add(order, run.to[i % run.to_count]);
+        text_add_format(order, "%d ", (int)(run.first.stream_seq + i));
     }
-    jetstream_consumer_stretch_pass(f->consumer, &stretch, count, f->now_ns);
+    jetstream_consumer_run_commit(f->consumer, &run, count, f->now_ns);
 }
 
 /* A delivery run serves the requests in the same order as single steps. */
-static void requests_take_turns_in_a_stretch(void **state)
+static void requests_take_turns_in_a_run(void **state)
 {
     struct consumer_fixture f;
-    struct jetstream_stretch stretch;
+    struct jetstream_delivery_run run;
     struct text order;
     fixture_open(&f);
     fixture_start(&f, &(struct jetstream_consumer_config){.ack = JETSTREAM_ACK_NONE});
@@ -57,18 +57,18 @@ static void requests_take_turns_in_a_stretch(void **state)
     fixture_pull(&f, "b", "4");
     for (int i = 0; i < 14; i++)
         fixture_publish(&f, "s.1", 5);
-    pass_stretch(&f, 14, 5, &order);
-    pass_stretch(&f, 14, SIZE_MAX, &order);
-    pass_stretch(&f, 10, SIZE_MAX, &order);
-    assert_false(jetstream_consumer_stretch(f.consumer, 10, f.now_ns, &stretch));
-    pass_stretch(&f, 14, SIZE_MAX, &order);
+    pass_run(&f, 14, 5, &order);
+    pass_run(&f, 14, SIZE_MAX, &order);
+    pass_run(&f, 10, SIZE_MAX, &order);
+    assert_false(jetstream_consumer_run_next(f.consumer, 10, f.now_ns, &run));
+    pass_run(&f, 14, SIZE_MAX, &order);
     assert_string_equal(order.data, "a1 b2 a3 b4 a5 b6 a7 b8 a9 a10 a11 ");
-    assert_false(jetstream_consumer_stretch(f.consumer, 14, f.now_ns, &stretch));
+    assert_false(jetstream_consumer_run_next(f.consumer, 14, f.now_ns, &run));
     fixture_pull(&f, "c", "3");
     fixture_pull(&f, "d", "{\"batch\":1,\"max_bytes\":1}");
-    pass_stretch(&f, 14, SIZE_MAX, &order);
+    pass_run(&f, 14, SIZE_MAX, &order);
     assert_string_equal(order.data, "a1 b2 a3 b4 a5 b6 a7 b8 a9 a10 a11 c12 ");
-    assert_false(jetstream_consumer_stretch(f.consumer, 14, f.now_ns, &stretch));
+    assert_false(jetstream_consumer_run_next(f.consumer, 14, f.now_ns, &run));
     text_deinit(&order);
     fixture_close(&f);
 }
@@ -185,7 +185,7 @@ static void requests_have_limits(void **state)
     f.now_ns += 2 * MS;
     fixture_pull(&f, "c", "1");
     assert_string_equal(fixture_run(&f), "b" TIMEOUT("1", "0"));
-    jetstream_consumer_gone(f.consumer, slice_text("a"));
+    jetstream_consumer_pull_cancel(f.consumer, slice_text("a"));
     fixture_publish(&f, "s.1", 5);
     fixture_publish(&f, "s.1", 5);
     assert_string_equal(fixture_run(&f), "c 1");
@@ -296,10 +296,10 @@ static void one_client_is_pinned(void **state)
     text_init(&text);
     fixture_pull(&f, "a", "{\"batch\":2,\"group\":\"g\"}");
     fixture_pull(&f, "b", "{\"batch\":2,\"group\":\"g\"}");
-    const char *told = fixture_run(&f);
-    assert_memory_equal(told, "a 1 pinned\nPINNED \"group\":\"g\",\"pinned_id\":\"", 43);
-    assert_string_equal(told + 43 + 22, "\"\na 2 pinned");
-    snprintf(body, sizeof(body), "{\"batch\":1,\"group\":\"g\",\"id\":\"%.22s\"}", told + 43);
+    const char *trace = fixture_run(&f);
+    assert_memory_equal(trace, "a 1 pinned\nPINNED \"group\":\"g\",\"pinned_id\":\"", 43);
+    assert_string_equal(trace + 43 + 22, "\"\na 2 pinned");
+    snprintf(body, sizeof(body), "{\"batch\":1,\"group\":\"g\",\"id\":\"%.22s\"}", trace + 43);
     jetstream_consumer_write_groups(f.consumer, &text);
     assert_memory_equal(text.data, "[{\"group\":\"g\",\"pinned_client_id\":\"", 34);
     fixture_pull(&f, "c", "{\"batch\":2,\"group\":\"g\",\"id\":\"nonsense\"}");
@@ -308,14 +308,14 @@ static void one_client_is_pinned(void **state)
     fixture_pull(&f, "d", body);
     assert_string_equal(fixture_run(&f), "d 3 pinned");
     /* When the pin times out, a waiting client is pinned next. */
-    told = fixture_wait(&f, SECOND);
-    assert_memory_equal(told, "UNPINNED \"group\":\"g\",\"reason\":\"timeout\"\nb 4 pinned\nPINNED",
-                        57);
-    assert_non_null(strstr(told, "\nb 5 pinned"));
-    struct jetstream_fault fault;
-    assert_false(jetstream_consumer_unpin(f.consumer, slice_text("h"), &fault));
-    assert_int_equal(fault.error, JETSTREAM_ERROR_CONSUMER_INVALID_PRIORITY_GROUP);
-    assert_true(jetstream_consumer_unpin(f.consumer, slice_text("g"), &fault));
+    trace = fixture_wait(&f, SECOND);
+    assert_memory_equal(trace,
+                        "UNPINNED \"group\":\"g\",\"reason\":\"timeout\"\nb 4 pinned\nPINNED", 57);
+    assert_non_null(strstr(trace, "\nb 5 pinned"));
+    struct jetstream_api_error api_error;
+    assert_false(jetstream_consumer_unpin(f.consumer, slice_text("h"), &api_error));
+    assert_int_equal(api_error.error, JETSTREAM_ERROR_CONSUMER_INVALID_PRIORITY_GROUP);
+    assert_true(jetstream_consumer_unpin(f.consumer, slice_text("g"), &api_error));
     assert_string_equal(fixture_run(&f), "UNPINNED \"group\":\"g\",\"reason\":\"admin\"");
     fixture_pull(&f, "f", body);
     assert_string_equal(fixture_run(&f), "f 423 Nats-Wrong-Pin-Id|Nats-Pending-Messages: 1|"
@@ -345,7 +345,7 @@ static void lower_numbers_go_first(void **state)
 }
 
 /* Takes the next step and reports that its subject has no subscriber. */
-static void deliver_to_nobody(struct consumer_fixture *f, uint64_t seq, uint64_t count)
+static void deliver_without_interest(struct consumer_fixture *f, uint64_t seq, uint64_t count)
 {
     struct jetstream_step step;
     assert_true(jetstream_consumer_next(f->consumer, UINT64_MAX, f->now_ns, &step));
@@ -363,7 +363,7 @@ static void messages_for_nobody_are_not_lost(void **state)
         open_consumer(&f, 3, &(struct jetstream_consumer_config){.ack = policies[i]});
         f.stream.retention = JETSTREAM_RETENTION_INTEREST;
         fixture_pull(&f, "a", "9");
-        deliver_to_nobody(&f, 1, 1);
+        deliver_without_interest(&f, 1, 1);
         assert_string_equal(fixture_run(&f), "");
         assert_string_equal(fixture_state(&f), "delivered 0/0 floor 0/0 unacked 0 redelivered 0 "
                                                "waiting 0 pending 3");
@@ -382,7 +382,7 @@ static void redelivery_to_nobody_does_not_count(void **state)
     assert_string_equal(fixture_run(&f), "a 1");
     fixture_wait(&f, 30 * SECOND);
     fixture_pull(&f, "a", "1");
-    deliver_to_nobody(&f, 1, 2);
+    deliver_without_interest(&f, 1, 2);
     fixture_pull(&f, "b", "1");
     assert_string_equal(fixture_run(&f), "b 1*2");
     fixture_close(&f);
@@ -397,8 +397,8 @@ static void clients_that_are_gone_make_room(void **state)
 {
     struct consumer_fixture f;
     fixture_open(&f);
-    f.wants = listens;
-    f.wants_arg = "a";
+    f.has_interest = listens;
+    f.interest_arg = "a";
     fixture_start(&f, &(struct jetstream_consumer_config){.ack = JETSTREAM_ACK_EXPLICIT,
                                                           .max_waiting = 2,
                                                           .inactive_ns = 5 * SECOND});
@@ -412,11 +412,11 @@ static void clients_that_are_gone_make_room(void **state)
     /* One client is left. */
     fixture_run(&f);
     assert_string_equal(fixture_wait(&f, 5 * SECOND), "");
-    f.wants_arg = "b";
-    jetstream_consumer_gone(f.consumer, slice_text("b"));
+    f.interest_arg = "b";
+    jetstream_consumer_pull_cancel(f.consumer, slice_text("b"));
     fixture_pull(&f, "a", "1");
     fixture_run(&f);
-    jetstream_consumer_gone(f.consumer, slice_text("a"));
+    jetstream_consumer_pull_cancel(f.consumer, slice_text("a"));
     fixture_run(&f);
     assert_string_equal(fixture_wait(&f, 5 * SECOND), "expired");
     fixture_close(&f);
@@ -426,7 +426,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests_take_turns),
-        cmocka_unit_test(requests_take_turns_in_a_stretch),
+        cmocka_unit_test(requests_take_turns_in_a_run),
         cmocka_unit_test(statuses_are_exact),
         cmocka_unit_test(requests_expire),
         cmocka_unit_test(some_requests_do_not_wait),

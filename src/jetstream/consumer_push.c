@@ -18,7 +18,7 @@ void jetstream_consumer_push_start(struct jetstream_consumer *consumer, int64_t 
     if (config->flow_control && push->window == 0)
         push->window = WINDOW_FIRST;
     else if (!config->flow_control)
-        push->window = push->window_used = push->window_asked = 0;
+        push->window = push->window_used = push->window_requested = 0;
     push->heartbeat_ns = config->heartbeat_ns > 0 && config->deliver_subject.size > 0
                              ? now_ns + config->heartbeat_ns
                              : JETSTREAM_NEVER_NS;
@@ -42,8 +42,8 @@ static int64_t rate_cost_ns(const struct jetstream_consumer *consumer, int64_t s
     return (int64_t)((double)size * (double)SECOND_NS / (double)MAX(bytes_a_second, 1));
 }
 
-bool jetstream_consumer_push_may(struct jetstream_consumer *consumer, struct jetstream_next *next,
-                                 int64_t now_ns)
+bool jetstream_consumer_push_allowed(struct jetstream_consumer *consumer,
+                                     struct jetstream_next *next, int64_t now_ns)
 {
     struct jetstream_push *push = &consumer->push;
     if (consumer->config->rate_limit_bps == 0)
@@ -71,12 +71,12 @@ static bool is_full(const struct jetstream_consumer *consumer)
            consumer->unacked.count >= (uint64_t)pending_max;
 }
 
-static void ask(struct jetstream_consumer *consumer)
+static void request_flow_control(struct jetstream_consumer *consumer)
 {
     struct jetstream_push *push = &consumer->push;
     struct text subject;
     jetstream_consumer_random_text(consumer, push->flow_id, sizeof(push->flow_id));
-    push->window_asked = push->window_used;
+    push->window_requested = push->window_used;
     text_init(&subject);
     jetstream_consumer_flow_subject(consumer, &subject);
     jetstream_consumer_event_status(consumer, consumer->config->deliver_subject,
@@ -107,9 +107,9 @@ void jetstream_consumer_push_sent(struct jetstream_consumer *consumer, struct je
     size += (int64_t)consumer->config->deliver_subject.size - (int64_t)next->message.subject.size;
     push->window_used += size;
     if (push->flow_id[0] == '\0' && (push->window_used > push->window / 2 || is_full(consumer)))
-        ask(consumer);
-    else if (push->flow_id[0] && push->window_used - push->window_asked >= push->window)
-        push->window_asked += size;
+        request_flow_control(consumer);
+    else if (push->flow_id[0] && push->window_used - push->window_requested >= push->window)
+        push->window_requested += size;
 }
 
 void jetstream_consumer_flow(struct jetstream_consumer *consumer, struct slice subject,
@@ -121,8 +121,8 @@ void jetstream_consumer_flow(struct jetstream_consumer *consumer, struct slice s
         memcmp(subject.data + subject.size - size, push->flow_id, size) != 0)
         return;
     push->window = MIN(push->window * 2, WINDOW_MAX);
-    push->window_used = MAX(push->window_used - push->window_asked, 0);
-    push->window_asked = 0;
+    push->window_used = MAX(push->window_used - push->window_requested, 0);
+    push->window_requested = 0;
     push->flow_id[0] = '\0';
     if (consumer->config->ack == JETSTREAM_ACK_FLOW_CONTROL)
         jetstream_consumer_ack_until(consumer, done);
@@ -147,7 +147,7 @@ void jetstream_consumer_heartbeat(struct jetstream_consumer *consumer, struct sl
     text_deinit(&stalled);
 }
 
-void jetstream_consumer_push_tidy(struct jetstream_consumer *consumer, int64_t now_ns)
+void jetstream_consumer_push_poll(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     struct jetstream_push *push = &consumer->push;
     if (now_ns < push->heartbeat_ns)
@@ -156,7 +156,7 @@ void jetstream_consumer_push_tidy(struct jetstream_consumer *consumer, int64_t n
         jetstream_consumer_heartbeat(consumer, consumer->config->deliver_subject);
         if (consumer->config->ack == JETSTREAM_ACK_FLOW_CONTROL && consumer->unacked.count > 0 &&
             push->flow_id[0] == '\0')
-            ask(consumer);
+            request_flow_control(consumer);
     }
     push->heartbeat_ns = now_ns + consumer->config->heartbeat_ns;
 }

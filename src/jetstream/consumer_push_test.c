@@ -20,10 +20,10 @@ static void a_subscriber_is_needed(void **state)
                                                       .ack_wait_ns = SECOND,
                                                       .inactive_ns = 9 * SECOND});
     assert_string_equal(fixture_run(&f), "");
-    assert_false(jetstream_consumer_is_hungry(f.consumer));
+    assert_false(jetstream_consumer_is_waiting(f.consumer));
     jetstream_consumer_interest(f.consumer, true, f.now_ns);
     assert_string_equal(fixture_run(&f), "d 1\nd 2\nd 3");
-    assert_true(jetstream_consumer_is_hungry(f.consumer));
+    assert_true(jetstream_consumer_is_waiting(f.consumer));
     jetstream_consumer_interest(f.consumer, false, f.now_ns);
     fixture_publish(&f, "s.1", 5);
     assert_string_equal(fixture_wait(&f, SECOND), "");
@@ -69,9 +69,9 @@ static void clients_control_the_flow(void **state)
     for (int i = 0; i < 5; i++)
         fixture_publish(&f, "s.1", 600 * 1024);
     assert_string_equal(fixture_run(&f), "d 1\nd 2\nd 100 FlowControl Request\nd 3\nd 4");
-    assert_false(jetstream_consumer_is_hungry(f.consumer));
-    const char *told = fixture_wait(&f, SECOND);
-    const char *stalled = strstr(told, "|Nats-Consumer-Stalled: $JS.FC.S.C.");
+    assert_false(jetstream_consumer_is_waiting(f.consumer));
+    const char *trace = fixture_wait(&f, SECOND);
+    const char *stalled = strstr(trace, "|Nats-Consumer-Stalled: $JS.FC.S.C.");
     assert_non_null(stalled);
     snprintf(subject, sizeof(subject), "%s", stalled + strlen("|Nats-Consumer-Stalled: "));
     const struct jetstream_position done = {.stream_seq = 0};
@@ -266,9 +266,9 @@ static void configuration_can_change(void **state)
 
 static const char *why(struct consumer_fixture *f)
 {
-    text_clear(&f->told);
-    jetstream_consumer_why(f->consumer, f->now_ns, &f->told);
-    return f->told.data;
+    text_clear(&f->trace);
+    jetstream_consumer_explain(f->consumer, f->now_ns, &f->trace);
+    return f->trace.data;
 }
 
 static void reasons_are_given(void **state)

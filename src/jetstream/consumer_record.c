@@ -77,7 +77,7 @@ static void encode_unacked(const struct jetstream_unacked *unacked, struct text 
                            .consumer_seq = message->consumer_seq,
                            .sent_ms = message->sent_ns / MILLISECOND_NS,
                            .count = message->count,
-                           .is_queued = message->place > 0};
+                           .is_queued = message->ticket > 0};
         if (run.size > 0 && is_continued(&run, &next)) {
             run.size++;
             continue;
@@ -91,20 +91,21 @@ static void encode_unacked(const struct jetstream_unacked *unacked, struct text 
         put_run(out, &before, &run, true);
 }
 
-static void encode_spent(const struct tree *tree, struct text *out)
+static void encode_exhausted(const struct tree *tree, struct text *out)
 {
     struct run before = {.seq = 0}, run = {.seq = 0};
     put(out, tree->count);
     for (const struct tree_node *node = tree_first(tree); node; node = tree_next(node)) {
-        const struct jetstream_spent *spent = CONTAINER_OF(node, struct jetstream_spent, node);
-        if (run.size > 0 && spent->seq == run.seq + run.size && spent->count == run.count) {
+        const struct jetstream_exhausted *exhausted =
+            CONTAINER_OF(node, struct jetstream_exhausted, node);
+        if (run.size > 0 && exhausted->seq == run.seq + run.size && exhausted->count == run.count) {
             run.size++;
             continue;
         }
         if (run.size > 0)
             put_run(out, &before, &run, false);
         before = run;
-        run = (struct run){.seq = spent->seq, .size = 1, .count = spent->count};
+        run = (struct run){.seq = exhausted->seq, .size = 1, .count = exhausted->count};
     }
     if (run.size > 0)
         put_run(out, &before, &run, false);
@@ -121,24 +122,25 @@ void jetstream_consumer_encode(const struct jetstream_consumer *consumer, struct
     put(out, (uint64_t)(MAX(consumer->pause_until_ns, 0) / MILLISECOND_NS));
     put(out, consumer->heads.until);
     encode_unacked(&consumer->unacked, out);
-    encode_spent(&consumer->spent, out);
+    encode_exhausted(&consumer->exhausted, out);
 }
 
-void jetstream_consumer_encode_known(const struct jetstream_consumer_known *known, struct text *out)
+void jetstream_consumer_encode_imported(const struct jetstream_consumer_imported *imported,
+                                        struct text *out)
 {
     static const int64_t waits[] = {0};
     struct jetstream_unacked unacked;
     text_add(out, slice_make(&(uint8_t){VERSION}, 1));
-    put(out, known->delivered.stream_seq + 1);
-    put(out, known->delivered.consumer_seq);
-    put(out, known->delivered.stream_seq);
-    put(out, known->ack_floor.consumer_seq);
-    put(out, known->ack_floor.stream_seq);
+    put(out, imported->delivered.stream_seq + 1);
+    put(out, imported->delivered.consumer_seq);
+    put(out, imported->delivered.stream_seq);
+    put(out, imported->ack_floor.consumer_seq);
+    put(out, imported->ack_floor.stream_seq);
     put(out, 0);
     put(out, 0);
     jetstream_unacked_init(&unacked, NULL, waits, COUNT_OF(waits));
-    for (size_t i = 0; i < known->count; i++)
-        if (jetstream_unacked_restore(&unacked, &known->unacked[i], false) != ERR_OK)
+    for (size_t i = 0; i < imported->count; i++)
+        if (jetstream_unacked_restore(&unacked, &imported->unacked[i], false) != ERR_OK)
             out->failed = true;
     encode_unacked(&unacked, out);
     jetstream_unacked_deinit(&unacked);
@@ -219,7 +221,7 @@ static enum err restore_runs(struct jetstream_consumer *consumer, struct input *
                 err = ERR_CORRUPT;
             else if (is_unacked)
                 err = jetstream_unacked_restore(&consumer->unacked, &message, run.is_queued);
-            else if (!jetstream_consumer_spent_add(consumer, message.seq, message.count))
+            else if (!jetstream_consumer_exhausted_add(consumer, message.seq, message.count))
                 err = ERR_NO_MEMORY;
             if (err)
                 return err;

@@ -18,15 +18,15 @@ uint64_t jetstream_consumer_first_new(struct jetstream_consumer *consumer)
     return jetstream_filter_next(consumer->filter, consumer->next_seq);
 }
 
-void jetstream_consumer_pass(struct jetstream_consumer *consumer, uint64_t seq)
+void jetstream_consumer_advance(struct jetstream_consumer *consumer, uint64_t seq)
 {
     if (consumer->heads.until > 0)
         jetstream_consumer_heads_remove(consumer, seq);
-    jetstream_filter_run_pass(&consumer->run, seq);
+    jetstream_filter_run_advance(&consumer->run, seq);
     consumer->next_seq = seq + 1;
 }
 
-void jetstream_consumer_pass_back(struct jetstream_consumer *consumer, uint64_t seq)
+void jetstream_consumer_rewind(struct jetstream_consumer *consumer, uint64_t seq)
 {
     jetstream_consumer_heads_put_back(consumer, seq);
     consumer->next_seq = seq;

@@ -30,7 +30,7 @@ enum jetstream_hold {
 };
 
 /* An unacknowledged message that has reached max_deliver. */
-struct jetstream_spent {
+struct jetstream_exhausted {
     struct tree_node node;
     uint64_t seq;
     uint32_t count;
@@ -49,15 +49,15 @@ struct jetstream_heads {
         JETSTREAM_HEADS_FOUND,
         JETSTREAM_HEADS_COLLECT,
         JETSTREAM_HEADS_SORT,
-        JETSTREAM_HEADS_PROVE,
+        JETSTREAM_HEADS_VERIFY,
     } stage;
     bool is_start;     /* the heads determine the start position */
-    bool is_disturbed; /* messages were removed during the search */
+    bool has_removals; /* messages were removed during the search */
     size_t filter;     /* index of the filter being scanned */
     struct text name;  /* last subject scanned */
     size_t heaped;     /* entries not in the heap yet */
     size_t unsorted;
-    size_t proved;
+    size_t verified;
 };
 #define JETSTREAM_HEAD_GONE (UINT64_C(1) << 63)
 
@@ -75,12 +75,12 @@ struct jetstream_finished {
 /* Additional state of a push consumer. */
 struct jetstream_push {
     bool has_subscriber;
-    int64_t heartbeat_ns;  /* when the next heartbeat is due */
-    int64_t window;        /* bytes allowed without a flow control response; 0: no limit */
-    int64_t window_used;   /* bytes */
-    int64_t window_asked;  /* bytes covered by the pending flow control request */
-    char flow_id[5];       /* last token of that request's subject; empty: none pending */
-    int64_t rate_until_ns; /* when the rate limiter's bucket is full again */
+    int64_t heartbeat_ns;     /* when the next heartbeat is due */
+    int64_t window;           /* bytes allowed without a flow control response; 0: no limit */
+    int64_t window_used;      /* bytes */
+    int64_t window_requested; /* bytes covered by the pending flow control request */
+    char flow_id[5];          /* last token of that request's subject; empty: none pending */
+    int64_t rate_until_ns;    /* when the rate limiter's bucket is full again */
 };
 
 struct jetstream_consumer {
@@ -90,24 +90,24 @@ struct jetstream_consumer {
     struct jetstream_filter *filter;
     struct budget *budget;
     struct slice account;
-    jetstream_consumer_wants_fn wants;
-    void *wants_arg;
+    jetstream_consumer_interest_fn has_interest;
+    void *interest_arg;
     jetstream_consumer_read_fn read; /* NULL: every message can be sent */
     void *read_arg;
     uint64_t random;
     uint64_t version;
 
     uint64_t next_seq; /* first sequence not yet delivered */
-    struct jetstream_run run;
+    struct jetstream_filter_range run;
     struct jetstream_heads heads;
     struct jetstream_position delivered;
     uint64_t delivered_before; /* delivered.stream_seq before the latest first delivery */
     struct jetstream_position ack_floor;
     struct jetstream_unacked unacked;
-    struct tree spent;      /* of jetstream_spent.node */
-    uint64_t trimmed_seq;   /* unacknowledged messages below this were removed */
-    int64_t pause_until_ns; /* 0: not paused */
-    bool is_pause_news;     /* a pause advisory is due */
+    struct tree exhausted;   /* of jetstream_exhausted.node */
+    uint64_t trimmed_seq;    /* unacknowledged messages below this were removed */
+    int64_t pause_until_ns;  /* 0: not paused */
+    bool has_pause_advisory; /* a pause advisory is due */
 
     uint64_t replay_until;     /* replay policy original: last sequence at creation; 0: instant */
     int64_t replay_message_ns; /* timestamp and send time of the last replayed message */
@@ -124,8 +124,8 @@ struct jetstream_consumer {
     int64_t pin_until_ns;
     struct jetstream_push push;
 
-    struct list events;            /* of jetstream_event.node */
-    struct jetstream_event *shown; /* the event last returned; valid until the next step */
+    struct list events;                    /* of jetstream_event.node */
+    struct jetstream_event *current_event; /* the event last returned; valid until the next step */
     struct jetstream_finished finished;
     int64_t active_ns;     /* time of the last client activity */
     int64_t hold_until_ns; /* for rate limit and replay */
@@ -135,8 +135,8 @@ struct jetstream_consumer {
 
 /* The next message to deliver. */
 struct jetstream_next {
-    struct jetstream_message message;        /* null subject: only seq is set so far */
-    struct jetstream_unacked_message *again; /* NULL for a first delivery */
+    struct jetstream_message message;             /* null subject: only seq is set so far */
+    struct jetstream_unacked_message *redelivery; /* NULL for a first delivery */
     struct jetstream_delivery delivery;
 };
 /* Returns the size that the client counts: subject, ack subject, headers and payload. */
@@ -161,9 +161,10 @@ void jetstream_consumer_start_at_heads(struct jetstream_consumer *consumer);
 /* Returns the sequence for the next first delivery, or 0 if there is none. */
 uint64_t jetstream_consumer_first_new(struct jetstream_consumer *consumer);
 /* Advances past a message that was delivered or cannot be delivered. */
-void jetstream_consumer_pass(struct jetstream_consumer *consumer, uint64_t seq);
-/* Undoes the latest jetstream_consumer_pass(), for a message that was not delivered after all. */
-void jetstream_consumer_pass_back(struct jetstream_consumer *consumer, uint64_t seq);
+void jetstream_consumer_advance(struct jetstream_consumer *consumer, uint64_t seq);
+/* Undoes the latest jetstream_consumer_advance(), for a message that was not delivered after all.
+ */
+void jetstream_consumer_rewind(struct jetstream_consumer *consumer, uint64_t seq);
 
 /* --- consumer_heads.c: the last message of each subject --- */
 
@@ -173,7 +174,7 @@ NODISCARD enum err jetstream_consumer_heads_find(struct jetstream_consumer *cons
 /* Continues the search. Returns true if it is complete or none is running. */
 bool jetstream_consumer_heads_find_some(struct jetstream_consumer *consumer);
 /* Restarts an unfinished search after the filters have changed. */
-void jetstream_consumer_heads_find_again(struct jetstream_consumer *consumer);
+void jetstream_consumer_heads_restart(struct jetstream_consumer *consumer);
 void jetstream_consumer_heads_free(struct jetstream_consumer *consumer);
 /* Marks a head as delivered or removed. */
 void jetstream_consumer_heads_remove(struct jetstream_consumer *consumer, uint64_t seq);
@@ -199,10 +200,10 @@ void jetstream_consumer_ack_drop(struct jetstream_consumer *consumer,
 /* Drops one message below trimmed_seq. Returns false if there is none. */
 bool jetstream_consumer_ack_trim(struct jetstream_consumer *consumer);
 void jetstream_consumer_ack_clear(struct jetstream_consumer *consumer);
-NODISCARD bool jetstream_consumer_spent_add(struct jetstream_consumer *consumer, uint64_t seq,
-                                            uint32_t count);
-struct jetstream_spent *jetstream_consumer_spent_find(const struct jetstream_consumer *consumer,
-                                                      uint64_t seq);
+NODISCARD bool jetstream_consumer_exhausted_add(struct jetstream_consumer *consumer, uint64_t seq,
+                                                uint32_t count);
+struct jetstream_exhausted *
+jetstream_consumer_exhausted_find(const struct jetstream_consumer *consumer, uint64_t seq);
 
 /* --- consumer_pull.c: requests --- */
 
@@ -211,14 +212,14 @@ bool jetstream_consumer_pull_take(struct jetstream_consumer *consumer, struct je
                                   int64_t now_ns, struct jetstream_step *out);
 /* Collects the requests for a delivery run, stopping at the first that needs per-message checks.
  * Returns the number of messages that they can take round-robin. */
-uint64_t jetstream_consumer_pull_turns(const struct jetstream_consumer *consumer, int64_t now_ns,
-                                       struct jetstream_stretch *out);
+uint64_t jetstream_consumer_pull_plan_run(const struct jetstream_consumer *consumer, int64_t now_ns,
+                                          struct jetstream_delivery_run *out);
 /* Records that the run's requests received `count` messages. */
 void jetstream_consumer_pull_served(struct jetstream_consumer *consumer,
-                                    const struct jetstream_stretch *stretch, size_t count,
+                                    const struct jetstream_delivery_run *run, size_t count,
                                     int64_t now_ns);
 /* Ends expired requests and, with is_end, no_wait requests. Sends heartbeats that are due. */
-void jetstream_consumer_pull_tidy(struct jetstream_consumer *consumer, bool is_end, int64_t now_ns);
+void jetstream_consumer_pull_poll(struct jetstream_consumer *consumer, bool is_end, int64_t now_ns);
 /* Drops the requests whose reply subject has no subscriber. */
 void jetstream_consumer_pull_check(struct jetstream_consumer *consumer, int64_t now_ns);
 /* Drops all requests without sending a status. */
@@ -238,15 +239,15 @@ void jetstream_consumer_pin_expire(struct jetstream_consumer *consumer, int64_t 
 
 void jetstream_consumer_push_start(struct jetstream_consumer *consumer, int64_t now_ns);
 /* Returns true if the rate limit allows the message now; otherwise sets hold_until_ns. */
-bool jetstream_consumer_push_may(struct jetstream_consumer *consumer, struct jetstream_next *next,
-                                 int64_t now_ns);
+bool jetstream_consumer_push_allowed(struct jetstream_consumer *consumer,
+                                     struct jetstream_next *next, int64_t now_ns);
 /* Updates the heartbeat timer and flow control after a message is sent. */
 void jetstream_consumer_push_sent(struct jetstream_consumer *consumer, struct jetstream_next *next,
                                   int64_t now_ns);
 /* Appends the reply subject of the pending flow control request. */
 void jetstream_consumer_flow_subject(const struct jetstream_consumer *consumer, struct text *out);
 /* Sends a heartbeat if one is due. */
-void jetstream_consumer_push_tidy(struct jetstream_consumer *consumer, int64_t now_ns);
+void jetstream_consumer_push_poll(struct jetstream_consumer *consumer, int64_t now_ns);
 /* Queues a heartbeat status. */
 void jetstream_consumer_heartbeat(struct jetstream_consumer *consumer, struct slice to);
 

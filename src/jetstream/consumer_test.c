@@ -280,28 +280,28 @@ static void acknowledgements_are_sampled(void **state)
 static void reset_begins_again(void **state)
 {
     struct consumer_fixture f;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     uint64_t seq = 0;
     open_explicit(&f, 5, -1);
     fixture_pull(&f, "a", "5");
     fixture_run(&f);
     fixture_ack(&f, 1, "", "");
     fixture_ack(&f, 4, "", "");
-    assert_true(jetstream_consumer_reset(f.consumer, 0, &seq, &fault));
+    assert_true(jetstream_consumer_reset(f.consumer, 0, &seq, &api_error));
     assert_int_equal(seq, 2);
     assert_string_equal(fixture_state(&f), "delivered 0/1 floor 0/1 unacked 0 redelivered 0 "
                                            "waiting 0 pending 4");
-    assert_true(jetstream_consumer_reset(f.consumer, 4, &seq, &fault));
+    assert_true(jetstream_consumer_reset(f.consumer, 4, &seq, &api_error));
     fixture_pull(&f, "a", "5");
     assert_string_equal(fixture_run(&f), "a 4\na 5");
     fixture_start(&f, &(struct jetstream_consumer_config){.deliver = JETSTREAM_DELIVER_NEW});
-    assert_false(jetstream_consumer_reset(f.consumer, 4, &seq, &fault));
-    assert_string_equal(fault.words, "invalid reset: not allowed");
+    assert_false(jetstream_consumer_reset(f.consumer, 4, &seq, &api_error));
+    assert_string_equal(api_error.description, "invalid reset: not allowed");
     fixture_start(&f, &(struct jetstream_consumer_config){
                           .deliver = JETSTREAM_DELIVER_BY_START_SEQUENCE, .start_seq = 3});
-    assert_false(jetstream_consumer_reset(f.consumer, 2, &seq, &fault));
-    assert_string_equal(fault.words, "invalid reset: below start seq");
-    assert_true(jetstream_consumer_reset(f.consumer, 3, &seq, &fault));
+    assert_false(jetstream_consumer_reset(f.consumer, 2, &seq, &api_error));
+    assert_string_equal(api_error.description, "invalid reset: below start seq");
+    assert_true(jetstream_consumer_reset(f.consumer, 3, &seq, &api_error));
     fixture_close(&f);
 }
 

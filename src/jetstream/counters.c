@@ -97,8 +97,8 @@ enum err jetstream_counters_read(struct slice payload, struct arena *arena, stru
 }
 
 /* Caches the value of a stored message. */
-static enum err learn(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
-                      struct slice header, struct slice payload)
+static enum err cache_message(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
+                              struct slice header, struct slice payload)
 {
     struct slice value = SLICE_NULL;
     struct slice sources = SLICE_NULL;
@@ -135,7 +135,7 @@ static struct counter *find(const struct jetstream_stream *stream, struct slice 
 bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subject)
 {
     struct jetstream_counters *counters = &stream->counters;
-    struct jetstream_found found;
+    struct jetstream_read_result found;
     if (!list_empty(&counters->wait.node))
         return false;
     if (find(stream, subject))
@@ -147,7 +147,7 @@ bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subj
         return false; /* publishing resumes once the message is durable */
     enum err err = jetstream_read_get(stream, seq, false, &counters->wait, &found);
     if (err == ERR_OK)
-        (void)learn(stream, subject, seq, found.parts.header, found.parts.payload);
+        (void)cache_message(stream, subject, seq, found.parts.header, found.parts.payload);
     else if (err == ERR_NOT_FOUND)
         (void)remember(stream, subject, seq, SLICE_NULL, SLICE_NULL);
     return err != ERR_AGAIN;
@@ -169,8 +169,8 @@ enum err jetstream_counters_last(const struct jetstream_stream *stream, struct s
     return ERR_OK;
 }
 
-bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_item *item,
-                              struct jetstream_fault *fault)
+bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_batch_item *item,
+                              struct jetstream_api_error *api_error)
 {
     struct counter *counter = find(stream, item->subject);
     struct slice header = slice_make(item->content, item->header_size);
@@ -178,10 +178,10 @@ bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_
     struct slice sources = SLICE_NULL;
     struct text text; /* headers, payload */
     if (counter && counter->is_broken) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_MESSAGE_COUNTER_BROKEN);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_MESSAGE_COUNTER_BROKEN);
         return false;
     }
-    jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+    jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     if (!counter && last_seq(stream, item->subject) > 0)
         return false;
     if (counter) {
@@ -200,18 +200,18 @@ bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_
     }
     size_t header_size = text.size;
     text_add_text(&text, "{\"val\":\"");
-    jetstream_decimal_add(value, item->asked.increment, &text);
+    jetstream_decimal_add(value, item->headers.increment, &text);
     text_add_text(&text, "\"}");
     bool is_good = !text.failed && jetstream_batch_rewrite(item, text_slice(&text), header_size);
     text_deinit(&text);
     return is_good;
 }
 
-enum err jetstream_counters_note(struct jetstream_stream *stream, const struct jetstream_item *item,
-                                 uint64_t seq)
+enum err jetstream_counters_cache(struct jetstream_stream *stream,
+                                  const struct jetstream_batch_item *item, uint64_t seq)
 {
-    return learn(stream, item->subject, seq, slice_make(item->content, item->header_size),
-                 slice_make(item->content + item->header_size, item->payload_size));
+    return cache_message(stream, item->subject, seq, slice_make(item->content, item->header_size),
+                         slice_make(item->content + item->header_size, item->payload_size));
 }
 
 void jetstream_counters_undo(struct jetstream_stream *stream, uint64_t seq)

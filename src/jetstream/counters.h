@@ -10,7 +10,8 @@ bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subj
 /* Rewrites an increment into the message that is stored. On error, sets api_error and returns
  * false. */
 NODISCARD bool jetstream_counters_apply(struct jetstream_stream *stream,
-                                        struct jetstream_item *item, struct jetstream_fault *fault);
+                                        struct jetstream_batch_item *item,
+                                        struct jetstream_api_error *api_error);
 /* Parses the value of a counter message; *out points into payload or the arena. Returns ERR_INVALID
  * if the message has no value. */
 NODISCARD enum err jetstream_counters_read(struct slice payload, struct arena *arena,
@@ -25,12 +26,12 @@ NODISCARD enum err jetstream_counters_last(const struct jetstream_stream *stream
  * since the previous message. from is the subject in the source. Returns ERR_INVALID if the message
  * is not a counter message. */
 NODISCARD enum err jetstream_counters_merge(const struct jetstream_stream *stream,
-                                            struct jetstream_item *item, struct slice source,
+                                            struct jetstream_batch_item *item, struct slice source,
                                             struct slice from);
 /* Caches the item as its subject's last message, with sequence seq. After ERR_NO_MEMORY, the value
  * is unknown until the message is in the log. */
-NODISCARD enum err jetstream_counters_note(struct jetstream_stream *stream,
-                                           const struct jetstream_item *item, uint64_t seq);
+NODISCARD enum err jetstream_counters_cache(struct jetstream_stream *stream,
+                                            const struct jetstream_batch_item *item, uint64_t seq);
 /* Discards the cached values from this sequence on, because the log did not accept them. */
 void jetstream_counters_undo(struct jetstream_stream *stream, uint64_t seq);
 /* Evicts the least recently used values while the cache is over its limit. */

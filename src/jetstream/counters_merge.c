@@ -120,8 +120,8 @@ static void rewrite_header(struct slice block, struct slice increment, struct sl
     text_add_text(out, "\r\n");
 }
 
-static enum err rewrite(struct jetstream_item *item, struct slice increment, struct slice value,
-                        struct slice shares)
+static enum err rewrite(struct jetstream_batch_item *item, struct slice increment,
+                        struct slice value, struct slice shares)
 {
     struct text text;
     text_init(&text);
@@ -135,8 +135,8 @@ static enum err rewrite(struct jetstream_item *item, struct slice increment, str
     return is_good ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err merge(struct jetstream_item *item, const struct share *more, struct slice value,
-                      struct slice known, struct arena *arena)
+static enum err merge(struct jetstream_batch_item *item, const struct share *more,
+                      struct slice value, struct slice known, struct arena *arena)
 {
     size_t count;
     struct share *shares = arena_alloc_array(arena, known.size / 3 + 2, sizeof(*shares));
@@ -166,14 +166,14 @@ static enum err merge(struct jetstream_item *item, const struct share *more, str
 }
 
 enum err jetstream_counters_merge(const struct jetstream_stream *stream,
-                                  struct jetstream_item *item, struct slice source,
+                                  struct jetstream_batch_item *item, struct slice source,
                                   struct slice from)
 {
     struct slice payload = slice_make(item->content + item->header_size, item->payload_size);
     struct share more = {.source = source, .subject = from};
     struct slice value, known;
     struct arena arena;
-    if (item->asked.increment.size == 0)
+    if (item->headers.increment.size == 0)
         return ERR_INVALID;
     arena_init(&arena, 0);
     enum err err = jetstream_counters_read(payload, &arena, &more.sum);

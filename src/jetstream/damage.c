@@ -13,7 +13,8 @@ static uint64_t fingerprint_of(const struct jetstream_stream *stream)
 bool jetstream_damage_is_new(const struct jetstream_stream *stream)
 {
     uint64_t fingerprint = fingerprint_of(stream);
-    struct slice confirmed = jetstream_memo_state(stream, SLICE_LITERAL(JETSTREAM_DAMAGE_RECORD));
+    struct slice confirmed =
+        jetstream_state_store_get(stream, SLICE_LITERAL(JETSTREAM_DAMAGE_RECORD));
     return fingerprint != 0 &&
            (confirmed.size != sizeof(fingerprint) || be64_get(confirmed.data) != fingerprint);
 }
@@ -24,15 +25,16 @@ void jetstream_damage_add(struct jetstream_stream *stream, struct slice consumer
     stream->damage += hash_siphash(key, consumer);
 }
 
-void jetstream_damage_store(struct jetstream_stream *stream, jetstream_memo_done_fn done, void *arg)
+void jetstream_damage_store(struct jetstream_stream *stream, jetstream_state_done_fn done,
+                            void *arg)
 {
     uint8_t state[sizeof(uint64_t)];
     be64_put(state, fingerprint_of(stream));
-    struct jetstream_memo_record record = {.name = SLICE_LITERAL(JETSTREAM_DAMAGE_RECORD),
-                                           .config = SLICE_LITERAL("{}"),
-                                           .state = slice_make(state, sizeof(state)),
-                                           .is_for_opening = true};
-    jetstream_memo_put(stream, &record, done, arg);
+    struct jetstream_state_record record = {.name = SLICE_LITERAL(JETSTREAM_DAMAGE_RECORD),
+                                            .config = SLICE_LITERAL("{}"),
+                                            .state = slice_make(state, sizeof(state)),
+                                            .is_for_opening = true};
+    jetstream_state_store_put(stream, &record, done, arg);
 }
 
 /* After an error, the next start checks the stream again. */

@@ -7,7 +7,7 @@
 // damage needs a new one.
 #pragma once
 
-#include "jetstream/memo.h"
+#include "jetstream/state_store.h"
 
 #define JETSTREAM_DAMAGE_RECORD "*confirmed" /* not a valid consumer name */
 
@@ -19,5 +19,5 @@ void jetstream_damage_add(struct jetstream_stream *stream, struct slice consumer
  * anything. */
 void jetstream_damage_check(struct jetstream_stream *stream);
 /* Stores the confirmation of the current damage. done is called when it is durable. */
-void jetstream_damage_store(struct jetstream_stream *stream, jetstream_memo_done_fn done,
+void jetstream_damage_store(struct jetstream_stream *stream, jetstream_state_done_fn done,
                             void *arg);

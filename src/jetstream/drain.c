@@ -9,9 +9,9 @@ void jetstream_drain_hold(struct jetstream *js)
 
 void jetstream_drain_release(struct jetstream *js)
 {
-    void (*done)(struct jetstream * js) = js->memos_drained;
+    void (*done)(struct jetstream * js) = js->holds_released;
     if (--js->holds > 0 || !done)
         return;
-    js->memos_drained = NULL;
+    js->holds_released = NULL;
     done(js);
 }

@@ -19,7 +19,7 @@ enum {
     VERDICT_NO,
     VERDICT_YES,
     /* One verdict per 4 cells, the minimum size of a chain. */
-    VERDICT_WORDS = JETSTREAM_CELLS_PAGE_SIZE / 4 / 32,
+    VERDICT_WORDS = JETSTREAM_SLAB_PAGE_SIZE / 4 / 32,
     /* Rows tested individually before a mask is built for their block. */
     ROWS_WITHOUT_MASK = 32,
     /* Blocks counted per call. */
@@ -29,7 +29,7 @@ enum {
     /* Maximum look-ahead of a run, in messages. */
     RUN_MAX = 64,
     /* Up to this many wildcard patterns are tested one by one. */
-    TEXTS_FEW = 4,
+    PATTERNS_FEW = 4,
     /* Depth of the search stack; each level at least halves the remaining patterns. */
     BRANCHES_MAX = 64,
 };
@@ -57,10 +57,10 @@ struct jetstream_filter {
     uint64_t count_from; /* 0: not counted */
     uint64_t count_to;
     uint64_t log_seen;
-    struct slice texts[];
+    struct slice patterns[];
 };
 
-static int compare_texts(const void *a, const void *b)
+static int compare_patterns(const void *a, const void *b)
 {
     const struct slice *left = a, *right = b;
     bool is_literal = subject_is_literal(*left);
@@ -76,25 +76,25 @@ struct jetstream_filter *jetstream_filter_new(struct jetstream_index *index,
     size_t size = sizeof(*filter) + count * sizeof(*filters);
     for (size_t i = 0; i < count; i++)
         size += filters[i].size;
-    if (!jetstream_index_join(index))
+    if (!jetstream_index_attach(index))
         return NULL;
     filter = jetstream_memory_resize(index->budget, NULL, 0, size);
     if (!filter) {
-        jetstream_index_leave(index);
+        jetstream_index_detach(index);
         return NULL;
     }
     *filter = (struct jetstream_filter){.index = index, .size = size, .count = count};
     filter->is_literal = count == 1 && subject_is_literal(filters[0]);
-    uint8_t *at = (uint8_t *)(filter->texts + count);
+    uint8_t *at = (uint8_t *)(filter->patterns + count);
     for (size_t i = 0; i < count; i++) {
-        filter->texts[i] = slice_make(at, filters[i].size);
+        filter->patterns[i] = slice_make(at, filters[i].size);
         if (filters[i].size)
             memcpy(at, filters[i].data, filters[i].size);
         at += filters[i].size;
         filter->literal_count += subject_is_literal(filters[i]);
     }
     if (count > 1)
-        qsort(filter->texts, count, sizeof(*filter->texts), compare_texts);
+        qsort(filter->patterns, count, sizeof(*filter->patterns), compare_patterns);
     return filter;
 }
 
@@ -108,7 +108,7 @@ void jetstream_filter_free(struct jetstream_filter *filter)
             jetstream_memory_resize(budget, filter->pages[i].words,
                                     VERDICT_WORDS * sizeof(uint64_t), 0);
     jetstream_memory_resize(budget, filter->pages, filter->page_count * sizeof(*filter->pages), 0);
-    jetstream_index_leave(filter->index);
+    jetstream_index_detach(filter->index);
     jetstream_memory_resize(budget, filter, filter->size, 0);
 }
 
@@ -116,7 +116,7 @@ void jetstream_filter_free(struct jetstream_filter *filter)
 
 /* Sorted patterns that share their first `at` bytes and match the subject up to `rest`. */
 struct branch {
-    const struct slice *texts;
+    const struct slice *patterns;
     size_t count;
     size_t at;
     struct slice rest;
@@ -128,7 +128,7 @@ static size_t count_below(const struct branch *branch, struct slice piece, bool 
     size_t low = 0, high = branch->count;
     while (low < high) {
         size_t middle = (low + high) / 2;
-        struct slice text = branch->texts[middle];
+        struct slice text = branch->patterns[middle];
         int order = slice_compare(
             slice_make(text.data + branch->at, MIN(text.size - branch->at, piece.size)), piece);
         if (order < 0 || (order == 0 && with_equal))
@@ -143,7 +143,7 @@ static size_t count_below(const struct branch *branch, struct slice piece, bool 
 static struct branch narrow(const struct branch *branch, struct slice piece, struct slice rest)
 {
     size_t low = count_below(branch, piece, false);
-    return (struct branch){branch->texts + low, count_below(branch, piece, true) - low,
+    return (struct branch){branch->patterns + low, count_below(branch, piece, true) - low,
                            branch->at + piece.size, rest};
 }
 
@@ -151,22 +151,22 @@ static struct branch narrow(const struct branch *branch, struct slice piece, str
 static bool ends_with(const struct branch *branch, struct slice token)
 {
     size_t low = count_below(branch, token, false);
-    return low < branch->count && branch->texts[low].size == branch->at + token.size &&
-           memcmp(branch->texts[low].data + branch->at, token.data, token.size) == 0;
+    return low < branch->count && branch->patterns[low].size == branch->at + token.size &&
+           memcmp(branch->patterns[low].data + branch->at, token.data, token.size) == 0;
 }
 
 /* Searches sorted patterns token by token, trying both the subject's token and "*". */
-static bool matches_any(const struct slice *texts, size_t count, struct slice name)
+static bool matches_any(const struct slice *patterns, size_t count, struct slice name)
 {
     struct branch stack[BRANCHES_MAX];
     size_t depth = 0;
-    stack[depth++] = (struct branch){texts, count, 0, name};
+    stack[depth++] = (struct branch){patterns, count, 0, name};
     while (depth > 0) {
         struct branch branch = stack[--depth];
         struct slice rest = branch.rest;
-        if (branch.count <= TEXTS_FEW) {
+        if (branch.count <= PATTERNS_FEW) {
             for (size_t i = 0; i < branch.count; i++)
-                if (subject_matches(name, branch.texts[i]))
+                if (subject_matches(name, branch.patterns[i]))
                     return true;
             continue;
         }
@@ -188,14 +188,14 @@ static bool matches_any(const struct slice *texts, size_t count, struct slice na
     return false;
 }
 
-static bool judge(const struct jetstream_filter *filter, uint32_t subject)
+static bool test_match(const struct jetstream_filter *filter, uint32_t subject)
 {
     struct slice name = jetstream_subjects_name(
         &filter->index->subjects, jetstream_subjects_at(&filter->index->subjects, subject));
     size_t low = 0, high = filter->literal_count;
     while (low < high) {
         size_t middle = (low + high) / 2;
-        int order = slice_compare(name, filter->texts[middle]);
+        int order = slice_compare(name, filter->patterns[middle]);
         if (order == 0)
             return true;
         if (order < 0)
@@ -203,15 +203,15 @@ static bool judge(const struct jetstream_filter *filter, uint32_t subject)
         else
             low = middle + 1;
     }
-    return matches_any(filter->texts + filter->literal_count, filter->count - filter->literal_count,
-                       name);
+    return matches_any(filter->patterns + filter->literal_count,
+                       filter->count - filter->literal_count, name);
 }
 
 /* Allocates the verdict cache for a page of chains. On NULL the filter works without it. */
 static NOINLINE struct verdicts *make_page(struct jetstream_filter *filter, size_t page)
 {
     struct budget *budget = filter->index->budget;
-    size_t count = filter->index->subjects.cells.page_count;
+    size_t count = filter->index->subjects.slab.page_count;
     if (budget && budget_is_full(budget))
         return NULL;
     if (page >= filter->page_count) {
@@ -236,21 +236,21 @@ static bool matches(struct jetstream_filter *filter, uint32_t subject)
         return true;
     if (filter->is_literal)
         return subject == filter->subject;
-    size_t at = subject >> JETSTREAM_CELLS_PAGE_BITS;
+    size_t at = subject >> JETSTREAM_SLAB_PAGE_BITS;
     struct verdicts *page = at < filter->page_count && filter->pages[at].words
                                 ? &filter->pages[at]
                                 : make_page(filter, at);
     if (!page)
-        return judge(filter, subject);
-    uint32_t generation = filter->index->subjects.cells.pages[at].generation;
+        return test_match(filter, subject);
+    uint32_t generation = filter->index->subjects.slab.pages[at].generation;
     if (page->generation != generation) {
         memset(page->words, 0, VERDICT_WORDS * sizeof(uint64_t));
         page->generation = generation;
     }
-    uint32_t place = (subject & (JETSTREAM_CELLS_PAGE_SIZE - 1)) / 4;
+    uint32_t place = (subject & (JETSTREAM_SLAB_PAGE_SIZE - 1)) / 4;
     uint64_t verdict = page->words[place / 32] >> place % 32 * 2 & 3;
     if (verdict == VERDICT_UNKNOWN) {
-        verdict = judge(filter, subject) ? VERDICT_YES : VERDICT_NO;
+        verdict = test_match(filter, subject) ? VERDICT_YES : VERDICT_NO;
         page->words[place / 32] |= verdict << place % 32 * 2;
     }
     return verdict == VERDICT_YES;
@@ -259,7 +259,7 @@ static bool matches(struct jetstream_filter *filter, uint32_t subject)
 static void begin(struct jetstream_filter *filter)
 {
     if (filter->is_literal)
-        filter->subject = jetstream_subjects_find(&filter->index->subjects, filter->texts[0]);
+        filter->subject = jetstream_subjects_find(&filter->index->subjects, filter->patterns[0]);
 }
 
 /* --- Blocks --- */
@@ -336,7 +336,7 @@ static uint64_t count_rows(struct jetstream_filter *filter, const struct jetstre
 bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
-    const struct jetstream_block *block = index->blocks[jetstream_index_place(index, seq)].block;
+    const struct jetstream_block *block = index->blocks[jetstream_index_locate(index, seq)].block;
     size_t row = jetstream_block_row(block, seq);
     begin(filter);
     return row < block->rows && jetstream_block_seq(block, row) == seq &&
@@ -347,7 +347,7 @@ bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq)
 static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
-    size_t start = jetstream_index_place(index, seq);
+    size_t start = jetstream_index_locate(index, seq);
     for (size_t i = start; i < index->block_end; i++) {
         const struct jetstream_block *block = index->blocks[i].block;
         size_t from = i == start ? jetstream_block_row(block, seq) : 0;
@@ -371,7 +371,7 @@ static uint64_t follow(const struct jetstream_filter *filter, uint64_t seq)
     if (seq <= first)
         return first;
     /* The reader has usually just read seq - 1, so that block is likely to have the subject. */
-    size_t place = jetstream_index_place(index, seq - 1);
+    size_t place = jetstream_index_locate(index, seq - 1);
     for (;;) {
         const struct jetstream_block *block = index->blocks[place].block;
         size_t entry = jetstream_index_entry(index, block, filter->subject);
@@ -426,7 +426,7 @@ uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq)
         if (seq < jetstream_index_first(index, filter->subject))
             return 0;
     }
-    size_t start = jetstream_index_place(index, seq);
+    size_t start = jetstream_index_locate(index, seq);
     for (size_t i = start + 1; i-- > index->block_start;) {
         const struct jetstream_block *block = index->blocks[i].block;
         size_t row = block->rows;
@@ -448,7 +448,7 @@ static uint64_t count_range(struct jetstream_filter *filter, uint64_t from, uint
     uint64_t count = 0;
     if (from >= to)
         return 0;
-    for (size_t i = jetstream_index_place(index, from);
+    for (size_t i = jetstream_index_locate(index, from);
          i < index->block_end && index->blocks[i].first_seq < to; i++) {
         const struct jetstream_block *block = index->blocks[i].block;
         size_t first = jetstream_block_row(block, from);
@@ -466,7 +466,7 @@ static uint64_t count_all(const struct jetstream_filter *filter)
     uint64_t count = 0;
     uint32_t subject = 0;
     struct slice after = SLICE_NULL;
-    while ((subject = jetstream_subjects_after(subjects, filter->texts[0], after))) {
+    while ((subject = jetstream_subjects_after(subjects, filter->patterns[0], after))) {
         const struct jetstream_chain *chain = jetstream_subjects_at(subjects, subject);
         count += chain->count;
         after = jetstream_subjects_name(subjects, chain);
@@ -541,12 +541,12 @@ uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq)
 }
 
 /* Returns a sequence a few blocks after `seq`; fewer if there are many wildcard patterns. */
-static uint64_t some_behind(const struct jetstream_filter *filter, uint64_t seq)
+static uint64_t batch_end(const struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
     size_t wildcards = filter->count - filter->literal_count;
     size_t blocks = MAX(BLOCKS_AT_ONCE / (wildcards + 1), (size_t)1);
-    size_t place = jetstream_index_place(index, seq) + blocks;
+    size_t place = jetstream_index_locate(index, seq) + blocks;
     return place < index->block_end ? index->blocks[place].first_seq : index->next_seq;
 }
 
@@ -565,12 +565,13 @@ bool jetstream_filter_count_some(struct jetstream_filter *filter, uint64_t seq)
         filter->count_to = seq;
         filter->log_seen = index->log_end;
     }
-    uint64_t to = some_behind(filter, filter->count_to);
+    uint64_t to = batch_end(filter, filter->count_to);
     refresh(filter, to);
     return to == index->next_seq;
 }
 
-bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq, struct jetstream_run *run)
+bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq,
+                          struct jetstream_filter_range *run)
 {
     const struct jetstream_index *index = filter->index;
     if (run->next == seq && seq < run->end && run->removals == index->log_end) {
@@ -580,7 +581,7 @@ bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq, struct 
     }
     if (filter->count > 0 || seq == 0)
         return false;
-    const struct jetstream_block *block = index->blocks[jetstream_index_place(index, seq)].block;
+    const struct jetstream_block *block = index->blocks[jetstream_index_locate(index, seq)].block;
     size_t row = jetstream_block_row(block, seq), end = row;
     if (row < block->rows && block->live == block->rows &&
         jetstream_block_seq(block, block->rows - 1U) - seq == block->rows - 1U - row)
@@ -590,10 +591,10 @@ bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq, struct 
         end++;
     if (end == row)
         return false;
-    *run = (struct jetstream_run){.next = seq,
-                                  .end = seq + (end - row),
-                                  .pending = jetstream_filter_count(filter, seq),
-                                  .messages = index->messages,
-                                  .removals = index->log_end};
+    *run = (struct jetstream_filter_range){.next = seq,
+                                           .end = seq + (end - row),
+                                           .pending = jetstream_filter_count(filter, seq),
+                                           .messages = index->messages,
+                                           .removals = index->log_end};
     return true;
 }

@@ -7,7 +7,7 @@
 struct jetstream_filter;
 
 /* A range of consecutive live messages, cached by a reader that has no filters. */
-struct jetstream_run {
+struct jetstream_filter_range {
     uint64_t next;     /* sequence */
     uint64_t end;      /* all messages in [next, end) exist */
     uint64_t pending;  /* messages from next to the end of the stream */
@@ -32,9 +32,10 @@ uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq);
 bool jetstream_filter_count_some(struct jetstream_filter *filter, uint64_t seq);
 /* Returns true if the reader has no filters and message `seq` exists; *run, which the caller keeps,
  * then starts at it. Almost free while a reader advances one message at a time. */
-bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq, struct jetstream_run *run);
+bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq,
+                          struct jetstream_filter_range *run);
 /* Advances the run past a message that the reader has consumed. */
-static inline void jetstream_filter_run_pass(struct jetstream_run *run, uint64_t seq)
+static inline void jetstream_filter_run_advance(struct jetstream_filter_range *run, uint64_t seq)
 {
     run->pending -= run->next == seq;
     run->next = seq + 1;

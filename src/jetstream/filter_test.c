@@ -108,7 +108,7 @@ static void runs_know_what_changed(void **state)
     struct jetstream_filter *reader = jetstream_filter_new(index, NULL, 0);
     struct jetstream_filter *counter = jetstream_filter_new(index, NULL, 0);
     struct jetstream_filter *some = filter_on(index, "s.*");
-    struct jetstream_run run = {0}, none = {0};
+    struct jetstream_filter_range run = {0}, none = {0};
     uint64_t last = MESSAGES, found = 0;
     assert_false(jetstream_filter_run(some, 1, &none));
     for (uint64_t seq = 1; seq <= last; seq++) {
@@ -124,7 +124,7 @@ static void runs_know_what_changed(void **state)
         if (!is_there)
             continue;
         assert_int_equal(run.pending, jetstream_filter_count(counter, seq));
-        jetstream_filter_run_pass(&run, seq);
+        jetstream_filter_run_advance(&run, seq);
         found++;
     }
     assert_true(found > MESSAGES && found < last);

@@ -13,33 +13,33 @@
 #define SUBJECTS_FEW 1000
 
 /* A request that is waiting for its message to be read. */
-struct getting {
+struct get_wait {
     struct jetstream_wait wait;
     struct jetstream_request *request;
 };
 
-static void getting_ready(struct jetstream_wait *wait)
+static void get_wait_ready(struct jetstream_wait *wait)
 {
-    struct getting *getting = CONTAINER_OF(wait, struct getting, wait);
-    struct jetstream_request *request = getting->request;
-    free(getting);
+    struct get_wait *get_wait = CONTAINER_OF(wait, struct get_wait, wait);
+    struct jetstream_request *request = get_wait->request;
+    free(get_wait);
     jetstream_stream_request_retry(request);
 }
 
 struct jetstream_wait *jetstream_find_wait(struct jetstream_request *request)
 {
-    struct getting *getting = calloc(1, sizeof(*getting));
-    if (!getting)
+    struct get_wait *get_wait = calloc(1, sizeof(*get_wait));
+    if (!get_wait)
         return NULL;
-    getting->request = request;
-    getting->wait.ready = getting_ready;
-    list_init(&getting->wait.node);
-    return &getting->wait;
+    get_wait->request = request;
+    get_wait->wait.ready = get_wait_ready;
+    list_init(&get_wait->wait.node);
+    return &get_wait->wait;
 }
 
-void jetstream_find_unwait(struct jetstream_wait *wait)
+void jetstream_find_wait_free(struct jetstream_wait *wait)
 {
-    free(CONTAINER_OF(wait, struct getting, wait));
+    free(CONTAINER_OF(wait, struct get_wait, wait));
 }
 
 uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice filter)
@@ -74,28 +74,28 @@ static enum err find_next(struct jetstream_stream *stream, struct slice filter, 
 }
 
 static enum err find_first(struct jetstream_stream *stream,
-                           const struct jetstream_request_get *asked, uint64_t *out_seq)
+                           const struct jetstream_request_get *params, uint64_t *out_seq)
 {
     struct jetstream_message message;
     *out_seq =
-        asked->has_start_time
-            ? jetstream_index_at_time(stream->index, jetstream_time_start_ms(asked->start_time_ns))
-            : asked->seq;
-    if (asked->has_start_time && *out_seq == 0)
+        params->has_start_time
+            ? jetstream_index_at_time(stream->index, jetstream_time_start_ms(params->start_time_ns))
+            : params->seq;
+    if (params->has_start_time && *out_seq == 0)
         return ERR_NOT_FOUND;
-    if (asked->next_by_subject.size > 0)
-        return find_next(stream, asked->next_by_subject, out_seq);
+    if (params->next_by_subject.size > 0)
+        return find_next(stream, params->next_by_subject, out_seq);
     if (*out_seq > 0)
         return jetstream_index_get(stream->index, *out_seq, &message) ? ERR_OK : ERR_NOT_FOUND;
-    *out_seq = jetstream_find_last(stream, asked->last_by_subject);
+    *out_seq = jetstream_find_last(stream, params->last_by_subject);
     return *out_seq > 0 ? ERR_OK : ERR_NOT_FOUND;
 }
 
 enum err jetstream_find_read(struct jetstream_request *request, struct jetstream_stream *stream,
-                             const struct jetstream_request_get *asked, uint64_t *out_seq,
-                             struct jetstream_found *out)
+                             const struct jetstream_request_get *params, uint64_t *out_seq,
+                             struct jetstream_read_result *out)
 {
-    enum err err = find_first(stream, asked, out_seq);
+    enum err err = find_first(stream, params, out_seq);
     if (err)
         return err;
     struct jetstream_wait *wait = jetstream_find_wait(request);
@@ -105,10 +105,10 @@ enum err jetstream_find_read(struct jetstream_request *request, struct jetstream
            (err = jetstream_read_get(stream, *out_seq, false, wait, out)) == ERR_NOT_FOUND) {
         /* The message is damaged. Drop it, or publishers would have to expect an unreadable
          * sequence. */
-        jetstream_limits_lose(stream, *out_seq);
-        err = find_first(stream, asked, out_seq);
+        jetstream_limits_drop_unreadable(stream, *out_seq);
+        err = find_first(stream, params, out_seq);
     }
     if (err != ERR_AGAIN)
-        jetstream_find_unwait(wait);
+        jetstream_find_wait_free(wait);
     return err;
 }

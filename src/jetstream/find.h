@@ -12,10 +12,10 @@ uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice
  * message may exist). */
 NODISCARD enum err jetstream_find_read(struct jetstream_request *request,
                                        struct jetstream_stream *stream,
-                                       const struct jetstream_request_get *asked, uint64_t *out_seq,
-                                       struct jetstream_found *out);
+                                       const struct jetstream_request_get *params,
+                                       uint64_t *out_seq, struct jetstream_read_result *out);
 
 /* Returns a wait that requeues the request, or NULL if out of memory. Free an unused wait with
  * _unwait. */
 struct jetstream_wait *jetstream_find_wait(struct jetstream_request *request);
-void jetstream_find_unwait(struct jetstream_wait *wait);
+void jetstream_find_wait_free(struct jetstream_wait *wait);

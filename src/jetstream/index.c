@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index.h"
 
+#include "jetstream/index_delta.h"
 #include "jetstream/index_state.h"
-#include "jetstream/index_steps.h"
 #include "jetstream/memory.h"
 #include "os/map.h"
 
@@ -15,22 +15,22 @@ static const struct jetstream_block *open_block(const struct jetstream_index *in
     return index->blocks[index->block_end - 1].block;
 }
 
-static struct jetstream_edition *edition_of(struct jetstream_index *index)
+static struct jetstream_cow_epoch *epoch_of(struct jetstream_index *index)
 {
-    return &index->subjects.cells.edition;
+    return &index->subjects.slab.epoch;
 }
 
 static NOINLINE void take_block(struct jetstream_index *index, struct jetstream_index_block *at)
 {
-    at->block = jetstream_edition_take(edition_of(index), index->budget, at->edition, at->block,
-                                       at->block->size);
-    at->edition = edition_of(index)->number;
+    at->block =
+        jetstream_cow_mut(epoch_of(index), index->budget, at->epoch, at->block, at->block->size);
+    at->epoch = epoch_of(index)->number;
 }
 
-struct jetstream_block *jetstream_index_own(struct jetstream_index *index, size_t place)
+struct jetstream_block *jetstream_index_mut(struct jetstream_index *index, size_t place)
 {
     struct jetstream_index_block *at = &index->blocks[place];
-    if (at->edition != edition_of(index)->number)
+    if (at->epoch != epoch_of(index)->number)
         take_block(index, at);
     return at->block;
 }
@@ -38,16 +38,16 @@ struct jetstream_block *jetstream_index_own(struct jetstream_index *index, size_
 /* Installs a new block in the current copy-on-write epoch. */
 static void set_block(struct jetstream_index *index, size_t place, struct jetstream_block *block)
 {
-    edition_of(index)->size += block->size;
+    epoch_of(index)->size += block->size;
     index->blocks[place] = (struct jetstream_index_block){
-        .first_seq = block->first_seq, .block = block, .edition = edition_of(index)->number};
+        .first_seq = block->first_seq, .block = block, .epoch = epoch_of(index)->number};
 }
 
 /* Frees a block without touching mapped memory. */
 static void free_block(struct jetstream_index *index, size_t place)
 {
     const struct jetstream_index_block *at = &index->blocks[place];
-    if (!jetstream_edition_keeps(edition_of(index), at->edition, at->block))
+    if (!jetstream_cow_is_pinned(epoch_of(index), at->epoch, at->block))
         jetstream_block_free(index->budget, at->block);
 }
 
@@ -71,7 +71,7 @@ struct jetstream_index *jetstream_index_new(const struct jetstream_index_options
         .next_seq = MAX(options->first_seq, 1),
         .block_messages = MIN(options->block_messages ? options->block_messages : UINT32_MAX,
                               JETSTREAM_BLOCK_MESSAGES),
-        .is_timely = true,
+        .is_time_ordered = true,
     };
     jetstream_subjects_init(&index->subjects, index->budget);
     struct jetstream_block *block =
@@ -96,10 +96,10 @@ void jetstream_index_release(struct jetstream_index *index)
         free_block(index, i);
     jetstream_memory_resize(index->budget, index->blocks,
                             index->block_capacity * sizeof(*index->blocks), 0);
-    budget_overhead_set(&edition_of(index)->written, 0);
-    budget_overhead_set(&index->steps_overhead, 0);
+    budget_overhead_set(&epoch_of(index)->written, 0);
+    budget_overhead_set(&index->deltas_overhead, 0);
     jetstream_subjects_deinit(&index->subjects);
-    text_deinit(&index->steps);
+    text_deinit(&index->deltas);
     jetstream_memory_resize(index->budget, index, sizeof(*index), 0);
 }
 
@@ -108,10 +108,10 @@ void jetstream_index_free(struct jetstream_index *index)
     if (!index)
         return;
     CHECK(index->filter_count == 0);
-    struct jetstream_edition edition = *edition_of(index);
+    struct jetstream_cow_epoch epoch = *epoch_of(index);
     jetstream_index_release(index);
-    if (edition.mapped)
-        os_map_end(edition.mapped, edition.mapped_size);
+    if (epoch.mapped)
+        os_map_end(epoch.mapped, epoch.mapped_size);
 }
 
 uint32_t jetstream_index_size_memory(size_t subject_size, size_t header_size, size_t payload_size)
@@ -128,7 +128,7 @@ uint32_t jetstream_index_size(size_t subject_size, size_t header_size, size_t pa
 
 /* --- Block lookup --- */
 
-size_t jetstream_index_place(const struct jetstream_index *index, uint64_t seq)
+size_t jetstream_index_locate(const struct jetstream_index *index, uint64_t seq)
 {
     const struct jetstream_index_block *blocks = index->blocks;
     size_t low = index->block_start;
@@ -230,7 +230,7 @@ static bool seal(struct jetstream_index *index)
 {
     if (!reserve_place(index))
         return false;
-    struct jetstream_block *open = jetstream_index_own(index, index->block_end - 1);
+    struct jetstream_block *open = jetstream_index_mut(index, index->block_end - 1);
     struct jetstream_block *packed = jetstream_block_pack(index->budget, open, false);
     if (!packed)
         return false;
@@ -256,7 +256,7 @@ static bool renew_open(struct jetstream_index *index)
     set_block(index, place, block);
     for (size_t i = 0; i < block->entries; i++) {
         uint32_t subject = (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_SUBJECT, i);
-        jetstream_subjects_own(&index->subjects, subject)->open_entry = (uint16_t)i;
+        jetstream_subjects_mut(&index->subjects, subject)->open_entry = (uint16_t)i;
     }
     return true;
 }
@@ -269,7 +269,7 @@ static bool reserve(struct jetstream_index *index, uint64_t seq)
     if (block->rows < block->row_capacity && block->entries < block->entry_capacity && !is_far)
         return true;
     if (block->live == 0)
-        start_block(index, jetstream_index_own(index, index->block_end - 1));
+        start_block(index, jetstream_index_mut(index, index->block_end - 1));
     else if (is_far || block->live > index->block_messages / 2)
         return seal(index);
     else
@@ -281,12 +281,12 @@ static bool reserve(struct jetstream_index *index, uint64_t seq)
 static size_t add_entry(struct jetstream_index *index, struct jetstream_block *open,
                         uint32_t subject, size_t row)
 {
-    struct jetstream_chain *chain = jetstream_subjects_own(&index->subjects, subject);
+    struct jetstream_chain *chain = jetstream_subjects_mut(&index->subjects, subject);
     size_t entry = open->entries++;
     uint32_t previous = 0;
     if (chain->count > 0) {
-        size_t place = jetstream_index_place(index, chain->last_seq);
-        struct jetstream_block *block = jetstream_index_own(index, place);
+        size_t place = jetstream_index_locate(index, chain->last_seq);
+        struct jetstream_block *block = jetstream_index_mut(index, place);
         size_t last = jetstream_block_row(block, chain->last_seq);
         jetstream_block_set(block, JETSTREAM_BLOCK_NEXT, jetstream_block_entry(block, last),
                             open->number);
@@ -314,7 +314,7 @@ enum err jetstream_index_add(struct jetstream_index *index, const struct jetstre
     uint32_t subject = jetstream_subjects_add(&index->subjects, message->subject);
     if (!subject)
         return ERR_NO_MEMORY;
-    struct jetstream_block *open = jetstream_index_own(index, index->block_end - 1);
+    struct jetstream_block *open = jetstream_index_mut(index, index->block_end - 1);
     if (open->rows == 0) {
         index->blocks[index->block_end - 1].first_seq = open->first_seq = message->seq;
         open->time_max_ms = message->time_ms;
@@ -326,17 +326,17 @@ enum err jetstream_index_add(struct jetstream_index *index, const struct jetstre
     uint64_t count = jetstream_block_get(open, JETSTREAM_BLOCK_COUNT, entry);
     jetstream_block_set(open, JETSTREAM_BLOCK_COUNT, entry, count + 1);
     jetstream_block_append(open, message->time_ms, message->seq, message->size, entry);
-    struct jetstream_chain *chain = jetstream_subjects_own(&index->subjects, subject);
-    if (index->has_steps)
-        jetstream_index_steps_add(index, message, chain);
+    struct jetstream_chain *chain = jetstream_subjects_mut(&index->subjects, subject);
+    if (index->has_deltas)
+        jetstream_index_delta_add(index, message, chain);
     if (chain->count == 1) {
         index->known_subject = subject;
         index->known_first = chain->last_seq;
     }
     chain->count++;
     chain->last_seq = message->seq;
-    index->is_timely =
-        index->messages == 0 || (index->is_timely && message->time_ms >= index->last_ms);
+    index->is_time_ordered =
+        index->messages == 0 || (index->is_time_ordered && message->time_ms >= index->last_ms);
     index->messages++;
     index->bytes += message->size;
     index->added += message->size;
@@ -349,8 +349,8 @@ void jetstream_index_skip_to(struct jetstream_index *index, uint64_t seq)
 {
     if (seq <= index->next_seq)
         return;
-    if (index->has_steps)
-        jetstream_index_steps_note(index, JETSTREAM_INDEX_STEP_SKIP, seq);
+    if (index->has_deltas)
+        jetstream_index_delta_record(index, JETSTREAM_INDEX_DELTA_SKIP, seq);
     index->next_seq = seq;
 }
 
@@ -389,17 +389,17 @@ static size_t place_before(const struct jetstream_index *index, const struct jet
 static void unchain(struct jetstream_index *index, const struct jetstream_block *block,
                     size_t entry, uint32_t subject)
 {
-    struct jetstream_chain *chain = jetstream_subjects_own(&index->subjects, subject);
+    struct jetstream_chain *chain = jetstream_subjects_mut(&index->subjects, subject);
     uint32_t next = (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_NEXT, entry);
     size_t place = place_before(index, block, entry, subject);
-    struct jetstream_block *before = place == SIZE_MAX ? NULL : jetstream_index_own(index, place);
+    struct jetstream_block *before = place == SIZE_MAX ? NULL : jetstream_index_mut(index, place);
     const struct jetstream_block *open = open_block(index);
     /* Only the open block is marked as the new first: that is cheap and lets it pack smaller. */
     if (next && (before || next == open->number)) {
-        struct jetstream_block *behind =
-            jetstream_index_own(index, jetstream_index_numbered(index, next));
-        jetstream_block_set(behind, JETSTREAM_BLOCK_PREVIOUS,
-                            jetstream_index_entry(index, behind, subject),
+        struct jetstream_block *after =
+            jetstream_index_mut(index, jetstream_index_numbered(index, next));
+        jetstream_block_set(after, JETSTREAM_BLOCK_PREVIOUS,
+                            jetstream_index_entry(index, after, subject),
                             before ? before->number : 0);
     }
     if (!before) {
@@ -418,7 +418,7 @@ static void leave_chain(struct jetstream_index *index, struct jetstream_block *b
                         size_t entry)
 {
     uint32_t subject = (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_SUBJECT, entry);
-    struct jetstream_chain *chain = jetstream_subjects_own(&index->subjects, subject);
+    struct jetstream_chain *chain = jetstream_subjects_mut(&index->subjects, subject);
     uint64_t left = jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry) - 1;
     index->known_subject = 0;
     jetstream_block_set(block, JETSTREAM_BLOCK_COUNT, entry, left);
@@ -433,16 +433,16 @@ static void leave_chain(struct jetstream_index *index, struct jetstream_block *b
     }
     if (--chain->count == 0)
         index->subject_count--;
-    jetstream_index_note(index, jetstream_block_seq(block, row), subject);
+    jetstream_index_log_add(index, jetstream_block_seq(block, row), subject);
 }
 
 /* After a removal, drops an empty block or repacks a sparse one. */
-static void tidy(struct jetstream_index *index, size_t place)
+static void repack(struct jetstream_index *index, size_t place)
 {
     const struct jetstream_block *block = index->blocks[place].block;
     if (place == index->block_end - 1) {
         if (block->live == 0)
-            start_block(index, jetstream_index_own(index, place));
+            start_block(index, jetstream_index_mut(index, place));
         return;
     }
     if (block->live == 0) {
@@ -464,7 +464,7 @@ static void tidy(struct jetstream_index *index, size_t place)
 static bool find_row(const struct jetstream_index *index, uint64_t seq, size_t *out_place,
                      size_t *out_row)
 {
-    *out_place = jetstream_index_place(index, seq);
+    *out_place = jetstream_index_locate(index, seq);
     const struct jetstream_block *block = index->blocks[*out_place].block;
     *out_row = jetstream_block_row(block, seq);
     return *out_row < block->rows && jetstream_block_seq(block, *out_row) == seq &&
@@ -477,15 +477,15 @@ bool jetstream_index_remove(struct jetstream_index *index, uint64_t seq)
     size_t row = 0;
     if (!find_row(index, seq, &place, &row))
         return false;
-    if (index->has_steps)
-        jetstream_index_steps_note(index, JETSTREAM_INDEX_STEP_REMOVE, seq);
-    struct jetstream_block *block = jetstream_index_own(index, place);
+    if (index->has_deltas)
+        jetstream_index_delta_record(index, JETSTREAM_INDEX_DELTA_REMOVE, seq);
+    struct jetstream_block *block = jetstream_index_mut(index, place);
     size_t entry = jetstream_block_entry(block, row);
     index->messages--;
     index->bytes -= jetstream_block_size(block, row);
     jetstream_block_remove(block, row);
     leave_chain(index, block, row, entry);
-    tidy(index, place);
+    repack(index, place);
     return true;
 }
 
@@ -495,20 +495,20 @@ static void trim_block(struct jetstream_index *index)
     const struct jetstream_block *block = index->blocks[index->block_start].block;
     for (size_t i = block->low; i < block->rows && index->filter_count > 0; i++)
         if (jetstream_block_has(block, i)) /* filters keep counts */
-            jetstream_index_note(index, jetstream_block_seq(block, i),
-                                 (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_SUBJECT,
-                                                               jetstream_block_entry(block, i)));
+            jetstream_index_log_add(index, jetstream_block_seq(block, i),
+                                    (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_SUBJECT,
+                                                                  jetstream_block_entry(block, i)));
     for (size_t i = 0; i < block->entries; i++) {
         uint32_t count = (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, i);
         if (count == 0)
             continue;
         uint32_t subject = (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_SUBJECT, i);
-        struct jetstream_chain *chain = jetstream_subjects_own(&index->subjects, subject);
+        struct jetstream_chain *chain = jetstream_subjects_mut(&index->subjects, subject);
         chain->first_block = (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_NEXT, i);
         chain->count -= count;
         if (chain->count == 0) {
             index->subject_count--;
-            jetstream_index_note(index, 0, subject);
+            jetstream_index_log_add(index, 0, subject);
         }
     }
     index->known_subject = 0;
@@ -520,7 +520,7 @@ static void trim_block(struct jetstream_index *index)
 /* Removes all messages at once. */
 static void clear(struct jetstream_index *index)
 {
-    jetstream_index_forget(index);
+    jetstream_index_log_clear(index);
     jetstream_subjects_deinit(&index->subjects);
     while (index->block_end - index->block_start > 1)
         free_block(index, index->block_start++);
@@ -531,7 +531,7 @@ static void clear(struct jetstream_index *index)
     index->blocks = blocks ? blocks : index->blocks;
     index->block_start = 0;
     index->block_end = 1;
-    struct jetstream_block *open = jetstream_index_own(index, 0);
+    struct jetstream_block *open = jetstream_index_mut(index, 0);
     open->live = 0;
     open->bytes = 0;
     index->messages = index->bytes = index->subject_count = 0;
@@ -548,10 +548,10 @@ uint64_t jetstream_index_part(const struct jetstream_index *index, size_t blocks
 uint64_t jetstream_index_trim(struct jetstream_index *index, uint64_t seq)
 {
     uint64_t before = index->messages;
-    if (index->has_steps)
-        jetstream_index_steps_note(index, JETSTREAM_INDEX_STEP_TRIM, seq);
-    bool has_steps = index->has_steps;
-    index->has_steps = false; /* the trim record covers all removals */
+    if (index->has_deltas)
+        jetstream_index_delta_record(index, JETSTREAM_INDEX_DELTA_TRIM, seq);
+    bool has_deltas = index->has_deltas;
+    index->has_deltas = false; /* the trim record covers all removals */
     if (seq >= index->next_seq && before > 0)
         clear(index);
     while (index->messages > 0) {
@@ -568,7 +568,7 @@ uint64_t jetstream_index_trim(struct jetstream_index *index, uint64_t seq)
         (void)jetstream_index_remove(index, first_seq);
     }
     jetstream_index_skip_to(index, seq);
-    index->has_steps = has_steps;
+    index->has_deltas = has_deltas;
     return before - index->messages;
 }
 
@@ -596,7 +596,7 @@ bool jetstream_index_get(const struct jetstream_index *index, uint64_t seq,
 
 uint64_t jetstream_index_next(const struct jetstream_index *index, uint64_t seq)
 {
-    for (size_t i = jetstream_index_place(index, seq); i < index->block_end; i++) {
+    for (size_t i = jetstream_index_locate(index, seq); i < index->block_end; i++) {
         const struct jetstream_block *block = index->blocks[i].block;
         size_t row = MAX(jetstream_block_row(block, seq), block->low);
         while (row < block->rows && !jetstream_block_has(block, row))
@@ -609,7 +609,7 @@ uint64_t jetstream_index_next(const struct jetstream_index *index, uint64_t seq)
 
 uint64_t jetstream_index_last(const struct jetstream_index *index, uint64_t seq)
 {
-    for (size_t i = jetstream_index_place(index, seq) + 1; i-- > index->block_start;) {
+    for (size_t i = jetstream_index_locate(index, seq) + 1; i-- > index->block_start;) {
         const struct jetstream_block *block = index->blocks[i].block;
         size_t row = seq == UINT64_MAX ? block->rows : jetstream_block_row(block, seq + 1);
         while (row > block->low)
@@ -639,7 +639,7 @@ uint64_t jetstream_index_deleted(const struct jetstream_index *index, uint64_t f
     struct jetstream_index_state state;
     jetstream_index_state(index, &state);
     uint64_t seq = MAX(from, state.first_seq);
-    for (size_t i = jetstream_index_place(index, seq); i < index->block_end; i++) {
+    for (size_t i = jetstream_index_locate(index, seq); i < index->block_end; i++) {
         const struct jetstream_block *block = index->blocks[i].block;
         size_t row = jetstream_block_row(block, seq);
         if (block->live == block->rows && block->fields[JETSTREAM_BLOCK_SEQ].bits == 0 &&
@@ -657,7 +657,7 @@ uint64_t jetstream_index_deleted(const struct jetstream_index *index, uint64_t f
 uint64_t jetstream_index_at_time(const struct jetstream_index *index, int64_t time_ms)
 {
     size_t low = index->block_start;
-    size_t high = index->is_timely ? index->block_end : low;
+    size_t high = index->is_time_ordered ? index->block_end : low;
     while (low < high) {
         size_t middle = (low + high) / 2;
         if (index->blocks[middle].block->time_max_ms < time_ms)

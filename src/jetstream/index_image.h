@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/edition.h"
+#include "jetstream/cow.h"
 #include "jetstream/index.h"
 
 #define JETSTREAM_INDEX_UNIT 4096 /* bytes; the alignment of pieces in the file */
@@ -22,8 +22,8 @@ struct jetstream_index_head {
     uint32_t page_count;
     uint32_t page_size;
     uint32_t used;
-    uint32_t piece_count;
-    uint32_t is_timely;
+    uint32_t object_count;
+    uint32_t is_time_ordered;
     uint32_t block_count;
     uint32_t unused_count;
     uint32_t names_count;
@@ -35,7 +35,7 @@ static inline size_t jetstream_index_head_pieces(const struct jetstream_index_he
 }
 
 struct jetstream_index_piece {
-    struct jetstream_copy copy;
+    struct jetstream_extent extent;
     uint32_t zero;
     uint64_t first_seq; /* for blocks; otherwise 0 */
 };
@@ -48,30 +48,31 @@ struct jetstream_index_dirty {
 
 /* A point-in-time image of an index. The memory of its pieces is stable until the image is
  * ended. */
-struct jetstream_index_cut {
+struct jetstream_index_image {
     struct budget *budget;
-    struct jetstream_edition edition; /* the index's state before the capture */
+    struct jetstream_cow_epoch epoch; /* the index's state before the capture */
     struct jetstream_index_head head;
     struct jetstream_index_piece *pieces; /* slab pages, blocks, pages of long subjects */
     size_t count;
-    struct jetstream_index_dirty *news;
-    size_t new_count;
+    struct jetstream_index_dirty *dirty;
+    size_t dirty_count;
     uint32_t *unused; /* subjects without messages, kept only for filters */
     size_t ended;     /* dirty pieces already processed by _end() */
 };
 
 /* Returns true if the next image would write little, relative to the messages added since the
  * last. */
-bool jetstream_index_cut_is_cheap(const struct jetstream_index *index);
+bool jetstream_index_image_is_cheap(const struct jetstream_index *index);
 /* Marks all pieces dirty after the file was lost. Must not be called while an image exists. */
-void jetstream_index_cut_anew(struct jetstream_index *index);
+void jetstream_index_image_reset(struct jetstream_index *index);
 /* Captures an image; only one can exist at a time. Returns false if out of memory. */
-NODISCARD bool jetstream_index_cut(struct jetstream_index *index, struct jetstream_index_cut *out);
+NODISCARD bool jetstream_index_image(struct jetstream_index *index,
+                                     struct jetstream_index_image *out);
 /* Releases a batch of the image's pieces. Call it until it returns true; the image is then freed.
  * `index` is NULL if the index was freed meanwhile. is_written means that all pieces reached the
  * file; otherwise the next image includes them again. */
-bool jetstream_index_cut_end(struct jetstream_index *index, struct jetstream_index_cut *cut,
-                             bool is_written);
+bool jetstream_index_image_end(struct jetstream_index *index, struct jetstream_index_image *image,
+                               bool is_written);
 /* Moves all clean pieces into a new mapping of the file and frees their memory. Call it after a
  * written image has ended. The mapping replaces the previous one and is owned by the index. Does
  * nothing if `mapped` is NULL. */
@@ -81,5 +82,5 @@ void jetstream_index_remap(struct jetstream_index *index, const void *mapped, si
  * The pieces stay in the mapping from os_map(), which the index then owns. Returns NULL if out of
  * memory or if the image is invalid; the caller then still owns the mapping. */
 struct jetstream_index *jetstream_index_restore(struct budget *budget,
-                                                const struct jetstream_index_cut *cut,
+                                                const struct jetstream_index_image *image,
                                                 const void *mapped, size_t size);

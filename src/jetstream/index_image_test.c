@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "jetstream/filter.h"
-#include "jetstream/index_steps.h"
+#include "jetstream/index_delta.h"
 
 #define SUBJECTS 300
 #define LONGEST  600
@@ -24,15 +24,15 @@ struct disk {
     uint32_t units;
 };
 
-static void disk_write(struct disk *disk, struct jetstream_index_cut *cut)
+static void disk_write(struct disk *disk, struct jetstream_index_image *image)
 {
-    for (size_t i = 0; i < cut->new_count; i++) {
-        struct jetstream_copy *copy = &cut->pieces[cut->news[i].piece].copy;
-        copy->unit = disk->units;
-        disk->units += (copy->size + JETSTREAM_INDEX_UNIT - 1) / JETSTREAM_INDEX_UNIT;
+    for (size_t i = 0; i < image->dirty_count; i++) {
+        struct jetstream_extent *extent = &image->pieces[image->dirty[i].piece].extent;
+        extent->unit = disk->units;
+        disk->units += (extent->size + JETSTREAM_INDEX_UNIT - 1) / JETSTREAM_INDEX_UNIT;
         assert_true(disk->units <= UNITS);
-        memcpy(disk->bytes + (size_t)copy->unit * JETSTREAM_INDEX_UNIT, cut->news[i].memory,
-               copy->size);
+        memcpy(disk->bytes + (size_t)extent->unit * JETSTREAM_INDEX_UNIT, image->dirty[i].memory,
+               extent->size);
     }
 }
 
@@ -142,19 +142,19 @@ static void run(uint64_t seed)
             below(&dice, 2) ? jetstream_filter_new(index, &all, 1) : NULL;
         for (uint64_t left = below(&dice, 2000); left > 0; left--)
             change(&dice, index, other, &next);
-        struct jetstream_index_cut cut;
+        struct jetstream_index_image image;
         uint64_t sum = sum_of(index);
         assert_int_equal(sum, sum_of(other));
-        assert_true(jetstream_index_cut(index, &cut));
-        assert_false(jetstream_index_cut(index, &(struct jetstream_index_cut){0}));
+        assert_true(jetstream_index_image(index, &image));
+        assert_false(jetstream_index_image(index, &(struct jetstream_index_image){0}));
         for (uint64_t left = below(&dice, 600); left > 0; left--)
             change(&dice, index, other, &next);
         bool is_written = below(&dice, 4) > 0;
         if (is_written) {
-            disk_write(&disk, &cut);
+            disk_write(&disk, &image);
             size_t size;
             const void *mapped = disk_map(&disk, &size);
-            struct jetstream_index *again = jetstream_index_restore(&budget, &cut, mapped, size);
+            struct jetstream_index *again = jetstream_index_restore(&budget, &image, mapped, size);
             assert_non_null(again);
             assert_int_equal(sum_of(again), sum);
             for (int left = 300; left > 0; left--) {
@@ -163,7 +163,7 @@ static void run(uint64_t seed)
             }
             jetstream_index_free(again);
         }
-        while (!jetstream_index_cut_end(index, &cut, is_written))
+        while (!jetstream_index_image_end(index, &image, is_written))
             change(&dice, index, other, &next);
         if (is_written && below(&dice, 2)) {
             size_t size;
@@ -173,16 +173,16 @@ static void run(uint64_t seed)
         assert_int_equal(sum_of(index), sum_of(other));
         jetstream_filter_free(filter);
         if (below(&dice, 6) == 0)
-            jetstream_index_cut_anew(index);
+            jetstream_index_image_reset(index);
         if (below(&dice, 3) > 0)
             continue;
-        assert_true(jetstream_index_cut(index, &cut));
-        disk_write(&disk, &cut);
+        assert_true(jetstream_index_image(index, &image));
+        disk_write(&disk, &image);
         size_t size;
         const void *mapped = disk_map(&disk, &size);
-        struct jetstream_index *again = jetstream_index_restore(&budget, &cut, mapped, size);
+        struct jetstream_index *again = jetstream_index_restore(&budget, &image, mapped, size);
         jetstream_index_free(index);
-        while (!jetstream_index_cut_end(NULL, &cut, true))
+        while (!jetstream_index_image_end(NULL, &image, true))
             continue;
         index = again;
     }
@@ -200,7 +200,7 @@ static void an_index_is_what_it_was_at_the_cut(void **state)
 }
 
 /* Replaying the deltas since an image gives the same index, also in two parts. */
-static void steps_lead_from_a_cut_to_the_end(uint64_t seed)
+static void deltas_replay_from_an_image(uint64_t seed)
 {
     struct dice dice = {seed};
     struct disk disk = {.bytes = test_malloc((size_t)UNITS * JETSTREAM_INDEX_UNIT), .units = 2};
@@ -208,48 +208,48 @@ static void steps_lead_from_a_cut_to_the_end(uint64_t seed)
     struct jetstream_index *index = jetstream_index_new(&options);
     struct jetstream_index *other = jetstream_index_new(&options);
     struct slice all = SLICE_LITERAL("subject.>");
-    struct jetstream_index_cut cut;
-    struct text steps;
+    struct jetstream_index_image image;
+    struct text deltas;
     uint64_t next = 1;
     size_t size;
-    text_init(&steps);
+    text_init(&deltas);
     for (uint64_t left = below(&dice, 3000); left > 0; left--)
         change(&dice, index, other, &next);
-    assert_false(jetstream_index_steps_take(index, &steps));
+    assert_false(jetstream_index_delta_take(index, &deltas));
     struct jetstream_filter *filter = seed % 3 ? jetstream_filter_new(index, &all, 1) : NULL;
-    assert_true(jetstream_index_cut(index, &cut));
-    jetstream_index_steps_start(index);
-    disk_write(&disk, &cut);
+    assert_true(jetstream_index_image(index, &image));
+    jetstream_index_delta_start(index);
+    disk_write(&disk, &image);
     const void *mapped = disk_map(&disk, &size);
-    struct jetstream_index *again = jetstream_index_restore(NULL, &cut, mapped, size);
+    struct jetstream_index *again = jetstream_index_restore(NULL, &image, mapped, size);
     assert_non_null(again);
     for (int part = 0; part < 2; part++) {
         for (uint64_t left = below(&dice, 5000); left > 0; left--)
             change(&dice, index, other, &next);
         jetstream_index_skip_to(index, next += 2);
         jetstream_index_skip_to(other, next);
-        assert_true(jetstream_index_steps_take(index, &steps));
+        assert_true(jetstream_index_delta_take(index, &deltas));
         if (part == 0 && seed % 2)
             continue; /* the deltas of the second part are appended */
-        assert_int_equal(jetstream_index_steps_apply(again, text_slice(&steps)), ERR_OK);
-        text_clear(&steps);
+        assert_int_equal(jetstream_index_delta_apply(again, text_slice(&deltas)), ERR_OK);
+        text_clear(&deltas);
         assert_int_equal(sum_of(again), sum_of(index));
     }
     assert_int_equal(sum_of(index), sum_of(other));
-    while (!jetstream_index_cut_end(index, &cut, true))
+    while (!jetstream_index_image_end(index, &image, true))
         continue;
     jetstream_filter_free(filter);
     jetstream_index_free(again);
     jetstream_index_free(index);
     jetstream_index_free(other);
-    text_deinit(&steps);
+    text_deinit(&deltas);
     test_free(disk.bytes);
 }
 
 static void steps_are_made_again(void **state)
 {
     for (uint64_t seed = 1; seed <= 12; seed++)
-        steps_lead_from_a_cut_to_the_end(seed);
+        deltas_replay_from_an_image(seed);
 }
 
 static void steps_of_another_index_are_refused(void **state)
@@ -261,9 +261,9 @@ static void steps_of_another_index_are_refused(void **state)
     };
     assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
     for (size_t i = 0; i < COUNT_OF(STEPS); i++)
-        assert_int_equal(jetstream_index_steps_apply(index, slice_make(STEPS[i], 12)),
+        assert_int_equal(jetstream_index_delta_apply(index, slice_make(STEPS[i], 12)),
                          i == 0 ? ERR_OK : ERR_CORRUPT);
-    assert_int_equal(jetstream_index_steps_apply(index, slice_make(STEPS[0], 11)), ERR_CORRUPT);
+    assert_int_equal(jetstream_index_delta_apply(index, slice_make(STEPS[0], 11)), ERR_CORRUPT);
     jetstream_index_free(index);
 }
 
@@ -272,7 +272,7 @@ static void a_cut_has_what_has_changed(void **state)
     struct dice dice = {1};
     struct disk disk = {.bytes = test_malloc((size_t)UNITS * JETSTREAM_INDEX_UNIT), .units = 2};
     struct jetstream_index *index = jetstream_index_new(&(struct jetstream_index_options){0});
-    struct jetstream_index_cut cut;
+    struct jetstream_index_image image;
     for (uint64_t seq = 1; seq <= 200000; seq++) {
         char name[32];
         (void)snprintf(name, sizeof(name), "s.%u", (unsigned)below(&dice, 100));
@@ -281,10 +281,11 @@ static void a_cut_has_what_has_changed(void **state)
         assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
         if (seq < 190000 || seq % 2000 != 0)
             continue;
-        assert_true(jetstream_index_cut(index, &cut));
-        assert_true(seq == 190000 || cut.new_count < 12); /* blocks of 1,024, and the subjects */
-        disk_write(&disk, &cut);
-        while (!jetstream_index_cut_end(index, &cut, true))
+        assert_true(jetstream_index_image(index, &image));
+        assert_true(seq == 190000 ||
+                    image.dirty_count < 12); /* blocks of 1,024, and the subjects */
+        disk_write(&disk, &image);
+        while (!jetstream_index_image_end(index, &image, true))
             continue;
     }
     jetstream_index_free(index);
@@ -298,7 +299,7 @@ static void what_the_file_has_takes_no_memory(void **state)
     budget_init(&budget, (size_t)1 << 20);
     struct jetstream_index *index =
         jetstream_index_new(&(struct jetstream_index_options){.budget = &budget});
-    struct jetstream_index_cut cut;
+    struct jetstream_index_image image;
     struct jetstream_subject subject;
     for (uint64_t seq = 1; seq <= 500000; seq++) { /* 7 MB of blocks */
         char name[32];
@@ -309,9 +310,9 @@ static void what_the_file_has_takes_no_memory(void **state)
         assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
         if (seq % 20000 != 0)
             continue;
-        assert_true(jetstream_index_cut(index, &cut));
-        disk_write(&disk, &cut);
-        while (!jetstream_index_cut_end(index, &cut, true))
+        assert_true(jetstream_index_image(index, &image));
+        disk_write(&disk, &image);
+        while (!jetstream_index_image_end(index, &image, true))
             continue;
         const void *mapped = disk_map(&disk, &size);
         jetstream_index_remap(index, mapped, size);

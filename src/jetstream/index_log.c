@@ -19,7 +19,7 @@ static void forget(struct jetstream_index *index)
     index->log_start++;
 }
 
-void jetstream_index_forget(struct jetstream_index *index)
+void jetstream_index_log_clear(struct jetstream_index *index)
 {
     while (index->log_start < index->log_end)
         forget(index);
@@ -43,7 +43,7 @@ static void grow(struct jetstream_index *index)
     index->log_capacity = capacity;
 }
 
-void jetstream_index_note(struct jetstream_index *index, uint64_t seq, uint32_t subject)
+void jetstream_index_log_add(struct jetstream_index *index, uint64_t seq, uint32_t subject)
 {
     const struct jetstream_chain *chain = jetstream_subjects_at(&index->subjects, subject);
     if (index->log_capacity == 0) {
@@ -52,7 +52,7 @@ void jetstream_index_note(struct jetstream_index *index, uint64_t seq, uint32_t 
         return;
     }
     if (chain->count == 0)
-        jetstream_subjects_own(&index->subjects, subject)->first_block = (uint32_t)index->log_end;
+        jetstream_subjects_mut(&index->subjects, subject)->first_block = (uint32_t)index->log_end;
     if (index->log_end - index->log_start == index->log_capacity)
         grow(index);
     if (index->log_end - index->log_start == index->log_capacity)
@@ -61,7 +61,7 @@ void jetstream_index_note(struct jetstream_index *index, uint64_t seq, uint32_t 
         (struct jetstream_removal){.seq = seq, .subject = subject};
 }
 
-bool jetstream_index_join(struct jetstream_index *index)
+bool jetstream_index_attach(struct jetstream_index *index)
 {
     if (index->log_capacity == 0) {
         index->log =
@@ -74,11 +74,11 @@ bool jetstream_index_join(struct jetstream_index *index)
     return true;
 }
 
-void jetstream_index_leave(struct jetstream_index *index)
+void jetstream_index_detach(struct jetstream_index *index)
 {
     if (--index->filter_count > 0)
         return;
-    jetstream_index_forget(index);
+    jetstream_index_log_clear(index);
     jetstream_memory_resize(index->budget, index->log, index->log_capacity * sizeof(*index->log),
                             0);
     index->log = NULL;

@@ -18,9 +18,9 @@
 
 struct jetstream_index_block {
     uint64_t first_seq;            /* lower bound for the block's sequences */
-    struct jetstream_block *block; /* read-only; write through jetstream_index_own() */
-    uint32_t edition;
-    struct jetstream_copy copy;
+    struct jetstream_block *block; /* read-only; write through jetstream_index_mut() */
+    uint32_t epoch;
+    struct jetstream_extent extent;
 };
 
 struct jetstream_removal {
@@ -43,7 +43,7 @@ struct jetstream_index {
     int64_t last_ms;
     uint64_t subject_count;
     uint64_t versions;      /* counter for block versions */
-    bool is_timely;         /* message timestamps never decrease */
+    bool is_time_ordered;   /* message timestamps never decrease */
     uint32_t known_subject; /* a subject with several messages; known_first caches its first */
     uint64_t known_first;
     size_t filter_count;
@@ -52,29 +52,29 @@ struct jetstream_index {
     size_t log_capacity;
     uint64_t log_start;
     uint64_t log_end;
-    struct text steps; /* if has_steps: the changes since the last image (index_steps.h) */
-    struct budget_overhead steps_overhead;
-    bool has_steps;
+    struct text deltas; /* if has_deltas: the changes since the last image (index_delta.h) */
+    struct budget_overhead deltas_overhead;
+    bool has_deltas;
 };
 
 /* Frees the index without unmapping its file. */
 void jetstream_index_release(struct jetstream_index *index);
 /* Returns the position in `blocks` of the last block that starts at or before `seq`, or block_start
  * if there is none. */
-size_t jetstream_index_place(const struct jetstream_index *index, uint64_t seq);
+size_t jetstream_index_locate(const struct jetstream_index *index, uint64_t seq);
 /* Returns the position of the block with this number, or SIZE_MAX if it no longer exists. */
 size_t jetstream_index_numbered(const struct jetstream_index *index, uint32_t number);
 /* Returns the block at `place` for writing. May invalidate earlier pointers to it. */
-struct jetstream_block *jetstream_index_own(struct jetstream_index *index, size_t place);
+struct jetstream_block *jetstream_index_mut(struct jetstream_index *index, size_t place);
 /* Returns the block's entry for a subject, or block->entries if there is none. */
 size_t jetstream_index_entry(const struct jetstream_index *index,
                              const struct jetstream_block *block, uint32_t subject);
 /* Returns the first sequence of a subject, which must have messages. */
 uint64_t jetstream_index_first(const struct jetstream_index *index, uint32_t subject);
 /* Register and unregister a filter. Registering returns false if out of memory. */
-NODISCARD bool jetstream_index_join(struct jetstream_index *index);
-void jetstream_index_leave(struct jetstream_index *index);
+NODISCARD bool jetstream_index_attach(struct jetstream_index *index);
+void jetstream_index_detach(struct jetstream_index *index);
 /* Logs the removal of a message. Its subject's chain must already be updated. */
-void jetstream_index_note(struct jetstream_index *index, uint64_t seq, uint32_t subject);
+void jetstream_index_log_add(struct jetstream_index *index, uint64_t seq, uint32_t subject);
 /* Empties the removal log, which forces every filter to recount. */
-void jetstream_index_forget(struct jetstream_index *index);
+void jetstream_index_log_clear(struct jetstream_index *index);

@@ -4,9 +4,9 @@
 
 #include <inttypes.h>
 
-#include "jetstream/inlet.h"
 #include "jetstream/json.h"
 #include "jetstream/request.h"
+#include "jetstream/source.h"
 #include "jetstream/time.h"
 
 static void add_deleted(const struct jetstream_stream *stream, struct text *out)
@@ -29,7 +29,7 @@ void jetstream_info_domain(const struct jetstream *js, struct text *out)
 }
 
 void jetstream_info_state(const struct jetstream_stream *stream,
-                          const struct jetstream_request_info *asked, struct text *out)
+                          const struct jetstream_request_info *params, struct text *out)
 {
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
@@ -43,20 +43,20 @@ void jetstream_info_state(const struct jetstream_stream *stream,
     jetstream_json_time(out, jetstream_time_ns(state.last_ms));
     if (state.subject_count > 0)
         text_add_format(out, ",\"num_subjects\":%" PRIu64, state.subject_count);
-    if (asked && asked->subjects.size > 0) {
+    if (params && params->subjects.size > 0) {
         text_add_text(out, ",\"subjects\":{");
-        text_add(out, asked->subjects);
+        text_add(out, params->subjects);
         text_add_text(out, "}");
     }
     if (state.deleted > 0)
         text_add_format(out, ",\"num_deleted\":%" PRIu64, state.deleted);
-    if (asked && asked->deleted_details && state.deleted > 0)
+    if (params && params->deleted_details && state.deleted > 0)
         add_deleted(stream, out);
-    text_add_format(out, ",\"consumer_count\":%zu}", jetstream_outlet_count(stream));
+    text_add_format(out, ",\"consumer_count\":%zu}", jetstream_dispatcher_count(stream));
 }
 
 void jetstream_info_stream(const struct jetstream_stream *stream, enum jetstream_info kind,
-                           const struct jetstream_request_info *asked, struct text *out)
+                           const struct jetstream_request_info *params, struct text *out)
 {
     text_add_text(out, "\"config\":");
     jetstream_stream_config_write(
@@ -65,14 +65,14 @@ void jetstream_info_stream(const struct jetstream_stream *stream, enum jetstream
     text_add_text(out, ",\"created\":");
     jetstream_json_time(out, stream->created_ns);
     text_add_text(out, ",");
-    jetstream_info_state(stream, asked, out);
-    if (kind == JETSTREAM_INFO_ASKED) {
+    jetstream_info_state(stream, params, out);
+    if (kind == JETSTREAM_INFO_REQUESTED) {
         jetstream_info_domain(stream->js, out);
         text_add_text(out, ",\"cluster\":{\"leader\":");
         jetstream_json_text(out, stream->js->options.server_name);
         text_add_text(out, "}");
     }
-    jetstream_inlet_write(stream, out);
+    jetstream_source_info_write(stream, out);
     text_add_text(out, ",\"ts\":");
     jetstream_json_time(out, jetstream_state_now_ns(stream->js));
 }
@@ -89,22 +89,22 @@ static void add_position(const char *name, const struct jetstream_position *posi
     text_add_text(out, "}");
 }
 
-void jetstream_info_consumer(const struct jetstream_outlet *outlet, enum jetstream_info kind,
-                             struct text *out)
+void jetstream_info_consumer(const struct jetstream_dispatcher *dispatcher,
+                             enum jetstream_info kind, struct text *out)
 {
     struct jetstream_consumer_state state;
-    struct jetstream *js = outlet->stream->js;
+    struct jetstream *js = dispatcher->stream->js;
     int64_t now_ns = jetstream_state_now_ns(js);
-    jetstream_consumer_state(outlet->consumer, now_ns, &state);
+    jetstream_consumer_state(dispatcher->consumer, now_ns, &state);
     text_add_text(out, "\"stream_name\":");
-    jetstream_json_text(out, outlet->stream->config->name);
+    jetstream_json_text(out, dispatcher->stream->config->name);
     text_add_text(out, ",\"name\":");
-    jetstream_json_text(out, outlet->name);
+    jetstream_json_text(out, dispatcher->name);
     text_add_text(out, ",\"created\":");
-    jetstream_json_time(out, outlet->created_ns);
+    jetstream_json_time(out, dispatcher->created_ns);
     text_add_text(out, ",\"config\":");
     jetstream_consumer_config_write(
-        jetstream_consumer_config_of(outlet->consumer),
+        jetstream_consumer_config_of(dispatcher->consumer),
         kind == JETSTREAM_INFO_LISTED ? JETSTREAM_METADATA_REQUIRED : JETSTREAM_METADATA_FULL, out);
     add_position("delivered", &state.delivered, out);
     add_position("ack_floor", &state.ack_floor, out);
@@ -122,7 +122,7 @@ void jetstream_info_consumer(const struct jetstream_outlet *outlet, enum jetstre
     size_t before = out->size;
     text_add_text(out, ",\"priority_groups\":");
     size_t start = out->size;
-    jetstream_consumer_write_groups(outlet->consumer, out);
+    jetstream_consumer_write_groups(dispatcher->consumer, out);
     if (out->size == start && !out->failed) {
         out->size = before;
         out->data[before] = 0;

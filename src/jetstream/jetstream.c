@@ -6,13 +6,13 @@
 
 #include "jetstream/account.h"
 #include "jetstream/api.h"
-#include "jetstream/bookmark.h"
 #include "jetstream/checkpoint.h"
-#include "jetstream/memo.h"
-#include "jetstream/outlet.h"
+#include "jetstream/dispatcher.h"
 #include "jetstream/read.h"
 #include "jetstream/restore.h"
 #include "jetstream/snapshot.h"
+#include "jetstream/source_position.h"
+#include "jetstream/state_store.h"
 #include "jetstream/stream.h"
 #include "jetstream/zones.h"
 
@@ -35,13 +35,14 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
                           const struct broker_topic *after)
 {
     struct jetstream *js = CONTAINER_OF(listener, struct jetstream, topics);
-    struct jetstream_stream *stream = before && before->note ? stream_of(js, before) : NULL;
+    struct jetstream_stream *stream =
+        before && before->stream_config ? stream_of(js, before) : NULL;
     if (stream && after) {
         jetstream_stream_changed(stream, after);
     } else if (stream) {
         stream->is_deleted = true;
         jetstream_stream_close(stream);
-    } else if (after && after->note) {
+    } else if (after && after->stream_config) {
         jetstream_stream_start(js, after);
         if ((stream = stream_of(js, after)))
             stream->is_new = true;
@@ -59,29 +60,29 @@ static void begin_end(struct jetstream *js)
     core_task_post(js->core, &js->request_task);
 }
 
-struct forgetting {
+struct deletion {
     struct broker_topic_delete delete;
     struct jetstream *js;
 };
 
-static void forgotten(struct broker_call *call)
+static void topic_deleted(struct broker_call *call)
 {
-    struct forgetting *forgetting = CONTAINER_OF(call, struct forgetting, delete.call);
-    struct jetstream *js = forgetting->js;
-    free(forgetting);
+    struct deletion *deletion = CONTAINER_OF(call, struct deletion, delete.call);
+    struct jetstream *js = deletion->js;
+    free(deletion);
     begin_end(js);
 }
 
-static void forget_topic(struct jetstream *js, const struct broker_topic *topic)
+static void delete_topic(struct jetstream *js, const struct broker_topic *topic)
 {
-    struct forgetting *forgetting = calloc(1, sizeof(*forgetting));
-    if (!forgetting)
+    struct deletion *deletion = calloc(1, sizeof(*deletion));
+    if (!deletion)
         return;
-    forgetting->js = js;
-    forgetting->delete.call.done = forgotten;
-    forgetting->delete.id = topic->id;
+    deletion->js = js;
+    deletion->delete.call.done = topic_deleted;
+    deletion->delete.id = topic->id;
     js->begin_left++;
-    broker_topic_delete(js->core, &forgetting->delete);
+    broker_topic_delete(js->core, &deletion->delete);
 }
 
 static void unmarked(void *arg, enum err err)
@@ -92,52 +93,53 @@ static void unmarked(void *arg, enum err err)
  * damaged. */
 static void keep_restored(struct jetstream_stream *stream)
 {
-    struct jetstream_memo_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
+    struct jetstream_state_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
     log_warn(core_logger(stream->js->core), "jetstream",
              "internal state is damaged and does not show that the stream's restore ended; the "
              "stream is kept but may be incomplete stream=%.*s",
              (int)stream->name.size, (const char *)stream->name.data);
-    jetstream_memo_put(stream, &mark, unmarked, NULL);
+    jetstream_state_store_put(stream, &mark, unmarked, NULL);
 }
 
 /* Deletes the previous run's memory streams and unfinished restores. */
-static void forget(struct jetstream *js)
+static void delete_leftovers(struct jetstream *js)
 {
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
         for (; stream; stream = jetstream_stream_after(account, stream->name)) {
-            bool is_cut_off = jetstream_restore_is_cut_off(stream);
-            if (stream->config->storage == JETSTREAM_STORAGE_MEMORY || (is_cut_off && !js->damage))
-                forget_topic(js, stream->topic);
-            else if (is_cut_off)
+            bool is_interrupted = jetstream_restore_is_interrupted(stream);
+            if (stream->config->storage == JETSTREAM_STORAGE_MEMORY ||
+                (is_interrupted && !js->damage))
+                delete_topic(js, stream->topic);
+            else if (is_interrupted)
                 keep_restored(stream);
         }
     }
 }
 
 /* Deletes the topic that earlier releases used instead of checkpoints. */
-static void forget_images(struct jetstream *js)
+static void delete_legacy_topic(struct jetstream *js)
 {
-    struct slice name = SLICE_LITERAL(JETSTREAM_CHECKPOINT_EARLIER);
+    struct slice name = SLICE_LITERAL(JETSTREAM_CHECKPOINT_LEGACY_TOPIC);
     const struct broker_topic *topic = broker_topic_find(js->core, name);
     if (topic)
-        forget_topic(js, topic);
+        delete_topic(js, topic);
 }
 
 static void begin(struct core *core, struct core_task *task)
 {
     struct jetstream *js = CONTAINER_OF(task, struct jetstream, begin_task);
     js->begin_left = 1;
-    forget_images(js);
-    jetstream_memo_load(js);
+    delete_legacy_topic(js);
+    jetstream_state_store_load(js);
 }
 
 static void load_again(struct core *core, struct core_timer *timer)
 {
     struct jetstream *js = CONTAINER_OF(timer, struct jetstream, load_timer);
     if (!js->drained)
-        jetstream_memo_load(js);
+        jetstream_state_store_load(js);
 }
 
 static void state_loaded(struct jetstream *js, enum err err)
@@ -157,16 +159,16 @@ static void state_loaded(struct jetstream *js, enum err err)
     }
     if (js->options.has_journal_loss)
         js->damage = core_random(core) | 1; /* a consumer's record may be among the lost ones */
-    forget(js);
+    delete_leftovers(js);
     begin_end(js);
 }
 
 static const struct jetstream_upcall_ops upcalls = {
     .api_receive = jetstream_api_receive,
     .api_refuse = jetstream_api_refuse,
-    .restore_take = jetstream_restore_take,
-    .restore_start = jetstream_restore_start,
-    .restore_forget = jetstream_restore_forget,
+    .restore_attach = jetstream_restore_attach,
+    .restore_first_offset = jetstream_restore_first_offset,
+    .restore_detach = jetstream_restore_detach,
     .state_loaded = state_loaded,
 };
 
@@ -179,7 +181,7 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     js->options = *options;
     js->upcalls = &upcalls;
     js->core = core;
-    js->exchange = options->exchange;
+    js->bus = options->bus;
     js->budget = reactor_budget(options->reactor);
     list_init(&js->requests);
     list_init(&js->restores);
@@ -188,18 +190,18 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     list_init(&js->orphans);
     text_init(&js->scratch);
     map_init(&js->zones, core_random(core));
-    jetstream_ack_text_init(&js->ack_text);
+    jetstream_ack_subject_init(&js->ack_subject);
     build_init(&js->build, 0);
     core_task_init(&js->request_task, jetstream_api_run);
     core_task_init(&js->begin_task, begin);
     core_timer_init(&js->load_timer, load_again);
-    jetstream_memo_open(js);
+    jetstream_state_store_open(js);
     js->topics.changed = topic_changed;
     broker_topic_listen(core, &js->topics);
     enum err err = jetstream_account_open(js);
     const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
     for (; topic && !err; topic = broker_topic_after(core, topic->name))
-        if (topic->note)
+        if (topic->stream_config)
             jetstream_stream_start(js, topic);
     if (err) {
         jetstream_close(js);
@@ -211,37 +213,37 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     return ERR_OK;
 }
 
-static void all_is_kept(struct jetstream *js)
+static void all_is_stored(struct jetstream *js)
 {
     js->drained(js->drained_arg);
 }
 
-static void bookmarks_are_kept(struct jetstream *js)
+static void positions_are_stored(struct jetstream *js)
 {
-    jetstream_checkpoint_save(js, all_is_kept);
+    jetstream_checkpoint_save(js, all_is_stored);
 }
 
-static void consumers_are_kept(struct jetstream *js)
+static void consumers_are_stored(struct jetstream *js)
 {
-    jetstream_bookmark_store_all(js, bookmarks_are_kept);
+    jetstream_source_position_store_all(js, positions_are_stored);
 }
 
-void jetstream_dismiss(struct jetstream *js)
+void jetstream_notify_shutdown(struct jetstream *js)
 {
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
         for (; stream; stream = jetstream_stream_after(account, stream->name))
-            jetstream_outlet_dismiss(stream);
+            jetstream_dispatcher_shutdown(stream);
     }
-    js->exchange->ops->flush(js->exchange);
+    js->bus->ops->flush(js->bus);
 }
 
 void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
 {
     js->drained = done;
     js->drained_arg = arg;
-    jetstream_memo_drain(js, consumers_are_kept);
+    jetstream_state_store_drain(js, consumers_are_stored);
 }
 
 void jetstream_close(struct jetstream *js)
@@ -253,13 +255,13 @@ void jetstream_close(struct jetstream *js)
     while ((node = list_first(&js->requests)))
         jetstream_api_drop(LIST_ENTRY(node, struct jetstream_request, node));
     jetstream_read_close(js);
-    jetstream_memo_close(js);
+    jetstream_state_store_close(js);
     jetstream_zones_close(js);
     core_task_cancel(&js->begin_task);
     core_timer_cancel(js->core, &js->load_timer);
     core_task_cancel(&js->request_task);
     text_deinit(&js->scratch);
-    jetstream_ack_text_deinit(&js->ack_text);
+    jetstream_ack_subject_deinit(&js->ack_subject);
     build_deinit(&js->build);
     free(js);
 }

@@ -9,7 +9,7 @@ struct jetstream;
 /* Call on core 0, after broker_open() and before the reactor runs. */
 NODISCARD enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out);
 /* Reports the shutdown to waiting pull requests. Call on core 0 before connections are closed. */
-void jetstream_dismiss(struct jetstream *js);
+void jetstream_notify_shutdown(struct jetstream *js);
 /* Makes the state of consumers durable, rejects later work, and then calls done. Call on core 0,
  * before broker_drain(). */
 void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg);

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "jetstream/fault.h"
+#include "jetstream/api_error.h"
 
 static void expect(struct text *text, const char *wanted)
 {
@@ -48,17 +48,17 @@ static void writes_times_without_trailing_zeros(void **state)
 
 static void errors_have_their_words(void **state)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error fault;
     struct text text;
     text_init(&text);
-    jetstream_fault_set(&fault, JETSTREAM_ERROR_STREAM_REPLICAS_NOT_SUPPORTED);
-    jetstream_fault_write(&fault, &text);
+    jetstream_api_error_set(&fault, JETSTREAM_ERROR_STREAM_REPLICAS_NOT_SUPPORTED);
+    jetstream_api_error_write(&fault, &text);
     expect(&text, "{\"code\":500,\"err_code\":10074,\"description\":"
                   "\"replicas \\u003e 1 not supported in non-clustered mode\"}");
-    jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_WRONG_LAST_SEQUENCE, "%d", 7);
-    jetstream_fault_write(&fault, &text);
+    jetstream_api_error_format(&fault, JETSTREAM_ERROR_STREAM_WRONG_LAST_SEQUENCE, "%d", 7);
+    jetstream_api_error_write(&fault, &text);
     expect(&text, "{\"code\":400,\"err_code\":10071,\"description\":\"wrong last sequence: 7\"}");
-    assert_int_equal(jetstream_fault_status(&fault), 400);
+    assert_int_equal(jetstream_api_error_status(&fault), 400);
     text_deinit(&text);
 }
 

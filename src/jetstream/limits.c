@@ -4,58 +4,58 @@
 
 #include <stdlib.h>
 
-#include "jetstream/asked.h"
-#include "jetstream/bookmark.h"
 #include "jetstream/checkpoint.h"
+#include "jetstream/dispatcher.h"
 #include "jetstream/drain.h"
-#include "jetstream/inlet.h"
-#include "jetstream/memo.h"
 #include "jetstream/memory.h"
-#include "jetstream/outlet.h"
 #include "jetstream/prune.h"
 #include "jetstream/publish.h"
+#include "jetstream/publish_headers.h"
 #include "jetstream/removals.h"
 #include "jetstream/schedules.h"
+#include "jetstream/source.h"
+#include "jetstream/source_position.h"
+#include "jetstream/state_store.h"
 #include "jetstream/stream.h"
 
-#define SWEEP_NS     UINT64_C(250000000)
-#define HOLES_MIN    256
-#define HOLES_KEPT   65536 /* the largest capacity that stays allocated after a flush */
-#define EXPIRE_ROUND 1024  /* messages expired before yielding to other tasks */
-#define WAIT_MS_MAX  INT64_C(86400000)
-#define NEVER_MS     INT64_MAX
+#define FLUSH_DELAY_NS UINT64_C(250000000)
+#define HOLES_MIN      256
+#define HOLES_KEPT     65536 /* the largest capacity that stays allocated after a flush */
+#define EXPIRE_ROUND   1024  /* messages expired before yielding to other tasks */
+#define WAIT_MS_MAX    INT64_C(86400000)
+#define NEVER_MS       INT64_MAX
 
 /* --- removal ---------------------------------------------------------------------------------- */
 
-static void sweep_soon(struct jetstream_stream *stream)
+static void schedule_flush(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
-    if (!core_timer_is_set(&stream->sweep.timer))
-        core_timer_set(core, &stream->sweep.timer, core_now_ns(core) + SWEEP_NS);
+    if (!core_timer_is_set(&stream->deletes.timer))
+        core_timer_set(core, &stream->deletes.timer, core_now_ns(core) + FLUSH_DELAY_NS);
 }
 
 /* A hole is allocated even over budget: the removal may be acknowledged, and frees memory
  * itself. */
 static void add_hole(struct jetstream_stream *stream, uint64_t seq)
 {
-    struct jetstream_sweep *sweep = &stream->sweep;
-    if (sweep->count == sweep->capacity) {
-        size_t capacity = MAX(sweep->capacity * 2, (size_t)HOLES_MIN);
-        int64_t *holes = jetstream_memory_grow_always(stream->js->budget, sweep->holes,
-                                                      sweep->capacity * sizeof(*holes),
+    struct jetstream_pending_deletes *deletes = &stream->deletes;
+    if (deletes->count == deletes->capacity) {
+        size_t capacity = MAX(deletes->capacity * 2, (size_t)HOLES_MIN);
+        int64_t *holes = jetstream_memory_grow_always(stream->js->budget, deletes->holes,
+                                                      deletes->capacity * sizeof(*holes),
                                                       capacity * sizeof(*holes));
         if (!holes)
             return;
-        sweep->holes = holes;
-        sweep->capacity = capacity;
+        deletes->holes = holes;
+        deletes->capacity = capacity;
     }
-    sweep->holes[sweep->count++] = (int64_t)seq - 1;
+    deletes->holes[deletes->count++] = (int64_t)seq - 1;
 }
 
-void jetstream_limits_tell(struct jetstream_stream *stream, uint64_t seq)
+void jetstream_limits_queue_delete(struct jetstream_stream *stream, uint64_t seq)
 {
     add_hole(stream, seq);
-    sweep_soon(stream);
+    schedule_flush(stream);
 }
 
 /* Cleans up after a message was removed from the index. */
@@ -64,11 +64,11 @@ static void forget_one(struct jetstream_stream *stream, uint64_t seq)
     if (stream->special.count > 0)
         (void)map_remove_u64(&stream->special, seq);
     jetstream_schedules_forget(stream, seq);
-    jetstream_outlet_removed(stream, seq);
-    jetstream_inlet_resume(stream);
+    jetstream_dispatcher_removed(stream, seq);
+    jetstream_source_resume(stream);
 }
 
-void jetstream_limits_lose(struct jetstream_stream *stream, uint64_t seq)
+void jetstream_limits_drop_unreadable(struct jetstream_stream *stream, uint64_t seq)
 {
     if (jetstream_index_remove(stream->index, seq))
         forget_one(stream, seq);
@@ -82,7 +82,7 @@ uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq)
         return 0;
     if (seq != state.first_seq)
         add_hole(stream, seq);
-    sweep_soon(stream);
+    schedule_flush(stream);
     forget_one(stream, seq);
     return 1;
 }
@@ -101,9 +101,9 @@ uint64_t jetstream_limits_trim(struct jetstream_stream *stream, uint64_t seq)
 {
     uint64_t count = jetstream_index_trim(stream->index, seq);
     forget_special(stream, seq);
-    sweep_soon(stream);
-    jetstream_outlet_trimmed(stream, seq);
-    jetstream_inlet_resume(stream);
+    schedule_flush(stream);
+    jetstream_dispatcher_trimmed(stream, seq);
+    jetstream_source_resume(stream);
     return count;
 }
 
@@ -111,9 +111,9 @@ uint64_t jetstream_limits_purge(struct jetstream_stream *stream, uint64_t seq)
 {
     uint64_t count = jetstream_index_trim(stream->index, seq);
     forget_special(stream, seq);
-    sweep_soon(stream);
-    jetstream_outlet_purged(stream, seq);
-    jetstream_inlet_resume(stream);
+    schedule_flush(stream);
+    jetstream_dispatcher_purged(stream, seq);
+    jetstream_source_resume(stream);
     return count;
 }
 
@@ -202,7 +202,7 @@ enum err jetstream_limits_set_special(struct jetstream_stream *stream, uint64_t 
                                       enum jetstream_special special)
 {
     void *value = (void *)(uintptr_t)(seq << 2 | special);
-    jetstream_checkpoint_note(stream, seq, 0, special);
+    jetstream_checkpoint_add_ttl(stream, seq, 0, special);
     return map_put_u64(&stream->special, seq, value, NULL) ? ERR_OK : ERR_NO_MEMORY;
 }
 
@@ -226,7 +226,7 @@ static void expire_one(struct jetstream_stream *stream, uint64_t seq)
 static bool next_to_age(const struct jetstream_stream *stream, struct jetstream_message *out)
 {
     uint64_t seq = jetstream_index_next(stream->index, 1);
-    while (seq > 0 && special_of(stream, seq) == JETSTREAM_SPECIAL_ETERNAL)
+    while (seq > 0 && special_of(stream, seq) == JETSTREAM_SPECIAL_NO_EXPIRY)
         seq = jetstream_index_next(stream->index, seq + 1);
     return seq > 0 && jetstream_index_get(stream->index, seq, out);
 }
@@ -319,7 +319,7 @@ static void expiry_run(struct core *core, struct core_timer *timer)
 
 enum err jetstream_limits_add_ttl(struct jetstream_stream *stream, uint64_t seq, int64_t until_ms)
 {
-    jetstream_checkpoint_note(stream, seq, until_ms, JETSTREAM_SPECIAL_NONE);
+    jetstream_checkpoint_add_ttl(stream, seq, until_ms, JETSTREAM_SPECIAL_NONE);
     return jetstream_ttl_add(&stream->ttl, stream->js->budget, seq, until_ms);
 }
 
@@ -335,7 +335,7 @@ struct jetstream_flush {
     enum err err;
     jetstream_limits_done_fn done;
     void *arg;
-    struct jetstream_flush *behind; /* the next flush, which waits for this one */
+    struct jetstream_flush *next; /* the next flush, which waits for this one */
 };
 
 /* Completes one part of a flush. An error also fails the flushes already waiting, but no later
@@ -344,21 +344,21 @@ static void flush_end(struct jetstream_flush *flush, enum err err)
 {
     while (flush) {
         struct jetstream_stream *stream = flush->stream;
-        struct jetstream_flush *behind = flush->behind;
+        struct jetstream_flush *next = flush->next;
         err = flush->err = flush->err ? flush->err : err;
         if (--flush->left > 0)
             return;
-        if (err || stream->sweep.newest == flush)
-            stream->sweep.newest = NULL;
+        if (err || stream->deletes.newest == flush)
+            stream->deletes.newest = NULL;
         if (flush->done)
             flush->done(flush->arg, err);
         free(flush->offsets);
         free(flush);
-        stream->sweep.flushes--;
+        stream->deletes.flushes--;
         struct jetstream *js = stream->js;
         jetstream_stream_unref(stream);
         jetstream_drain_release(js);
-        flush = behind;
+        flush = next;
     }
 }
 
@@ -366,8 +366,8 @@ static void trim_done(struct broker_call *call)
 {
     struct jetstream_flush *flush = CONTAINER_OF(call, struct jetstream_flush, trim.call);
     if (call->err && flush->stream->stage == JETSTREAM_STAGE_OPEN) {
-        flush->stream->sweep.trimmed_seq = 0; /* the next flush retries */
-        sweep_soon(flush->stream);
+        flush->stream->deletes.trimmed_seq = 0; /* the next flush retries */
+        schedule_flush(flush->stream);
     }
     flush_end(flush, call->err);
 }
@@ -377,7 +377,7 @@ static void holes_end(struct jetstream_flush *flush, enum err err)
 {
     struct jetstream_stream *stream = flush->stream;
     for (size_t i = 0; err && i < flush->count && stream->stage == JETSTREAM_STAGE_OPEN; i++)
-        jetstream_limits_tell(stream, (uint64_t)flush->offsets[i] + 1);
+        jetstream_limits_queue_delete(stream, (uint64_t)flush->offsets[i] + 1);
     flush_end(flush, err);
 }
 
@@ -387,7 +387,7 @@ static void punch_done(struct broker_call *call)
 }
 
 /* The holes are recorded for the next start, so they can now be applied to the log. */
-static void holes_are_told(void *arg, enum err err)
+static void holes_are_recorded(void *arg, enum err err)
 {
     struct jetstream_flush *flush = arg;
     struct jetstream_stream *stream = flush->stream;
@@ -398,7 +398,7 @@ static void holes_are_told(void *arg, enum err err)
 }
 
 /* The source positions are stored, so the messages that carried them can now be deleted. */
-static void bookmarks_are_kept(void *arg, enum err err)
+static void positions_are_stored(void *arg, enum err err)
 {
     struct jetstream_flush *flush = arg;
     struct core *core = flush->stream->js->core;
@@ -410,7 +410,8 @@ static void bookmarks_are_kept(void *arg, enum err err)
     if (flush->trim.call.done)
         broker_trim(core, partition, &flush->trim);
     if (flush->punch.call.done)
-        jetstream_removals_tell(flush->stream, flush->offsets, flush->count, holes_are_told, flush);
+        jetstream_removals_record(flush->stream, flush->offsets, flush->count, holes_are_recorded,
+                                  flush);
     flush_end(flush, ERR_OK);
 }
 
@@ -418,20 +419,20 @@ static void bookmarks_are_kept(void *arg, enum err err)
  * durable yet stay queued; those before first are dropped. */
 static size_t take_holes(struct jetstream_stream *stream, int64_t first, int64_t *out)
 {
-    struct jetstream_sweep *sweep = &stream->sweep;
+    struct jetstream_pending_deletes *deletes = &stream->deletes;
     size_t taken = 0;
     size_t kept = 0;
-    for (size_t i = 0; i < sweep->count; i++) {
-        if (sweep->holes[i] >= (int64_t)stream->durable_seq)
-            sweep->holes[kept++] = sweep->holes[i];
-        else if (sweep->holes[i] >= first)
-            out[taken++] = sweep->holes[i];
+    for (size_t i = 0; i < deletes->count; i++) {
+        if (deletes->holes[i] >= (int64_t)stream->durable_seq)
+            deletes->holes[kept++] = deletes->holes[i];
+        else if (deletes->holes[i] >= first)
+            out[taken++] = deletes->holes[i];
     }
-    sweep->count = kept;
-    if (kept == 0 && sweep->capacity > HOLES_KEPT) {
-        sweep->holes = jetstream_memory_resize(stream->js->budget, sweep->holes,
-                                               sweep->capacity * sizeof(*sweep->holes), 0);
-        sweep->capacity = 0;
+    deletes->count = kept;
+    if (kept == 0 && deletes->capacity > HOLES_KEPT) {
+        deletes->holes = jetstream_memory_resize(stream->js->budget, deletes->holes,
+                                                 deletes->capacity * sizeof(*deletes->holes), 0);
+        deletes->capacity = 0;
     }
     return taken;
 }
@@ -439,14 +440,14 @@ static size_t take_holes(struct jetstream_stream *stream, int64_t first, int64_t
 /* Sends the removals of durable messages to the log. */
 static void flush_start(struct jetstream_stream *stream, jetstream_limits_done_fn done, void *arg)
 {
-    struct jetstream_sweep *sweep = &stream->sweep;
+    struct jetstream_pending_deletes *deletes = &stream->deletes;
     struct jetstream_index_state state;
     struct jetstream_flush *flush = calloc(1, sizeof(*flush));
-    int64_t *offsets = malloc(MAX(sweep->count, (size_t)1) * sizeof(*offsets));
+    int64_t *offsets = malloc(MAX(deletes->count, (size_t)1) * sizeof(*offsets));
     if (!flush || !offsets) {
         free(flush);
         free(offsets);
-        sweep_soon(stream);
+        schedule_flush(stream);
         if (done)
             done(arg, ERR_NO_MEMORY);
         return;
@@ -459,12 +460,12 @@ static void flush_start(struct jetstream_stream *stream, jetstream_limits_done_f
                                       .arg = arg,
                                       .left = 1};
     jetstream_drain_hold(stream->js);
-    sweep->flushes++;
+    deletes->flushes++;
     size_t count = take_holes(stream, (int64_t)first - 1, offsets);
-    if (sweep->count > 0 || first < state.first_seq)
-        sweep_soon(stream);
-    if (first > sweep->trimmed_seq) {
-        sweep->trimmed_seq = first;
+    if (deletes->count > 0 || first < state.first_seq)
+        schedule_flush(stream);
+    if (first > deletes->trimmed_seq) {
+        deletes->trimmed_seq = first;
         flush->left++;
         flush->trim = (struct broker_trim){.call.done = trim_done, .offset = (int64_t)first - 1};
     }
@@ -475,13 +476,13 @@ static void flush_start(struct jetstream_stream *stream, jetstream_limits_done_f
             (struct broker_punch){.call.done = punch_done, .offsets = offsets, .count = count};
     }
     bool has_work = flush->left > 1;
-    if (sweep->newest) { /* an earlier flush may carry the removals that the caller waits for */
-        sweep->newest->behind = flush;
+    if (deletes->newest) { /* an earlier flush may carry the removals that the caller waits for */
+        deletes->newest->next = flush;
         flush->left++;
     }
-    sweep->newest = flush;
+    deletes->newest = flush;
     if (has_work)
-        jetstream_bookmark_store(stream, bookmarks_are_kept, flush);
+        jetstream_source_position_store(stream, positions_are_stored, flush);
     else
         flush_end(flush, ERR_OK);
 }
@@ -523,8 +524,8 @@ static uint64_t last_early_removal(const struct jetstream_stream *stream)
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
     uint64_t seq = state.first_seq - 1;
-    for (size_t i = 0; i < stream->sweep.count; i++)
-        seq = MAX(seq, (uint64_t)stream->sweep.holes[i] + 1);
+    for (size_t i = 0; i < stream->deletes.count; i++)
+        seq = MAX(seq, (uint64_t)stream->deletes.holes[i] + 1);
     return seq > stream->durable_seq ? seq : 0;
 }
 
@@ -558,17 +559,17 @@ static void request_settled(void *arg, enum err err)
 bool jetstream_limits_settle(struct jetstream_stream *stream, struct jetstream_request *request,
                              enum jetstream_error error)
 {
-    const struct jetstream_sweep *sweep = &stream->sweep;
+    const struct jetstream_pending_deletes *deletes = &stream->deletes;
     struct jetstream_index_state state;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     if (request->settle_err) {
-        jetstream_fault_format(&fault, error, "%s", err_text(request->settle_err));
-        request->js->upcalls->api_refuse(request, &fault);
+        jetstream_api_error_format(&api_error, error, "%s", err_text(request->settle_err));
+        request->js->upcalls->api_refuse(request, &api_error);
         return false;
     }
     jetstream_index_state(stream->index, &state);
-    if (request->is_settled || (sweep->count == 0 && sweep->flushes == 0 &&
-                                state.first_seq <= MAX(sweep->trimmed_seq, UINT64_C(1))))
+    if (request->is_settled || (deletes->count == 0 && deletes->flushes == 0 &&
+                                state.first_seq <= MAX(deletes->trimmed_seq, UINT64_C(1))))
         return true;
     jetstream_limits_flush(stream, request_settled, request);
     return false;
@@ -576,12 +577,12 @@ bool jetstream_limits_settle(struct jetstream_stream *stream, struct jetstream_r
 
 bool jetstream_limits_are_settled(const struct jetstream_stream *stream)
 {
-    return stream->sweep.flushes == 0 && !jetstream_prune_is_busy(stream);
+    return stream->deletes.flushes == 0 && !jetstream_prune_is_busy(stream);
 }
 
-static void sweep_run(struct core *core, struct core_timer *timer)
+static void deletes_run(struct core *core, struct core_timer *timer)
 {
-    struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, sweep.timer);
+    struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, deletes.timer);
     if (stream->stage == JETSTREAM_STAGE_OPEN && !is_offline(stream))
         jetstream_limits_flush(stream, NULL, NULL);
 }
@@ -595,19 +596,19 @@ void jetstream_limits_forget(struct jetstream_stream *stream)
 
 void jetstream_limits_init(struct jetstream_stream *stream)
 {
-    core_timer_init(&stream->sweep.timer, sweep_run);
+    core_timer_init(&stream->deletes.timer, deletes_run);
     core_timer_init(&stream->expiry, expiry_run);
     map_init(&stream->special, core_random(stream->js->core));
 }
 
 void jetstream_limits_deinit(struct jetstream_stream *stream)
 {
-    struct jetstream_sweep *sweep = &stream->sweep;
-    core_timer_cancel(stream->js->core, &sweep->timer);
+    struct jetstream_pending_deletes *deletes = &stream->deletes;
+    core_timer_cancel(stream->js->core, &deletes->timer);
     core_timer_cancel(stream->js->core, &stream->expiry);
-    (void)jetstream_memory_resize(stream->js->budget, sweep->holes,
-                                  sweep->capacity * sizeof(*sweep->holes), 0);
+    (void)jetstream_memory_resize(stream->js->budget, deletes->holes,
+                                  deletes->capacity * sizeof(*deletes->holes), 0);
     jetstream_ttl_deinit(&stream->ttl, stream->js->budget);
     map_deinit(&stream->special);
-    *sweep = (struct jetstream_sweep){0};
+    *deletes = (struct jetstream_pending_deletes){0};
 }

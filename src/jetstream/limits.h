@@ -5,13 +5,13 @@
 #include "jetstream/state.h"
 
 /* Schedules the deletion from the log of a message that is no longer in the index. */
-void jetstream_limits_tell(struct jetstream_stream *stream, uint64_t seq);
+void jetstream_limits_queue_delete(struct jetstream_stream *stream, uint64_t seq);
 /* Remove one message, or all messages below seq, and notify the consumers. Both return the number
  * of messages removed. */
 uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq);
 uint64_t jetstream_limits_trim(struct jetstream_stream *stream, uint64_t seq);
 /* Drops a message that cannot be read from the log, as rebuilding the index would. */
-void jetstream_limits_lose(struct jetstream_stream *stream, uint64_t seq);
+void jetstream_limits_drop_unreadable(struct jetstream_stream *stream, uint64_t seq);
 /* Like _trim, for a purge that a client requested. */
 uint64_t jetstream_limits_purge(struct jetstream_stream *stream, uint64_t seq);
 /* Enforces max_msgs_per_subject on the subject, then max_msgs and max_bytes on the stream. */
@@ -34,7 +34,8 @@ const char *jetstream_limits_refuse(const struct jetstream_stream *stream, struc
                                     const struct jetstream_staged *staged);
 /* Sets the expiry timer for the next message to expire. */
 void jetstream_limits_watch(struct jetstream_stream *stream);
-/* Sets that timer earlier if a new message expires first. ttl_s is as in jetstream_asked. */
+/* Sets that timer earlier if a new message expires first. ttl_s is as in jetstream_publish_headers.
+ */
 void jetstream_limits_watch_new(struct jetstream_stream *stream, int64_t time_ms, int64_t ttl_s);
 /* Returns when a TTL ends, without overflow: a publisher may request any positive ttl_s. */
 static inline int64_t jetstream_limits_ttl_end(int64_t time_ms, int64_t ttl_s)
@@ -48,8 +49,8 @@ NODISCARD enum err jetstream_limits_add_ttl(struct jetstream_stream *stream, uin
 /* Messages that expire differently from others. */
 enum jetstream_special {
     JETSTREAM_SPECIAL_NONE,
-    JETSTREAM_SPECIAL_ETERNAL, /* Nats-TTL: never */
-    JETSTREAM_SPECIAL_MARKER,  /* a delete marker, which leaves no marker itself */
+    JETSTREAM_SPECIAL_NO_EXPIRY, /* Nats-TTL: never */
+    JETSTREAM_SPECIAL_MARKER,    /* a delete marker, which leaves no marker itself */
 };
 NODISCARD enum err jetstream_limits_set_special(struct jetstream_stream *stream, uint64_t seq,
                                                 enum jetstream_special special);

@@ -7,7 +7,7 @@
 
 #include "jetstream/json.h"
 
-#define LOOK_EVERY 256 /* subjects between clock checks */
+#define CLOCK_CHECK_EVERY 256 /* subjects between clock checks */
 
 void jetstream_listing_free(struct jetstream_listing *listing)
 {
@@ -36,7 +36,7 @@ static struct jetstream_listing *begin(const struct jetstream_stream *stream,
 
 enum err jetstream_listing_find(const struct jetstream_stream *stream,
                                 struct jetstream_request *request,
-                                const struct jetstream_request_info *asked)
+                                const struct jetstream_request_info *params)
 {
     struct jetstream_listing *listing = begin(stream, request);
     if (!listing)
@@ -44,14 +44,14 @@ enum err jetstream_listing_find(const struct jetstream_stream *stream,
     struct jetstream_subject subject = {.name = listing->total > 0 ? text_slice(&listing->last)
                                                                    : SLICE_NULL};
     struct text *text = &listing->text;
-    while (jetstream_index_subject_after(stream->index, asked->subjects_filter, subject.name,
+    while (jetstream_index_subject_after(stream->index, params->subjects_filter, subject.name,
                                          &subject)) {
-        if (listing->total++ >= asked->offset && listing->count < JETSTREAM_LISTING_MAX) {
+        if (listing->total++ >= params->offset && listing->count < JETSTREAM_LISTING_MAX) {
             text_add_text(text, listing->count++ > 0 ? "," : "");
             jetstream_json_text(text, subject.name);
             text_add_format(text, ":%" PRIu64, subject.count);
         }
-        if (listing->total % LOOK_EVERY != 0 || !core_time_is_up(stream->js->core))
+        if (listing->total % CLOCK_CHECK_EVERY != 0 || !core_time_is_up(stream->js->core))
             continue;
         text_clear(&listing->last);
         text_add(&listing->last, subject.name);

@@ -20,6 +20,6 @@ struct jetstream_listing {
  * must be requeued, or ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_listing_find(const struct jetstream_stream *stream,
                                           struct jetstream_request *request,
-                                          const struct jetstream_request_info *asked);
+                                          const struct jetstream_request_info *params);
 /* Accepts NULL. */
 void jetstream_listing_free(struct jetstream_listing *listing);

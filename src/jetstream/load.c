@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "jetstream/checkpoint.h"
+#include "jetstream/record_iter.h"
 #include "jetstream/stream.h"
-#include "jetstream/walk.h"
 #include "wire/nats_headers.h"
 
 #define LOAD_READ_SIZE ((size_t)1 << 20)
@@ -15,7 +15,7 @@
 struct jetstream_load {
     struct jetstream_stream *stream; /* a reference */
     struct broker_read read;
-    struct jetstream_walk walk;
+    struct jetstream_record_iter iter;
     struct core_task task;
     struct core_timer timer;
     uint64_t first_seq; /* the index already has the messages before this one */
@@ -28,9 +28,9 @@ static void load_end(struct jetstream_load *load, enum err err)
 {
     struct jetstream_stream *stream = load->stream;
     core_timer_cancel(stream->js->core, &load->timer);
-    jetstream_walk_end(&load->walk);
+    jetstream_record_iter_end(&load->iter);
     stream->load = NULL;
-    if (!load->is_stopped && (err || jetstream_checkpoint_is_true(stream)))
+    if (!load->is_stopped && (err || jetstream_checkpoint_matches_log(stream)))
         jetstream_stream_opened(stream, err);
     free(load);
     jetstream_stream_unref(stream);
@@ -40,26 +40,26 @@ static void load_end(struct jetstream_load *load, enum err err)
 static void load_take(struct core *core, struct core_task *task)
 {
     struct jetstream_load *load = CONTAINER_OF(task, struct jetstream_load, task);
-    struct jetstream_walk *walk = &load->walk;
+    struct jetstream_record_iter *iter = &load->iter;
     struct jetstream_stream *stream = load->stream;
     struct record record;
     enum err err = ERR_OK;
     for (unsigned i = 1; !load->is_stopped; i++) {
-        err = jetstream_walk_next(walk, &record);
+        err = jetstream_record_iter_next(iter, &record);
         if (err == ERR_CORRUPT) {
             log_error(core_logger(core), "jetstream",
                       "cannot read damaged messages stream=%.*s from=%lld to=%lld",
                       (int)stream->config->name.size, (const char *)stream->config->name.data,
-                      (long long)walk->header.base_offset + 1,
-                      (long long)batch_last_offset(&walk->header) + 1);
+                      (long long)iter->header.base_offset + 1,
+                      (long long)batch_last_offset(&iter->header) + 1);
             continue;
         }
-        if (!err && jetstream_walk_offset(walk, &record) < load->read.offset)
+        if (!err && jetstream_record_iter_offset(iter, &record) < load->read.offset)
             continue; /* the batch begins before the log's start */
-        if (!err && (uint64_t)jetstream_walk_offset(walk, &record) + 1 < load->first_seq)
-            err = jetstream_checkpoint_prove(stream, walk, &record);
+        if (!err && (uint64_t)jetstream_record_iter_offset(iter, &record) + 1 < load->first_seq)
+            err = jetstream_checkpoint_verify_record(stream, iter, &record);
         else if (!err)
-            err = jetstream_stream_take(stream, walk, &record);
+            err = jetstream_stream_add_record(stream, iter, &record);
         if (err)
             break;
         if (i % 64 == 0 && core_time_is_up(core)) {
@@ -68,7 +68,7 @@ static void load_take(struct core *core, struct core_task *task)
         }
     }
     int64_t next = load->read.store.offset_next;
-    jetstream_walk_end(walk);
+    jetstream_record_iter_end(iter);
     broker_read_release(&load->read);
     load->read.offset = next;
     if (load->is_stopped || err != ERR_NOT_FOUND)
@@ -84,7 +84,7 @@ static void load_done(struct broker_call *call)
     struct broker_read *read = &load->read;
     enum err err = call->err;
     bool is_end = !err && read->store.size == 0 && read->store.offset_next <= read->offset;
-    bool is_early = is_end && read->offset < load->stream->keeping.next; /* not durable yet */
+    bool is_early = is_end && read->offset < load->stream->hook_set.next; /* not durable yet */
     if (load->is_stopped) {
         broker_read_release(read);
         load_end(load, ERR_CANCELLED);
@@ -98,7 +98,7 @@ static void load_done(struct broker_call *call)
         core_timer_set(core, &load->timer, core_now_ns(core) + LOAD_RETRY_NS);
     } else if (err || is_end) {
         load_end(load, err);
-    } else if (jetstream_walk_start(&load->walk, read) != ERR_OK) {
+    } else if (jetstream_record_iter_start(&load->iter, read) != ERR_OK) {
         broker_read_release(read);
         core_timer_set(core, &load->timer, core_now_ns(core) + LOAD_RETRY_NS);
     } else {

@@ -3,12 +3,12 @@
 #pragma once
 
 #include "broker/broker.h"
-#include "interest/exchange.h"
+#include "interest/bus.h"
 #include "jetstream/server_limits.h"
 
 struct jetstream_options {
     struct reactor *reactor;
-    struct exchange *exchange;   /* must outlive JetStream, like the strings below */
+    struct bus *bus;             /* must outlive JetStream, like the strings below */
     struct slice server_name;    /* reported as the leader in responses */
     struct slice view_prefix;    /* subject prefix of topic views; null if none */
     struct slice domain;         /* null if none */

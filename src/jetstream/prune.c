@@ -10,10 +10,10 @@
 #include "jetstream/publish.h"
 #include "jetstream/stream.h"
 
-#define LOOK_EVERY     64 /* messages between clock checks */
-#define BLOCKS_AT_ONCE 16
+#define CLOCK_CHECK_EVERY 64 /* messages between clock checks */
+#define BLOCKS_AT_ONCE    16
 
-enum what {
+enum job_kind {
     SUBJECTS,
     ALL,
     LIMITS,
@@ -22,7 +22,7 @@ enum what {
 /* A pending removal. */
 struct job {
     struct list node;
-    enum what what;
+    enum job_kind job_kind;
     struct slice filter; /* points into text */
     struct jetstream_prune prune;
     uint8_t text[];
@@ -30,20 +30,20 @@ struct job {
 
 /* --- incremental removal ---------------------------------------------------------------------- */
 
-static bool is_late(const struct jetstream_stream *stream, unsigned *looks)
+static bool should_yield(const struct jetstream_stream *stream, unsigned *steps)
 {
-    return ++*looks % LOOK_EVERY == 0 && core_time_is_up(stream->js->core);
+    return ++*steps % CLOCK_CHECK_EVERY == 0 && core_time_is_up(stream->js->core);
 }
 
 /* Prunes one subject. Returns false if more messages remain to be removed. */
 static bool prune_subject(struct jetstream_stream *stream, struct slice name,
-                          struct jetstream_prune *prune, unsigned *looks)
+                          struct jetstream_prune *prune, unsigned *steps)
 {
     struct jetstream_subject subject;
     while (jetstream_index_subject(stream->index, name, &subject) &&
            subject.first_seq < prune->before && subject.count > prune->keep) {
         prune->count += jetstream_limits_remove(stream, subject.first_seq);
-        if (is_late(stream, looks))
+        if (should_yield(stream, steps))
             return false;
     }
     return true;
@@ -53,17 +53,17 @@ bool jetstream_prune_some(struct jetstream_stream *stream, struct slice filter,
                           struct jetstream_prune *prune)
 {
     struct jetstream_subject subject;
-    unsigned looks = 0;
+    unsigned steps = 0;
     do {
         struct slice name = prune->has_name ? slice_make(prune->name, prune->size) : SLICE_NULL;
-        if (prune->has_name && !prune_subject(stream, name, prune, &looks))
+        if (prune->has_name && !prune_subject(stream, name, prune, &steps))
             return false;
         if (!jetstream_index_subject_after(stream->index, filter, name, &subject))
             return true;
         prune->has_name = true;
         prune->size = subject.name.size;
         memcpy(prune->name, subject.name.data, subject.name.size);
-    } while (!is_late(stream, &looks));
+    } while (!should_yield(stream, &steps));
     return false;
 }
 
@@ -106,9 +106,9 @@ bool jetstream_prune_aged(struct jetstream_stream *stream, uint64_t seq)
 /* Enforces max_msgs and max_bytes. Returns false if more work remains. */
 static bool apply_limits(struct jetstream_stream *stream)
 {
-    unsigned looks = 0;
+    unsigned steps = 0;
     while (jetstream_limits_remove_first(stream))
-        if (is_late(stream, &looks))
+        if (should_yield(stream, &steps))
             return false;
     return true;
 }
@@ -116,7 +116,7 @@ static bool apply_limits(struct jetstream_stream *stream)
 static bool do_some(struct jetstream_stream *stream, struct job *job)
 {
     int64_t max = stream->config->max_msgs_per_subject;
-    switch (job->what) {
+    switch (job->job_kind) {
     case SUBJECTS:
         return jetstream_prune_some(stream, job->filter, &job->prune);
     case ALL:
@@ -163,23 +163,24 @@ static void run(struct core *core, struct core_task *task)
         return;
     jetstream_limits_watch(stream);
     jetstream_publish_resume(stream);
-    jetstream_checkpoint_news(stream);
-    if (stream->release.gate == 0)
-        jetstream_stream_released(stream);
+    jetstream_checkpoint_poll(stream);
+    if (stream->scan.gate == 0)
+        jetstream_stream_resume(stream);
 }
 
 /* Queues a job for later turns. If out of memory, runs it synchronously. */
-static void add(struct jetstream_stream *stream, enum what what, struct slice filter, uint64_t seq)
+static void add(struct jetstream_stream *stream, enum job_kind job_kind, struct slice filter,
+                uint64_t seq)
 {
     struct job *job = malloc(sizeof(*job) + filter.size);
     if (!job) {
-        struct job now = {.what = what, .filter = filter, .prune.before = seq};
+        struct job now = {.job_kind = job_kind, .filter = filter, .prune.before = seq};
         while (!do_some(stream, &now))
             continue;
         return;
     }
     list_init(&job->node);
-    job->what = what;
+    job->job_kind = job_kind;
     job->filter = SLICE_NULL;
     if (filter.data) {
         memcpy(job->text, filter.data, filter.size);
@@ -195,14 +196,14 @@ static void add(struct jetstream_stream *stream, enum what what, struct slice fi
 void jetstream_prune_roll_up(struct jetstream_stream *stream, struct slice filter, uint64_t seq)
 {
     struct jetstream_prune prune; /* name is unused, so it is left uninitialized */
-    unsigned looks = 0;
+    unsigned steps = 0;
     prune.before = seq;
     prune.keep = prune.count = 0;
     bool is_first = !jetstream_prune_is_busy(stream);
     if (is_first && !filter.data && jetstream_prune_below(stream, seq, &prune.count))
         return;
     if (is_first && filter.data && !subject_has_wildcard(filter) &&
-        prune_subject(stream, filter, &prune, &looks))
+        prune_subject(stream, filter, &prune, &steps))
         return;
     add(stream, filter.data ? SUBJECTS : ALL, filter, seq);
 }

@@ -6,17 +6,17 @@
 #include <stdlib.h>
 
 #include "base/subject.h"
-#include "broker/mandate.h"
+#include "broker/run_as.h"
 #include "jetstream/account.h"
-#include "jetstream/atomic.h"
-#include "jetstream/check.h"
+#include "jetstream/atomic_batch.h"
 #include "jetstream/counters.h"
-#include "jetstream/fast.h"
-#include "jetstream/inlet.h"
+#include "jetstream/creator.h"
+#include "jetstream/fast_batch.h"
 #include "jetstream/limits.h"
-#include "jetstream/maker.h"
 #include "jetstream/memory.h"
 #include "jetstream/prune.h"
+#include "jetstream/publish_check.h"
+#include "jetstream/source.h"
 #include "jetstream/stream.h"
 #include "jetstream/time.h"
 #include "wire/nats_headers.h"
@@ -35,11 +35,12 @@ static bool is_ready(const struct jetstream_stream *stream)
 
 /* item must be zeroed or hold the previous message. Clearing its parsed headers every time would
  * cost more than everything else here. */
-static void item_set(struct jetstream_item *item, const struct jetstream_publish *publish)
+static void item_set(struct jetstream_batch_item *item, const struct jetstream_publish *publish)
 {
     struct slice payload = buf_range_slice(publish->payload);
     if (item->header_size > 0 || publish->header_size > 0)
-        jetstream_asked_read(slice_make(payload.data, publish->header_size), &item->asked);
+        jetstream_publish_headers_read(slice_make(payload.data, publish->header_size),
+                                       &item->headers);
     item->subject = publish->subject;
     item->reply = publish->reply;
     item->header_size = publish->header_size;
@@ -47,9 +48,9 @@ static void item_set(struct jetstream_item *item, const struct jetstream_publish
     item->buf = publish->payload.buf;
     item->content = payload.data;
     item->seq = 0;
-    item->is_repeat = false;
-    item->is_fast = jetstream_fast_is_meant(publish->reply);
-    item->is_own = publish->is_own;
+    item->is_duplicate = false;
+    item->is_fast = jetstream_fast_batch_is_reply(publish->reply);
+    item->is_internal = publish->is_internal;
 }
 
 static void release(struct jetstream_publish *publish)
@@ -60,59 +61,63 @@ static void release(struct jetstream_publish *publish)
 }
 
 /* Whether earlier messages of the batch could change the result of the checks. */
-static bool needs_order(const struct jetstream_stream *stream, const struct jetstream_item *item)
+static bool needs_order(const struct jetstream_stream *stream,
+                        const struct jetstream_batch_item *item)
 {
-    return jetstream_asked_needs_order(&item->asked) || jetstream_limits_may_refuse(stream->config);
+    return jetstream_publish_headers_needs_order(&item->headers) ||
+           jetstream_limits_may_refuse(stream->config);
 }
 
 /* Whether the counter values that the message needs are in memory. */
-static bool is_known(struct jetstream_stream *stream, const struct jetstream_item *item)
+static bool has_counters(struct jetstream_stream *stream, const struct jetstream_batch_item *item)
 {
     if (!stream->config->allow_counter)
         return true;
-    return item->asked.batch.size > 0 && !item->is_fast
-               ? jetstream_atomic_is_known(stream, item)
+    return item->headers.batch.size > 0 && !item->is_fast
+               ? jetstream_atomic_batch_is_ready(stream, item)
                : jetstream_counters_fetch(stream, item->subject);
 }
 
 /* The PubAck of a duplicate implies that its original is durable. An original in the same batch
  * will be durable by then; if the original is in flight, the duplicate must wait. */
 static bool awaits_original(const struct jetstream_stream *stream,
-                            const struct jetstream_item *item)
+                            const struct jetstream_batch_item *item)
 {
-    if (item->asked.id.size == 0 || stream->durable_seq + 1 >= stream->next_seq)
+    if (item->headers.id.size == 0 || stream->durable_seq + 1 >= stream->next_seq)
         return false;
-    uint64_t seq = jetstream_repeats_find(&stream->repeats, item->asked.id);
+    uint64_t seq = jetstream_dedup_find(&stream->dedup, item->headers.id);
     return seq > stream->durable_seq && seq < stream->next_seq;
 }
 
 /* Reports the outcome to the message's trace, if any. A NULL api_error means that it was stored. */
-static inline void tell(const struct jetstream_stream *stream, struct jetstream_publish *publish,
-                        const struct jetstream_fault *fault)
+static inline void report_trace(const struct jetstream_stream *stream,
+                                struct jetstream_publish *publish,
+                                const struct jetstream_api_error *api_error)
 {
-    struct exchange_trace *trace = publish->trace;
+    struct bus_trace *trace = publish->trace;
     publish->trace = NULL;
     if (trace)
         trace->done(trace,
-                    &(struct exchange_stored){
+                    &(struct bus_store_result){
                         .stream = stream->name,
                         .subject = publish->subject,
-                        .reason = fault ? slice_text(jetstream_fault_words(fault)) : SLICE_NULL,
+                        .reason = api_error ? slice_text(jetstream_api_error_description(api_error))
+                                            : SLICE_NULL,
                         .lacks_interest = !jetstream_stream_keeps(stream, publish->subject),
                     });
 }
 
 /* Checks the message and adds it to *batch. */
-static void add(struct jetstream_stream *stream, size_t at, struct jetstream_item *item,
+static void add(struct jetstream_stream *stream, size_t at, struct jetstream_batch_item *item,
                 struct jetstream_batch **batch)
 {
-    struct jetstream_fault fault;
-    if (!jetstream_check(stream, item, &(struct jetstream_staged){0}, &fault)) {
+    struct jetstream_api_error api_error;
+    if (!jetstream_publish_check(stream, item, &(struct jetstream_staged){0}, &api_error)) {
         if (item->is_fast)
-            jetstream_fast_refuse(stream, item->reply, &fault);
+            jetstream_fast_batch_refuse(stream, item->reply, &api_error);
         else
-            jetstream_batch_refuse(stream, item->reply, &fault);
-        tell(stream, &stream->inbox[at], &fault);
+            jetstream_batch_refuse(stream, item->reply, &api_error);
+        report_trace(stream, &stream->inbox[at], &api_error);
         return;
     }
     if (!*batch) {
@@ -124,8 +129,8 @@ static void add(struct jetstream_stream *stream, size_t at, struct jetstream_ite
     enum err err = *batch ? jetstream_batch_add(*batch, item) : ERR_NO_MEMORY;
     if (err) {
         jetstream_batch_fail(stream, item, err);
-    } else if (stream->config->allow_counter && !item->is_repeat &&
-               jetstream_counters_note(stream, item, stream->next_seq + (*batch)->stored - 1)) {
+    } else if (stream->config->allow_counter && !item->is_duplicate &&
+               jetstream_counters_cache(stream, item, stream->next_seq + (*batch)->stored - 1)) {
         jetstream_batch_send(*batch);
         *batch = NULL;
     }
@@ -133,10 +138,10 @@ static void add(struct jetstream_stream *stream, size_t at, struct jetstream_ite
 
 static void deny(struct jetstream_stream *stream, size_t at, const char *why)
 {
-    struct jetstream_fault fault;
-    jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s", why);
-    jetstream_batch_refuse(stream, stream->inbox[at].reply, &fault);
-    tell(stream, &stream->inbox[at], &fault);
+    struct jetstream_api_error api_error;
+    jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s", why);
+    jetstream_batch_refuse(stream, stream->inbox[at].reply, &api_error);
+    report_trace(stream, &stream->inbox[at], &api_error);
 }
 
 static bool has_room(const struct jetstream_batch *batch, size_t size)
@@ -147,7 +152,7 @@ static bool has_room(const struct jetstream_batch *batch, size_t size)
 
 /* Adds the message to *batch, which it may send first. Returns false if the message has to wait.
  * The stream may capture its own replies and advisories, which can reallocate the inbox. */
-static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_item *item,
+static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_batch_item *item,
                  struct jetstream_batch **batch)
 {
     struct slice payload = buf_range_slice(stream->inbox[at].payload);
@@ -168,13 +173,13 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_it
         deny(stream, at, err_text(ERR_OFFLINE));
         return true;
     }
-    if (!is_known(stream, item))
+    if (!has_counters(stream, item))
         return false;
-    if (item->asked.batch.size > 0 && !item->is_fast) {
-        jetstream_atomic_take(stream, item, payload);
+    if (item->headers.batch.size > 0 && !item->is_fast) {
+        jetstream_atomic_batch_receive(stream, item, payload);
         return true;
     }
-    if (item->is_fast && !jetstream_fast_take(stream, item))
+    if (item->is_fast && !jetstream_fast_batch_receive(stream, item))
         return true;
     add(stream, at, item, batch);
     jetstream_batch_release(item);
@@ -185,7 +190,7 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_it
  * it is larger. Adds such messages starting at index at, and returns the index of the next one. */
 static size_t take_plain(struct jetstream_stream *stream, struct jetstream_batch *batch, size_t at)
 {
-    const struct jetstream_batched *last = &batch->items[batch->count - 1];
+    const struct jetstream_batch_entry *last = &batch->items[batch->count - 1];
     if (last->header_size > 0 || jetstream_limits_may_refuse(stream->config))
         return at;
     batch->plain_size_max = MAX(batch->plain_size_max, last->payload_size);
@@ -193,7 +198,8 @@ static size_t take_plain(struct jetstream_stream *stream, struct jetstream_batch
         struct jetstream_publish *publish = &stream->inbox[at];
         if (publish->header_size > 0 || publish->is_denied || publish->trace ||
             publish->payload.size > batch->plain_size_max ||
-            !has_room(batch, publish->payload.size) || jetstream_fast_is_meant(publish->reply) ||
+            !has_room(batch, publish->payload.size) ||
+            jetstream_fast_batch_is_reply(publish->reply) ||
             !jetstream_batch_add_plain(batch, publish))
             break;
         stream->inbox_size -= publish->payload.size;
@@ -205,12 +211,12 @@ static size_t take_plain(struct jetstream_stream *stream, struct jetstream_batch
 void jetstream_publish_expire(struct jetstream_stream *stream)
 {
     int64_t window_ms = stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
-    jetstream_repeats_expire(
-        &stream->repeats, window_ms > 0 ? core_wall_ms(stream->js->core) - window_ms : INT64_MAX);
+    jetstream_dedup_expire(&stream->dedup,
+                           window_ms > 0 ? core_wall_ms(stream->js->core) - window_ms : INT64_MAX);
     /* The ids of an idle stream must not hold memory that other streams need. */
     struct core *core = stream->js->core;
     uint64_t wait_ns = MAX((uint64_t)stream->config->duplicate_window_ns / 4, IDS_WAIT_NS_MIN);
-    if (stream->repeats.size > 0 && !core_timer_is_set(&stream->ids_timer))
+    if (stream->dedup.size > 0 && !core_timer_is_set(&stream->ids_timer))
         core_timer_set(core, &stream->ids_timer, core_now_ns(core) + wait_ns);
 }
 
@@ -224,21 +230,21 @@ static void expire_ids(struct core *core, struct core_timer *timer)
 static void publish_run(struct core *core, struct core_task *task)
 {
     struct jetstream_stream *stream = CONTAINER_OF(task, struct jetstream_stream, publish_task);
-    struct exchange *exchange = stream->js->exchange;
+    struct bus *bus = stream->js->bus;
     struct jetstream_batch *batch = NULL;
-    struct jetstream_item item = {.header_size = 0};
+    struct jetstream_batch_item item = {.header_size = 0};
     size_t at = 0;
     if (stream->stage == JETSTREAM_STAGE_BROKEN) {
-        struct jetstream_fault fault;
-        jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_OFFLINE_REASON, "%s",
-                               err_text(stream->failure));
-        jetstream_publish_refuse_all(stream, &fault);
+        struct jetstream_api_error api_error;
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_OFFLINE_REASON, "%s",
+                                   err_text(stream->failure));
+        jetstream_publish_refuse_all(stream, &api_error);
         return;
     }
     core_wall_refresh(core);
     jetstream_publish_expire(stream);
     while (at < stream->inbox_count && take(stream, at, &item, &batch)) {
-        tell(stream, &stream->inbox[at], NULL);
+        report_trace(stream, &stream->inbox[at], NULL);
         stream->inbox_size -= stream->inbox[at].payload.size;
         release(&stream->inbox[at++]);
         if (batch && batch->count > 0)
@@ -246,14 +252,14 @@ static void publish_run(struct core *core, struct core_task *task)
     }
     if (batch)
         jetstream_batch_send(batch);
-    if (stream->repeats.size > 0 && !core_timer_is_set(&stream->ids_timer))
+    if (stream->dedup.size > 0 && !core_timer_is_set(&stream->ids_timer))
         jetstream_publish_expire(stream);
     jetstream_account_count(stream);
     stream->inbox_count -= at;
     if (stream->inbox_count == 0)
         jetstream_counters_trim(stream);
     memmove(stream->inbox, stream->inbox + at, stream->inbox_count * sizeof(*stream->inbox));
-    exchange->ops->flush(exchange);
+    bus->ops->flush(bus);
 }
 
 static bool inbox_reserve(struct jetstream_stream *stream)
@@ -352,8 +358,8 @@ static bool clean_headers(struct jetstream_publish *publish)
     return true;
 }
 
-bool jetstream_publish_own(struct jetstream_stream *stream, const struct text *text,
-                           size_t subject_size, size_t header_size)
+bool jetstream_publish_internal(struct jetstream_stream *stream, const struct text *text,
+                                size_t subject_size, size_t header_size)
 {
     struct buf *buf = text->failed || !inbox_reserve(stream) ? NULL : buf_new(text->size);
     if (!buf)
@@ -364,7 +370,7 @@ bool jetstream_publish_own(struct jetstream_stream *stream, const struct text *t
         .header_size = (uint32_t)header_size,
         .subject = slice_make(buf->data, subject_size),
         .has_ref = true,
-        .is_own = true,
+        .is_internal = true,
     };
     if (!transform(stream, &publish)) {
         release(&publish);
@@ -382,17 +388,17 @@ void jetstream_publish_marker(struct jetstream_stream *stream, struct slice subj
     text_add_text(&text, "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: ");
     jetstream_time_write_duration(&text, stream->config->marker_ttl_ns / NS_PER_S * NS_PER_S);
     text_add_text(&text, "\r\nNats-Rollup: sub\r\n\r\n");
-    if (!jetstream_publish_own(stream, &text, subject.size, text.size - subject.size))
+    if (!jetstream_publish_internal(stream, &text, subject.size, text.size - subject.size))
         metric_add(&stream->js->dropped, 1);
     text_deinit(&text);
 }
 
-bool jetstream_publish_receive(struct exchange_service *service, struct exchange_message *message)
+bool jetstream_publish_receive(struct bus_service *service, struct bus_message *message)
 {
     struct jetstream_stream *stream = ((struct jetstream_subject_service *)service)->stream;
-    size_t size = stream->inbox_size + stream->out_size;
+    size_t size = stream->inbox_size + stream->in_flight_size;
     if (message->reply.size > 0 && message->reply.data[0] == '$' &&
-        !jetstream_maker_captures(stream, message->reply))
+        !jetstream_creator_may_capture(stream, message->reply))
         return false;
     message->is_full = size > JETSTREAM_PUBLISH_FULL_SIZE;
     if (size > JETSTREAM_PUBLISH_SIZE_MAX || !inbox_reserve(stream)) {
@@ -405,9 +411,9 @@ bool jetstream_publish_receive(struct exchange_service *service, struct exchange
         .subject = message->subject,
         .reply = message->reply,
         .trace = message->trace,
-        .is_denied = message->mandate.data &&
-                     !broker_mandate_writes(stream->js->core, message->mandate,
-                                            stream->account->name, stream->topic->name),
+        .is_denied = message->run_as.data &&
+                     !broker_run_as_may_write(stream->js->core, message->run_as,
+                                              stream->account->name, stream->topic->name),
     };
     if ((stream->has_transform && !transform(stream, &publish)) ||
         (publish.header_size > 0 && !clean_headers(&publish))) {
@@ -416,7 +422,7 @@ bool jetstream_publish_receive(struct exchange_service *service, struct exchange
     }
     message->trace = NULL;
     if (publish.trace && publish.trace->is_only) {
-        tell(stream, &publish, NULL);
+        report_trace(stream, &publish, NULL);
         release(&publish);
         return true;
     }
@@ -428,45 +434,45 @@ void jetstream_publish_resume(struct jetstream_stream *stream)
 {
     if (stream->inbox_count > 0)
         core_task_post(stream->js->core, &stream->publish_task);
-    jetstream_inlet_resume(stream);
+    jetstream_source_resume(stream);
 }
 
 void jetstream_publish_refuse_all(struct jetstream_stream *stream,
-                                  const struct jetstream_fault *fault)
+                                  const struct jetstream_api_error *api_error)
 {
-    struct exchange *exchange = stream->js->exchange;
+    struct bus *bus = stream->js->bus;
     for (size_t i = 0; i < stream->inbox_count; i++) {
-        jetstream_batch_refuse(stream, stream->inbox[i].reply, fault);
-        tell(stream, &stream->inbox[i], fault);
+        jetstream_batch_refuse(stream, stream->inbox[i].reply, api_error);
+        report_trace(stream, &stream->inbox[i], api_error);
         release(&stream->inbox[i]);
     }
     stream->inbox_count = 0;
     stream->inbox_size = 0;
-    exchange->ops->flush(exchange);
+    bus->ops->flush(bus);
 }
 
 void jetstream_publish_init(struct jetstream_stream *stream)
 {
     core_task_init(&stream->publish_task, publish_run);
     core_timer_init(&stream->ids_timer, expire_ids);
-    list_init(&stream->atomics);
-    map_init(&stream->fasts, core_random(stream->js->core));
+    list_init(&stream->atomic_batches);
+    map_init(&stream->fast_batches, core_random(stream->js->core));
     jetstream_counters_init(stream);
 }
 
 void jetstream_publish_deinit(struct jetstream_stream *stream)
 {
-    struct jetstream_fault gone;
-    jetstream_fault_set(&gone, JETSTREAM_ERROR_STREAM_NOT_FOUND);
+    struct jetstream_api_error gone;
+    jetstream_api_error_set(&gone, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     for (size_t i = 0; i < stream->inbox_count; i++) {
-        tell(stream, &stream->inbox[i], &gone);
+        report_trace(stream, &stream->inbox[i], &gone);
         release(&stream->inbox[i]);
     }
     core_task_cancel(&stream->publish_task);
     core_timer_cancel(stream->js->core, &stream->ids_timer);
-    jetstream_atomic_close(stream);
-    jetstream_fast_close(stream);
-    map_deinit(&stream->fasts);
+    jetstream_atomic_batch_close(stream);
+    jetstream_fast_batch_close(stream);
+    map_deinit(&stream->fast_batches);
     jetstream_counters_deinit(stream);
     (void)jetstream_memory_resize(stream->js->budget, stream->inbox,
                                   stream->inbox_capacity * sizeof(*stream->inbox), 0);

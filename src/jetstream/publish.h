@@ -11,20 +11,20 @@ enum jetstream_publish_limit {
     JETSTREAM_PUBLISH_SIZE_MAX = 128 << 20,  /* bytes not yet durable: messages are rejected */
 };
 
-/* The exchange_service.receive callback for a stream's subjects. */
-bool jetstream_publish_receive(struct exchange_service *service, struct exchange_message *message);
+/* The bus_service.receive callback for a stream's subjects. */
+bool jetstream_publish_receive(struct bus_service *service, struct bus_message *message);
 /* Resumes pending publishes after the stream has opened or its log has room again. */
 void jetstream_publish_resume(struct jetstream_stream *stream);
 /* Stores a message from the server itself. text holds its subject, headers and payload, in that
  * order. Returns false if out of memory. */
-NODISCARD bool jetstream_publish_own(struct jetstream_stream *stream, const struct text *text,
-                                     size_t subject_size, size_t header_size);
+NODISCARD bool jetstream_publish_internal(struct jetstream_stream *stream, const struct text *text,
+                                          size_t subject_size, size_t header_size);
 /* Stores a delete marker for a subject whose last message expired. */
 void jetstream_publish_marker(struct jetstream_stream *stream, struct slice subject);
 /* Expires the message ids that are older than the stream's duplicate window. */
 void jetstream_publish_expire(struct jetstream_stream *stream);
 /* Rejects all pending publishes, because the stream is closed or cannot be read. */
 void jetstream_publish_refuse_all(struct jetstream_stream *stream,
-                                  const struct jetstream_fault *fault);
+                                  const struct jetstream_api_error *api_error);
 void jetstream_publish_init(struct jetstream_stream *stream);
 void jetstream_publish_deinit(struct jetstream_stream *stream);

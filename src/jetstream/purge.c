@@ -3,10 +3,10 @@
 #include "jetstream/purge.h"
 
 #include "jetstream/filter.h"
-#include "jetstream/haul.h"
 #include "jetstream/prune.h"
+#include "jetstream/source_batch.h"
 
-#define LOOK_EVERY 64 /* messages between clock checks */
+#define CLOCK_CHECK_EVERY 64 /* messages between clock checks */
 /* Limit on the sequences that one purge skips: the log writes one batch per 2^31 of them. */
 #define SKIP_MAX (UINT64_C(1) << 36)
 
@@ -28,7 +28,7 @@ static enum err find_end(struct jetstream_stream *stream, struct slice filter,
         return ERR_NO_MEMORY;
     for (; purge->keep > 0 && purge->seq > 0 && !is_late; purge->keep--) {
         purge->seq = jetstream_filter_last(messages, purge->seq - 1);
-        is_late = purge->keep % LOOK_EVERY == 0 && core_time_is_up(stream->js->core);
+        is_late = purge->keep % CLOCK_CHECK_EVERY == 0 && core_time_is_up(stream->js->core);
     }
     jetstream_filter_free(messages);
     return is_late && purge->keep > 0 && purge->seq > 0 ? ERR_AGAIN : ERR_OK;
@@ -36,7 +36,7 @@ static enum err find_end(struct jetstream_stream *stream, struct slice filter,
 
 static struct jetstream_purge *begin(const struct jetstream_stream *stream,
                                      struct jetstream_request *request,
-                                     const struct jetstream_request_purge *asked)
+                                     const struct jetstream_request_purge *params)
 {
     struct jetstream_purge *purge = request->purge;
     struct jetstream_index_state state;
@@ -48,8 +48,8 @@ static struct jetstream_purge *begin(const struct jetstream_stream *stream,
     if (!purge)
         return NULL;
     purge->created_ns = stream->created_ns;
-    purge->keep = asked->keep;
-    purge->seq = asked->seq > 0 && asked->keep == 0 ? MIN(asked->seq, end) : end;
+    purge->keep = params->keep;
+    purge->seq = params->seq > 0 && params->keep == 0 ? MIN(params->seq, end) : end;
     purge->prune.keep = purge->prune.count = 0;
     purge->prune.has_name = false;
     return purge;
@@ -64,18 +64,18 @@ static enum err skip_to(struct jetstream_stream *stream, uint64_t seq)
         return ERR_TOO_LARGE;
     if (!broker_keeper_is_ready(broker_partition_at(stream->topic, 0)))
         return ERR_BUSY;
-    return jetstream_haul_skip_to(stream, seq);
+    return jetstream_source_batch_skip_to(stream, seq);
 }
 
 enum err jetstream_purge(struct jetstream_stream *stream, struct jetstream_request *request,
-                         const struct jetstream_request_purge *asked, uint64_t *out_count)
+                         const struct jetstream_request_purge *params, uint64_t *out_count)
 {
-    bool is_all = asked->filter.size == 0 || slice_equal_text(asked->filter, ">");
-    struct slice filter = is_all ? SLICE_NULL : asked->filter;
-    enum err err = is_all && asked->keep == 0 ? skip_to(stream, asked->seq) : ERR_OK;
+    bool is_all = params->filter.size == 0 || slice_equal_text(params->filter, ">");
+    struct slice filter = is_all ? SLICE_NULL : params->filter;
+    enum err err = is_all && params->keep == 0 ? skip_to(stream, params->seq) : ERR_OK;
     if (err)
         return err;
-    struct jetstream_purge *purge = begin(stream, request, asked);
+    struct jetstream_purge *purge = begin(stream, request, params);
     if (!purge)
         return ERR_NO_MEMORY;
     err = purge->keep > 0 ? find_end(stream, filter, purge) : ERR_OK;

@@ -11,5 +11,5 @@
  * ERR_TOO_LARGE, ERR_BUSY or an error from the log. */
 NODISCARD enum err jetstream_purge(struct jetstream_stream *stream,
                                    struct jetstream_request *request,
-                                   const struct jetstream_request_purge *asked,
+                                   const struct jetstream_request_purge *params,
                                    uint64_t *out_count);

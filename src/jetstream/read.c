@@ -11,7 +11,7 @@ struct jetstream_window {
     struct jetstream *js;
     struct jetstream_stream *stream; /* NULL if closed; the window is freed after its read */
     struct broker_read read;
-    struct jetstream_walk walk;
+    struct jetstream_record_iter iter;
     struct list waits; /* struct jetstream_wait */
     struct core_task task;
     bool is_reading;
@@ -25,7 +25,7 @@ struct jetstream_window {
 static void window_free(struct jetstream_window *window)
 {
     struct jetstream *js = window->js;
-    jetstream_walk_end(&window->walk);
+    jetstream_record_iter_end(&window->iter);
     broker_read_release(&window->read);
     core_task_cancel(&window->task);
     list_remove(&window->node);
@@ -53,7 +53,8 @@ static void read_done(struct broker_call *call)
     struct jetstream_window *window = CONTAINER_OF(call, struct jetstream_window, read.call);
     struct broker_read *read = &window->read;
     window->is_reading = false;
-    window->err = read->call.err ? read->call.err : jetstream_walk_start(&window->walk, read);
+    window->err =
+        read->call.err ? read->call.err : jetstream_record_iter_start(&window->iter, read);
     bool has_range = !window->err || window->err == ERR_CORRUPT;
     window->next = has_range ? MAX(read->store.offset_next, window->first + 1) : window->first + 1;
     wake(window->js->core, &window->task);
@@ -112,18 +113,18 @@ static struct jetstream_window *window_open(struct jetstream_stream *stream, int
 }
 
 static enum err window_take(const struct jetstream_window *window, const struct record *record,
-                            struct jetstream_found *out)
+                            struct jetstream_read_result *out)
 {
-    const struct jetstream_walk *walk = &window->walk;
-    out->time_ms = jetstream_walk_time_ms(walk, record);
-    return jetstream_record_read(&window->stream->place, walk->header.attributes & BATCH_DELIVERED,
+    const struct jetstream_record_iter *iter = &window->iter;
+    out->time_ms = jetstream_record_iter_time_ms(iter, record);
+    return jetstream_record_read(&window->stream->place, iter->header.attributes & BATCH_DELIVERED,
                                  record, &window->js->scratch, &out->parts);
 }
 
 static enum err window_get(struct jetstream_window *window, int64_t offset,
-                           struct jetstream_found *out)
+                           struct jetstream_read_result *out)
 {
-    struct jetstream_walk *walk = &window->walk;
+    struct jetstream_record_iter *iter = &window->iter;
     struct record record;
     if (window->err == ERR_CORRUPT)
         return ERR_NOT_FOUND;
@@ -132,13 +133,13 @@ static enum err window_get(struct jetstream_window *window, int64_t offset,
         return window->err == ERR_OUT_OF_RANGE || window->err == ERR_NOT_FOUND ? ERR_NOT_FOUND
                                                                                : ERR_NO_MEMORY;
     }
-    bool is_next = walk->batch.data && offset >= window->at && offset - window->at < NEAR &&
-                   offset <= batch_last_offset(&walk->header);
-    enum err err = is_next ? ERR_OK : jetstream_walk_seek(walk, offset);
+    bool is_next = iter->batch.data && offset >= window->at && offset - window->at < NEAR &&
+                   offset <= batch_last_offset(&iter->header);
+    enum err err = is_next ? ERR_OK : jetstream_record_iter_seek(iter, offset);
     for (;;) {
         if (!err)
-            err = jetstream_walk_next(walk, &record);
-        int64_t found = err ? INT64_MAX : jetstream_walk_offset(walk, &record);
+            err = jetstream_record_iter_next(iter, &record);
+        int64_t found = err ? INT64_MAX : jetstream_record_iter_offset(iter, &record);
         window->at = err ? INT64_MAX : found + 1;
         if (err || found > offset)
             return err == ERR_NO_MEMORY ? err : ERR_NOT_FOUND;
@@ -161,7 +162,7 @@ static void window_follow(struct jetstream_window *window)
 }
 
 enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
-                            struct jetstream_wait *wait, struct jetstream_found *out)
+                            struct jetstream_wait *wait, struct jetstream_read_result *out)
 {
     struct jetstream *js = stream->js;
     int64_t offset = (int64_t)seq - 1;
@@ -192,15 +193,15 @@ static struct jetstream_window *window_used_last(struct jetstream *js)
     return LIST_ENTRY(js->windows.next, struct jetstream_window, node);
 }
 
-bool jetstream_read_next(struct jetstream *js, struct jetstream_found *out)
+bool jetstream_read_next(struct jetstream *js, struct jetstream_read_result *out)
 {
     struct jetstream_window *window = window_used_last(js);
-    struct slice *records = &window->walk.records;
+    struct slice *records = &window->iter.records;
     struct record record;
-    jetstream_walk_prefetch(*records);
+    jetstream_record_iter_prefetch(*records);
     if (record_next(records, &record) != ERR_OK)
         return false;
-    if (jetstream_walk_offset(&window->walk, &record) != window->at) {
+    if (jetstream_record_iter_offset(&window->iter, &record) != window->at) {
         *records = slice_make(record.whole.data, record.whole.size + records->size);
         return false;
     }
@@ -208,25 +209,25 @@ bool jetstream_read_next(struct jetstream *js, struct jetstream_found *out)
     return window_take(window, &record, out) == ERR_OK;
 }
 
-bool jetstream_read_row(struct jetstream *js, int64_t time_ms, struct jetstream_row *out)
+bool jetstream_read_run(struct jetstream *js, int64_t time_ms, struct jetstream_record_run *out)
 {
     const struct jetstream_window *window = window_used_last(js);
-    const struct batch_header *header = &window->walk.header;
-    if (window->walk.records.size == 0 || !(header->attributes & BATCH_DELIVERED) ||
+    const struct batch_header *header = &window->iter.header;
+    if (window->iter.records.size == 0 || !(header->attributes & BATCH_DELIVERED) ||
         window->stream->place.key_prefix.data)
         return false;
     bool has_one_time = header->attributes & BATCH_LOG_APPEND_TIME;
-    *out = (struct jetstream_row){.records = window->walk.records,
-                                  .offset_delta = window->at - header->base_offset,
-                                  .timestamp_delta_ms =
-                                      has_one_time ? 0 : time_ms - header->base_timestamp_ms};
+    *out = (struct jetstream_record_run){
+        .records = window->iter.records,
+        .offset_delta = window->at - header->base_offset,
+        .timestamp_delta_ms = has_one_time ? 0 : time_ms - header->base_timestamp_ms};
     return true;
 }
 
-void jetstream_read_row_pass(struct jetstream *js, struct slice rest, size_t count)
+void jetstream_read_run_consume(struct jetstream *js, struct slice rest, size_t count)
 {
     struct jetstream_window *window = window_used_last(js);
-    window->walk.records = rest;
+    window->iter.records = rest;
     window->at += (int64_t)count;
 }
 

@@ -22,7 +22,7 @@ static bool begins_with(struct slice text, struct slice beginning)
     return text.size >= beginning.size && memcmp(text.data, beginning.data, beginning.size) == 0;
 }
 
-static struct slice behind(struct slice text, size_t size)
+static struct slice skip(struct slice text, size_t size)
 {
     return slice_make(text.data + size, text.size - size);
 }
@@ -31,7 +31,7 @@ struct slice jetstream_record_prefix(struct slice stream, uint8_t *memory)
 {
     if (!begins_with(stream, SLICE_LITERAL(KV_STREAM)))
         return SLICE_NULL;
-    struct slice bucket = behind(stream, sizeof(KV_STREAM) - 1);
+    struct slice bucket = skip(stream, sizeof(KV_STREAM) - 1);
     size_t size = sizeof(KV_SUBJECT) - 1;
     memcpy(memory, KV_SUBJECT, size);
     memcpy(memory + size, bucket.data, bucket.size);
@@ -70,8 +70,8 @@ static size_t count_lines(struct slice block)
 }
 
 /* Returns the record headers, with room for one more, or NULL if out of memory. */
-static struct record_header *make_headers(const struct jetstream_parts *parts, struct arena *arena,
-                                          struct build_record *out)
+static struct record_header *build_headers(const struct jetstream_parts *parts, struct arena *arena,
+                                           struct build_record *out)
 {
     size_t count = parts->header.size > 0 ? count_lines(parts->header) : 0;
     struct record_header *headers = arena_alloc_array(arena, count + 2, sizeof(*headers));
@@ -98,15 +98,15 @@ static struct record_header *make_headers(const struct jetstream_parts *parts, s
     return headers;
 }
 
-enum err jetstream_record_make(const struct jetstream_parts *parts, struct slice prefix,
-                               struct arena *arena, struct build_record *out)
+enum err jetstream_record_build(const struct jetstream_parts *parts, struct slice prefix,
+                                struct arena *arena, struct build_record *out)
 {
     struct slice subject = parts->subject;
-    bool is_plain = jetstream_record_make_plain(subject, parts->payload, prefix, out);
+    bool is_plain = jetstream_record_build_plain(subject, parts->payload, prefix, out);
     struct slice key = out->key;
     if (parts->header.size == 0 && is_plain)
         return ERR_OK;
-    struct record_header *headers = make_headers(parts, arena, out);
+    struct record_header *headers = build_headers(parts, arena, out);
     if (!headers)
         return ERR_NO_MEMORY;
     if (prefix.data) /* permissions on a bucket's keys are permissions on subjects */
@@ -141,7 +141,7 @@ static struct slice prefixed(struct slice prefix, struct slice key, struct text 
 
 /* Returns the subject of a Kafka producer's record: its key in the bucket, or as in
  * broker/subject.h. */
-static struct slice foreign_subject(const struct jetstream_place *place,
+static struct slice foreign_subject(const struct jetstream_record_context *place,
                                     const struct record *record, struct text *scratch)
 {
     const struct broker_binding *binding = place->topic->binding;
@@ -166,7 +166,7 @@ static struct slice foreign_subject(const struct jetstream_place *place,
     return prefixed(broker_subject_view(prefix, spot.topic, 0, memory), SLICE_LITERAL(""), scratch);
 }
 
-struct slice jetstream_record_subject(const struct jetstream_place *place, bool is_ours,
+struct slice jetstream_record_subject(const struct jetstream_record_context *place, bool is_ours,
                                       const struct record *record, struct text *scratch)
 {
     if (!is_ours)
@@ -202,8 +202,9 @@ static struct slice own_block(const struct record *record, struct text *scratch)
 
 /* Builds the headers of a Kafka producer's record. In a bucket, a null value becomes a key
  * deletion. */
-static struct slice foreign_block(const struct jetstream_place *place, const struct record *record,
-                                  struct slice subject, struct text *scratch)
+static struct slice foreign_block(const struct jetstream_record_context *place,
+                                  const struct record *record, struct slice subject,
+                                  struct text *scratch)
 {
     struct wire_nats_record view = {
         .subject = subject, .offset = -1, .record = record, .size_max = SIZE_MAX};
@@ -234,7 +235,7 @@ static size_t place_in(const struct text *scratch, struct slice part)
     return is_inside ? (size_t)(at - scratch->data) : SIZE_MAX;
 }
 
-static NOINLINE enum err read_any(const struct jetstream_place *place, bool is_ours,
+static NOINLINE enum err read_any(const struct jetstream_record_context *place, bool is_ours,
                                   const struct record *record, struct text *scratch,
                                   struct jetstream_parts *out)
 {
@@ -257,7 +258,7 @@ static NOINLINE enum err read_any(const struct jetstream_place *place, bool is_o
     return ERR_OK;
 }
 
-enum err jetstream_record_read(const struct jetstream_place *place, bool is_ours,
+enum err jetstream_record_read(const struct jetstream_record_context *place, bool is_ours,
                                const struct record *record, struct text *scratch,
                                struct jetstream_parts *out)
 {

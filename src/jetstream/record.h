@@ -24,11 +24,11 @@ struct slice jetstream_record_prefix(struct slice stream, uint8_t *memory);
 
 /* Converts a message to a record. *out points into parts and the arena. May fail with
  * ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_record_make(const struct jetstream_parts *parts, struct slice prefix,
-                                         struct arena *arena, struct build_record *out);
+NODISCARD enum err jetstream_record_build(const struct jetstream_parts *parts, struct slice prefix,
+                                          struct arena *arena, struct build_record *out);
 /* Fast path for a message without headers. Returns false if the record needs a subject header. */
-static inline bool jetstream_record_make_plain(struct slice subject, struct slice payload,
-                                               struct slice prefix, struct build_record *out)
+static inline bool jetstream_record_build_plain(struct slice subject, struct slice payload,
+                                                struct slice prefix, struct build_record *out)
 {
     bool is_plain = subject.size >= prefix.size &&
                     slice_equal_short(slice_make(subject.data, prefix.size), prefix);
@@ -39,17 +39,17 @@ static inline bool jetstream_record_make_plain(struct slice subject, struct slic
 }
 
 /* The topic and prefixes that determine the subject of a record. */
-struct jetstream_place {
+struct jetstream_record_context {
     const struct broker_topic *topic;
     struct slice view_prefix;
     struct slice key_prefix;
 };
 /* Returns the subject of a record. It points into the record or into scratch. */
-struct slice jetstream_record_subject(const struct jetstream_place *place, bool is_ours,
+struct slice jetstream_record_subject(const struct jetstream_record_context *place, bool is_ours,
                                       const struct record *record, struct text *scratch);
 /* Converts a record to a message. is_ours means that the stream wrote the batch (BATCH_DELIVERED),
  * not a Kafka producer. *out points into the record and into scratch, which is cleared first. May
  * fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_record_read(const struct jetstream_place *place, bool is_ours,
+NODISCARD enum err jetstream_record_read(const struct jetstream_record_context *place, bool is_ours,
                                          const struct record *record, struct text *scratch,
                                          struct jetstream_parts *out);

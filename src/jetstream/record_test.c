@@ -23,12 +23,12 @@ struct round {
 static void round_go(struct round *round, const struct jetstream_parts *parts, struct slice prefix)
 {
     struct build build;
-    struct jetstream_place place = {.key_prefix = prefix};
+    struct jetstream_record_context place = {.key_prefix = prefix};
     arena_init(&round->arena, 0);
     text_init(&round->scratch);
     codec_output_init(&round->batch, 1 << 20);
     build_init(&build, 1 << 20);
-    assert_int_equal(jetstream_record_make(parts, prefix, &round->arena, &round->made), ERR_OK);
+    assert_int_equal(jetstream_record_build(parts, prefix, &round->arena, &round->made), ERR_OK);
     assert_int_equal(build_add(&build, &round->made), ERR_OK);
     assert_int_equal(build_finish(&build, &round->batch), ERR_OK);
     build_deinit(&build);

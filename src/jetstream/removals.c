@@ -10,12 +10,12 @@
 
 #include "base/varint.h"
 #include "jetstream/checkpoint_state.h"
-#include "jetstream/memo.h"
+#include "jetstream/state_store.h"
 
 #define NAME    "*removed "
 #define AT_ONCE ((size_t)500000) /* offsets per record */
 
-struct telling {
+struct recording {
     size_t left;
     enum err err;
     jetstream_limits_done_fn done;
@@ -32,20 +32,20 @@ static struct slice name_of(uint32_t number, struct name *out)
     return slice_text(out->text);
 }
 
-static void told(void *arg, enum err err)
+static void record_done(void *arg, enum err err)
 {
-    struct telling *telling = arg;
-    if (err && !telling->err)
-        telling->err = err;
-    if (--telling->left > 0)
+    struct recording *recording = arg;
+    if (err && !recording->err)
+        recording->err = err;
+    if (--recording->left > 0)
         return;
-    telling->done(telling->arg, telling->err);
-    free(telling);
+    recording->done(recording->arg, recording->err);
+    free(recording);
 }
 
 /* Writes the next record. Offsets that the checkpoint does not cover are omitted. */
-static void tell_some(struct jetstream_stream *stream, const int64_t *offsets, size_t count,
-                      struct telling *telling)
+static void write_record(struct jetstream_stream *stream, const int64_t *offsets, size_t count,
+                         struct recording *recording)
 {
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     uint64_t end = MAX(checkpoint->seq, checkpoint->is_busy ? checkpoint->cut_seq : 0);
@@ -60,38 +60,38 @@ static void tell_some(struct jetstream_stream *stream, const int64_t *offsets, s
         last = offsets[i];
     }
     struct name name;
-    struct jetstream_memo_record record = {.name = name_of(checkpoint->removals_next, &name),
-                                           .config = SLICE_LITERAL("{}"),
-                                           .state = slice_make(state.data, state.size)};
-    telling->left++;
+    struct jetstream_state_record record = {.name = name_of(checkpoint->removals_next, &name),
+                                            .config = SLICE_LITERAL("{}"),
+                                            .state = slice_make(state.data, state.size)};
+    recording->left++;
     if (state.failed) {
-        told(telling, ERR_NO_MEMORY);
+        record_done(recording, ERR_NO_MEMORY);
     } else if (state.size == 0) {
-        told(telling, ERR_OK);
+        record_done(recording, ERR_OK);
     } else {
         checkpoint->removals_next++;
-        jetstream_memo_put(stream, &record, told, telling);
+        jetstream_state_store_put(stream, &record, record_done, recording);
     }
     text_deinit(&state);
 }
 
-void jetstream_removals_tell(struct jetstream_stream *stream, const int64_t *offsets, size_t count,
-                             jetstream_limits_done_fn done, void *arg)
+void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *offsets,
+                               size_t count, jetstream_limits_done_fn done, void *arg)
 {
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     if (count == 0 || !checkpoint || (checkpoint->seq == 0 && !checkpoint->is_busy)) {
         done(arg, ERR_OK);
         return;
     }
-    struct telling *telling = calloc(1, sizeof(*telling));
-    if (!telling) {
+    struct recording *recording = calloc(1, sizeof(*recording));
+    if (!recording) {
         done(arg, ERR_NO_MEMORY);
         return;
     }
-    *telling = (struct telling){.left = 1, .done = done, .arg = arg};
+    *recording = (struct recording){.left = 1, .done = done, .arg = arg};
     for (size_t at = 0; at < count; at += AT_ONCE)
-        tell_some(stream, offsets + at, MIN(count - at, AT_ONCE), telling);
-    told(telling, ERR_OK);
+        write_record(stream, offsets + at, MIN(count - at, AT_ONCE), recording);
+    record_done(recording, ERR_OK);
 }
 
 void jetstream_removals_apply(struct jetstream_stream *stream)
@@ -100,7 +100,7 @@ void jetstream_removals_apply(struct jetstream_stream *stream)
     struct name name;
     struct slice state;
     uint32_t number = checkpoint->removals_first;
-    for (; (state = jetstream_memo_state(stream, name_of(number, &name))).data; number++) {
+    for (; (state = jetstream_state_store_get(stream, name_of(number, &name))).data; number++) {
         int64_t offset = 0;
         while (state.size > 0) {
             int64_t distance;
@@ -110,7 +110,7 @@ void jetstream_removals_apply(struct jetstream_stream *stream)
             state = slice_make(state.data + size, state.size - size);
             offset += distance;
             if (!jetstream_limits_remove(stream, (uint64_t)offset + 1))
-                jetstream_limits_tell(stream, (uint64_t)offset + 1);
+                jetstream_limits_queue_delete(stream, (uint64_t)offset + 1);
         }
     }
     checkpoint->removals_next = number;
@@ -120,13 +120,13 @@ static void erased(void *arg, enum err err)
 {
 }
 
-static void forget(struct jetstream_stream *stream, struct slice name)
+static void erase(struct jetstream_stream *stream, struct slice name)
 {
-    struct jetstream_memo_record record = {.name = name};
-    jetstream_memo_put(stream, &record, erased, NULL);
+    struct jetstream_state_record record = {.name = name};
+    jetstream_state_store_put(stream, &record, erased, NULL);
 }
 
-void jetstream_removals_judge(struct jetstream_stream *stream, struct slice name)
+void jetstream_removals_erase_if_obsolete(struct jetstream_stream *stream, struct slice name)
 {
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     size_t head = strlen(NAME);
@@ -136,13 +136,13 @@ void jetstream_removals_judge(struct jetstream_stream *stream, struct slice name
         return;
     if (!checkpoint || (uint32_t)number - checkpoint->removals_first >=
                            checkpoint->removals_next - checkpoint->removals_first)
-        forget(stream, name);
+        erase(stream, name);
 }
 
-void jetstream_removals_forget(struct jetstream_stream *stream, uint32_t before)
+void jetstream_removals_erase_before(struct jetstream_stream *stream, uint32_t before)
 {
     struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     struct name name;
     for (; checkpoint->removals_first != before; checkpoint->removals_first++)
-        forget(stream, name_of(checkpoint->removals_first, &name));
+        erase(stream, name_of(checkpoint->removals_first, &name));
 }

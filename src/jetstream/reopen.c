@@ -3,32 +3,32 @@
 #include "jetstream/reopen.h"
 
 #include "jetstream/checkpoint.h"
-#include "jetstream/memo.h"
-#include "jetstream/outlet.h"
+#include "jetstream/dispatcher.h"
+#include "jetstream/state_store.h"
 #include "jetstream/stream.h"
 
 /* The status that makes NATS clients resend their pull requests. */
 #define STATUS "409 Leadership Change"
 
 /* Interval for checking whether a stream's writes have completed. */
-#define LOOK_NS UINT64_C(10000000)
+#define POLL_NS UINT64_C(10000000)
 
 #define RETRY_NS            UINT64_C(100000000)   /* after the first failure to read the log */
 #define STALE_NS            UINT64_C(4000000)     /* after the first failed write */
-#define CALM_NS             UINT64_C(10000000000) /* the backoff resets after this long */
+#define BACKOFF_RESET_NS    UINT64_C(10000000000) /* the backoff resets after this long */
 #define RETRY_DOUBLINGS_MAX 6U
 
-static void close_outlets(struct jetstream_stream *stream)
+static void close_dispatchers(struct jetstream_stream *stream)
 {
-    struct jetstream_outlet *outlet;
-    while ((outlet = jetstream_outlet_after(stream, SLICE_NULL))) {
-        if (!jetstream_memo_keep(outlet))
+    struct jetstream_dispatcher *dispatcher;
+    while ((dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL))) {
+        if (!jetstream_state_store_stash(dispatcher))
             log_error(core_logger(stream->js->core), "jetstream",
                       "out of memory; the consumer is unavailable until a restart stream=%.*s "
                       "consumer=%.*s",
                       (int)stream->name.size, (const char *)stream->name.data,
-                      (int)outlet->name.size, (const char *)outlet->name.data);
-        jetstream_outlet_close(outlet, STATUS);
+                      (int)dispatcher->name.size, (const char *)dispatcher->name.data);
+        jetstream_dispatcher_close(dispatcher, STATUS);
     }
 }
 
@@ -48,7 +48,7 @@ void jetstream_reopen(struct jetstream_stream *stream)
     struct jetstream *js = stream->js;
     const struct broker_topic *topic = broker_topic_ref(stream->topic);
     (void)jetstream_stream_ref(stream);
-    close_outlets(stream);
+    close_dispatchers(stream);
     jetstream_stream_close(stream);
     jetstream_stream_start(js, topic);
     struct jetstream_stream *again = jetstream_stream_find(stream->account, stream->name);
@@ -69,8 +69,9 @@ static void reopen_if_quiet(struct core *core, struct core_timer *timer)
     struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, reopen_timer);
     if (stream->js->drained)
         return; /* the next start reads the log */
-    if (stream->appends_out > 0 || stream->sweep.flushes > 0 || jetstream_checkpoint_writes(stream))
-        core_timer_set(core, timer, core_now_ns(core) + LOOK_NS);
+    if (stream->appends_in_flight > 0 || stream->deletes.flushes > 0 ||
+        jetstream_checkpoint_is_writing(stream))
+        core_timer_set(core, timer, core_now_ns(core) + POLL_NS);
     else
         jetstream_reopen(stream);
 }
@@ -79,7 +80,7 @@ void jetstream_reopen_soon(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
     uint64_t now_ns = core_now_ns(core);
-    if (now_ns - stream->stale_ns > CALM_NS)
+    if (now_ns - stream->stale_ns > BACKOFF_RESET_NS)
         stream->stale_count = 0;
     if (stream->stale_count == 0)
         log_warn(core_logger(core), "jetstream",

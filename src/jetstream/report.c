@@ -7,8 +7,8 @@
 #include "base/exposition.h"
 #include "jetstream/account.h"
 #include "jetstream/info.h"
-#include "jetstream/inlet.h"
 #include "jetstream/json.h"
+#include "jetstream/source.h"
 #include "jetstream/stream.h"
 
 /* --- /jsz ------------------------------------------------------------------------------------- */
@@ -39,7 +39,7 @@ static void add_account(const struct jetstream_account *account, struct sums *su
         if (!is_open(stream))
             continue;
         jetstream_index_state(stream->index, &state);
-        sums->consumers += jetstream_outlet_count(stream);
+        sums->consumers += jetstream_dispatcher_count(stream);
         sums->messages += state.messages;
         sums->sizes[stream->config->storage] += state.bytes;
         sums->reserved[stream->config->storage] +=
@@ -49,11 +49,12 @@ static void add_account(const struct jetstream_account *account, struct sums *su
 
 static void add_consumers(const struct jetstream_stream *stream, struct text *out)
 {
-    struct jetstream_outlet *outlet = jetstream_outlet_after(stream, SLICE_NULL);
+    struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
     text_add_text(out, ",\"consumer_detail\":[");
-    for (bool is_first = true; outlet; outlet = jetstream_outlet_after(stream, outlet->name)) {
+    for (bool is_first = true; dispatcher;
+         dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
         text_add_text(out, is_first ? "{" : ",{");
-        jetstream_info_consumer(outlet, JETSTREAM_INFO_ASKED, out);
+        jetstream_info_consumer(dispatcher, JETSTREAM_INFO_REQUESTED, out);
         text_add_text(out, "}");
         is_first = false;
     }
@@ -79,7 +80,7 @@ static void add_stream(const struct jetstream_stream *stream,
         jetstream_info_state(stream, NULL, out);
         if (options->consumers)
             add_consumers(stream, out);
-        jetstream_inlet_write(stream, out);
+        jetstream_source_info_write(stream, out);
     }
     text_add_text(out, "}");
 }
@@ -228,9 +229,9 @@ void jetstream_report(const struct jetstream *js, const struct jetstream_report_
         text_add_text(out, ",\"account_details\":[");
         account = jetstream_account_after(js, NULL);
         for (; account && shown < options->limit; account = jetstream_account_after(js, account)) {
-            bool is_asked = options->account.data ? slice_equal(account->name, options->account)
-                                                  : account->limits.has_jetstream;
-            if (!is_asked || at++ < options->offset)
+            bool is_selected = options->account.data ? slice_equal(account->name, options->account)
+                                                     : account->limits.has_jetstream;
+            if (!is_selected || at++ < options->offset)
                 continue;
             text_add_text(out, shown++ > 0 ? "," : "");
             add_details(account, options, out);
@@ -243,14 +244,14 @@ void jetstream_report(const struct jetstream *js, const struct jetstream_report_
 /* --- /healthz --------------------------------------------------------------------------------- */
 
 /* Appends a prefix, then the name quoted as nats-server does. */
-static void add_quoted(struct text *out, const char *words, struct slice name)
+static void add_quoted(struct text *out, const char *prefix, struct slice name)
 {
-    text_add_text(out, words);
+    text_add_text(out, prefix);
     text_add_json(out, name);
 }
 
-static int fault_not_found(struct text *out, struct slice account, struct slice stream,
-                           struct slice consumer)
+static int health_not_found(struct text *out, struct slice account, struct slice stream,
+                            struct slice consumer)
 {
     if (consumer.data) {
         add_quoted(out, "JetStream consumer ", consumer);
@@ -267,33 +268,33 @@ static int fault_not_found(struct text *out, struct slice account, struct slice 
     return 404;
 }
 
-static int fault_offline(const struct jetstream_stream *stream, struct text *out)
+static int health_offline(const struct jetstream_stream *stream, struct text *out)
 {
     add_quoted(out, "JetStream stream ", stream->name);
     add_quoted(out, " cannot be read on account ", stream->account->name);
     return 503;
 }
 
-static int fault_of_account(const struct jetstream_account *account, struct text *out)
+static int health_of_account(const struct jetstream_account *account, struct text *out)
 {
     const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
     for (; stream; stream = jetstream_stream_after(account, stream->name))
         if (stream->failures > 0)
-            return fault_offline(stream, out);
+            return health_offline(stream, out);
     return 0;
 }
 
-static int fault_of_all(const struct jetstream *js, struct text *out)
+static int health_of_all(const struct jetstream *js, struct text *out)
 {
     const struct jetstream_account *account = jetstream_account_after(js, NULL);
     int status = 0;
     for (; account && !status; account = jetstream_account_after(js, account))
-        status = fault_of_account(account, out);
+        status = health_of_account(account, out);
     return status;
 }
 
-int jetstream_report_fault(const struct jetstream *js, struct slice name, struct slice stream_name,
-                           struct slice consumer, struct text *out)
+int jetstream_report_health(const struct jetstream *js, struct slice name, struct slice stream_name,
+                            struct slice consumer, struct text *out)
 {
     if (!name.size && stream_name.size) {
         text_add_text(out, "\"account\" must not be empty when checking stream health");
@@ -308,26 +309,26 @@ int jetstream_report_fault(const struct jetstream *js, struct slice name, struct
         return 503;
     }
     if (!name.size)
-        return fault_of_all(js, out);
+        return health_of_all(js, out);
     const struct jetstream_account *account = jetstream_account_after(js, NULL);
     while (account && !slice_equal(account->name, name))
         account = jetstream_account_after(js, account);
     if (!account)
-        return fault_not_found(out, name, SLICE_NULL, SLICE_NULL);
+        return health_not_found(out, name, SLICE_NULL, SLICE_NULL);
     if (!stream_name.size)
-        return fault_of_account(account, out);
+        return health_of_account(account, out);
     const struct jetstream_stream *stream = jetstream_stream_find(account, stream_name);
     if (!stream)
-        return fault_not_found(out, name, stream_name, SLICE_NULL);
+        return health_not_found(out, name, stream_name, SLICE_NULL);
     if (stream->failures > 0)
-        return fault_offline(stream, out);
+        return health_offline(stream, out);
     if (stream->is_suspended) {
         add_quoted(out, "JetStream stream ", stream_name);
         add_quoted(out, " may have lost consumers and awaits STREAM.CONFIRM on account ", name);
         return 503;
     }
-    if (consumer.size && is_open(stream) && !jetstream_outlet_find(stream, consumer))
-        return fault_not_found(out, name, stream_name, consumer);
+    if (consumer.size && is_open(stream) && !jetstream_dispatcher_find(stream, consumer))
+        return health_not_found(out, name, stream_name, consumer);
     return 0;
 }
 
@@ -339,16 +340,16 @@ struct family {
     const char *help;
 };
 
-static void add_labels(const struct jetstream_stream *stream, const struct jetstream_outlet *outlet,
-                       struct text *out)
+static void add_labels(const struct jetstream_stream *stream,
+                       const struct jetstream_dispatcher *dispatcher, struct text *out)
 {
     text_add_text(out, "{account=");
     exposition_label(out, stream->account->name);
     text_add_text(out, ",stream_name=");
     exposition_label(out, stream->name);
-    if (outlet) {
+    if (dispatcher) {
         text_add_text(out, ",consumer_name=");
-        exposition_label(out, outlet->name);
+        exposition_label(out, dispatcher->name);
     }
     text_add_text(out, "} ");
 }
@@ -363,7 +364,7 @@ static uint64_t stream_value(const struct jetstream_stream *stream, size_t which
         state.first_seq,
         state.last_seq,
         state.subject_count,
-        jetstream_outlet_count(stream),
+        jetstream_dispatcher_count(stream),
         (uint64_t)MAX(stream->config->max_bytes, INT64_C(0)),
         (uint64_t)MAX(stream->config->max_msgs, INT64_C(0)),
     };
@@ -388,11 +389,11 @@ static uint64_t seconds_since(int64_t then_ns, int64_t now_ns)
     return then_ns > 0 ? (uint64_t)(MAX(now_ns - then_ns, INT64_C(0)) / 1000000000) : NEVER;
 }
 
-static uint64_t consumer_value(struct jetstream_outlet *outlet, size_t which)
+static uint64_t consumer_value(struct jetstream_dispatcher *dispatcher, size_t which)
 {
     struct jetstream_consumer_state state;
-    int64_t now_ns = jetstream_state_now_ns(outlet->stream->js);
-    jetstream_consumer_state(outlet->consumer, now_ns, &state);
+    int64_t now_ns = jetstream_state_now_ns(dispatcher->stream->js);
+    jetstream_consumer_state(dispatcher->consumer, now_ns, &state);
     const uint64_t values[] = {
         state.delivered.consumer_seq,
         state.delivered.stream_seq,
@@ -432,13 +433,13 @@ static void add_stream_lines(const struct jetstream_stream *stream, size_t which
         text_add_format(out, "%" PRIu64 "\n", stream_value(stream, which));
         return;
     }
-    struct jetstream_outlet *outlet = jetstream_outlet_after(stream, SLICE_NULL);
-    for (; outlet; outlet = jetstream_outlet_after(stream, outlet->name)) {
-        uint64_t value = consumer_value(outlet, which);
+    struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
+    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
+        uint64_t value = consumer_value(dispatcher, which);
         if (value == NEVER)
             continue;
         text_add_text(out, consumer_families[which].name);
-        add_labels(stream, outlet, out);
+        add_labels(stream, dispatcher, out);
         text_add_format(out, "%" PRIu64 "\n", value);
     }
 }

@@ -25,7 +25,7 @@ void jetstream_report_summary(const struct jetstream *js, struct text *out);
 /* Checks the health of an account, stream or consumer; null names are not checked. Returns 0 if
  * healthy. Otherwise appends the reason and returns the status of nats-server's /healthz page. Core
  * 0 only. */
-int jetstream_report_fault(const struct jetstream *js, struct slice account, struct slice stream,
-                           struct slice consumer, struct text *out);
+int jetstream_report_health(const struct jetstream *js, struct slice account, struct slice stream,
+                            struct slice consumer, struct text *out);
 /* Appends Prometheus metrics, named as in nats-server's exporter. Core 0 only. */
 void jetstream_report_metrics(const struct jetstream *js, struct text *out);

@@ -6,8 +6,8 @@
 
 #include "base/digits.h"
 #include "base/subject.h"
+#include "jetstream/creator.h"
 #include "jetstream/json.h"
-#include "jetstream/maker.h"
 #include "jetstream/memory.h"
 #include "jetstream/time.h"
 
@@ -32,7 +32,7 @@ static void copy_free(struct jetstream_stream *stream, struct copy *copy)
 }
 
 void jetstream_republish_origin(const struct jetstream_stream *stream, uint64_t seq,
-                                const struct jetstream_found *found, struct text *out)
+                                const struct jetstream_read_result *found, struct text *out)
 {
     struct text time;
     struct slice header = found->parts.header;
@@ -54,46 +54,47 @@ void jetstream_republish_origin(const struct jetstream_stream *stream, uint64_t 
     text_deinit(&time);
 }
 
-static void add_header(struct jetstream_stream *stream, const struct jetstream_news *news,
+static void add_header(struct jetstream_stream *stream, const struct jetstream_stored_message *msg,
                        struct text *out)
 {
-    const struct jetstream_found found = {
-        .parts = {.subject = news->subject, .header = news->header},
-        .time_ms = news->time_ms,
+    const struct jetstream_read_result found = {
+        .parts = {.subject = msg->subject, .header = msg->header},
+        .time_ms = msg->time_ms,
     };
     struct jetstream_subject before = {.last_seq = 0};
-    (void)jetstream_index_subject(stream->index, news->subject, &before);
-    jetstream_republish_origin(stream, news->seq, &found, out);
+    (void)jetstream_index_subject(stream->index, msg->subject, &before);
+    jetstream_republish_origin(stream, msg->seq, &found, out);
     text_add_format(out, "Nats-Last-Sequence: %" PRIu64 "\r\n", before.last_seq);
     if (stream->config->republish_headers_only)
-        text_add_format(out, "Nats-Msg-Size: %zu\r\n", news->payload.size);
+        text_add_format(out, "Nats-Msg-Size: %zu\r\n", msg->payload.size);
     text_add_text(out, "\r\n");
 }
 
-void jetstream_republish_add(struct jetstream_stream *stream, const struct jetstream_news *news)
+void jetstream_republish_add(struct jetstream_stream *stream,
+                             const struct jetstream_stored_message *msg)
 {
     struct jetstream *js = stream->js;
     struct text text; /* subject, headers */
-    if (!subject_matches(news->subject, stream->republish.source))
+    if (!subject_matches(msg->subject, stream->republish.source))
         return;
     text_init(&text);
-    subject_transform_apply(&stream->republish, news->subject, core_random(js->core), &text);
+    subject_transform_apply(&stream->republish, msg->subject, core_random(js->core), &text);
     size_t to_size = text.size;
     bool is_good = !text.failed && subject_is_literal(text_slice(&text));
-    add_header(stream, news, &text);
-    size_t payload_size = stream->config->republish_headers_only ? 0 : news->payload.size;
+    add_header(stream, msg, &text);
+    size_t payload_size = stream->config->republish_headers_only ? 0 : msg->payload.size;
     struct copy *copy = NULL;
     if (is_good && !text.failed)
         copy =
             jetstream_memory_resize(js->budget, NULL, 0, sizeof(*copy) + text.size + payload_size);
     if (copy) {
-        *copy = (struct copy){.seq = news->seq,
+        *copy = (struct copy){.seq = msg->seq,
                               .to_size = to_size,
                               .header_size = text.size - to_size,
                               .payload_size = payload_size};
         memcpy(copy->bytes, text.data, text.size);
         if (payload_size > 0)
-            memcpy(copy->bytes + text.size, news->payload.data, payload_size);
+            memcpy(copy->bytes + text.size, msg->payload.data, payload_size);
         list_push_back(&stream->copies, &copy->node);
     } else if (is_good) {
         metric_add(&js->dropped, 1);
@@ -105,24 +106,25 @@ void jetstream_republish_add(struct jetstream_stream *stream, const struct jetst
 static bool is_admitted(struct jetstream_stream *stream, struct slice to)
 {
     struct jetstream *js = stream->js;
-    struct slice mandate = stream->config->mandate;
-    bool is_fine = mandate.size == 0 ||
-                   (jetstream_maker_reads(stream, mandate, stream->topic->name, &stream->maker) &&
-                    js->exchange->ops->admits(js->exchange, stream->account->name, mandate, to));
-    struct slice maker = jetstream_maker_name(mandate);
-    if (!is_fine && !stream->republishes_nothing)
+    struct slice run_as = stream->config->run_as;
+    bool is_ok =
+        run_as.size == 0 ||
+        (jetstream_creator_may_read(stream, run_as, stream->topic->name, &stream->creator) &&
+         js->bus->ops->may_publish(js->bus, stream->account->name, run_as, to));
+    struct slice creator = jetstream_creator_name(run_as);
+    if (!is_ok && !stream->is_republish_denied)
         log_warn(core_logger(js->core), "jetstream",
                  "messages are not republished: the stream's creator may not read the stream or "
                  "publish to the subject stream=%.*s subject=%.*s maker=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data, (int)to.size,
-                 (const char *)to.data, (int)maker.size, (const char *)maker.data);
-    stream->republishes_nothing = !is_fine;
-    return is_fine;
+                 (const char *)to.data, (int)creator.size, (const char *)creator.data);
+    stream->is_republish_denied = !is_ok;
+    return is_ok;
 }
 
 void jetstream_republish_send(struct jetstream_stream *stream)
 {
-    struct exchange *exchange = stream->js->exchange;
+    struct bus *bus = stream->js->bus;
     struct list *node;
     if (list_empty(&stream->copies))
         return;
@@ -131,17 +133,17 @@ void jetstream_republish_send(struct jetstream_stream *stream)
         const uint8_t *header = copy->bytes + copy->to_size;
         if (copy->seq > stream->durable_seq)
             break;
-        struct exchange_letter letter = {
+        struct bus_outbound_message outbound = {
             .account = stream->account->number,
             .to = slice_make(copy->bytes, copy->to_size),
             .header = slice_make(header, copy->header_size),
             .payload = slice_make(header + copy->header_size, copy->payload_size),
         };
-        if (is_admitted(stream, letter.to))
-            (void)exchange->ops->publish(exchange, &letter);
+        if (is_admitted(stream, outbound.to))
+            (void)bus->ops->publish(bus, &outbound);
         copy_free(stream, copy);
     }
-    exchange->ops->flush(exchange);
+    bus->ops->flush(bus);
 }
 
 void jetstream_republish_close(struct jetstream_stream *stream)

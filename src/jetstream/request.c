@@ -15,21 +15,22 @@
 #define AT(type, member) .offset = offsetof(struct type, member)
 #define FIELDS(fields_)  .fields = (fields_), .count = COUNT_OF(fields_)
 
-static void set_invalid(struct jetstream_fault *fault, enum err err, const struct diag *diag)
+static void set_invalid(struct jetstream_api_error *api_error, enum err err,
+                        const struct diag *diag)
 {
     if (err == ERR_NO_MEMORY)
-        jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     else
-        jetstream_fault_format(fault, JETSTREAM_ERROR_INVALID_JSON, "%s", diag->text);
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_INVALID_JSON, "%s", diag->text);
 }
 
 static bool read_body(struct slice body, const struct jetstream_json_object *object,
-                      struct arena *arena, void *out, struct jetstream_fault *fault)
+                      struct arena *arena, void *out, struct jetstream_api_error *api_error)
 {
     struct diag diag;
     enum err err = jetstream_json_read(body, object, arena, out, &diag);
     if (err)
-        set_invalid(fault, err, &diag);
+        set_invalid(api_error, err, &diag);
     return err == ERR_OK;
 }
 
@@ -44,7 +45,7 @@ static struct slice object_or_empty(struct slice body)
 }
 
 /* Rejects an empty body or {} for a request that needs arguments. */
-static bool refuse_empty(struct slice body, struct jetstream_fault *fault)
+static bool refuse_empty(struct slice body, struct jetstream_api_error *api_error)
 {
     static const struct jetstream_json_object nothing = {.mode = JETSTREAM_JSON_STRICT};
     struct diag diag;
@@ -55,7 +56,7 @@ static bool refuse_empty(struct slice body, struct jetstream_fault *fault)
         body.size == 0 || (is_open && !jetstream_json_read(body, &nothing, &arena, NULL, &diag));
     arena_deinit(&arena);
     if (is_empty)
-        jetstream_fault_set(fault, JETSTREAM_ERROR_BAD_REQUEST);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_BAD_REQUEST);
     return is_empty;
 }
 
@@ -86,10 +87,10 @@ static const struct jetstream_json_object consumers_object = {
 
 static bool read_page(struct slice body, const struct jetstream_json_object *object,
                       struct arena *arena, struct jetstream_request_page *out,
-                      struct jetstream_fault *fault)
+                      struct jetstream_api_error *api_error)
 {
     struct page page = {0};
-    if (!read_body(object_or_empty(body), object, arena, &page, fault))
+    if (!read_body(object_or_empty(body), object, arena, &page, api_error))
         return false;
     *out = (struct jetstream_request_page){
         .offset = page.offset < 0 ? 0 : (uint64_t)page.offset,
@@ -99,15 +100,17 @@ static bool read_page(struct slice body, const struct jetstream_json_object *obj
 }
 
 bool jetstream_request_streams(struct slice body, struct arena *arena,
-                               struct jetstream_request_page *out, struct jetstream_fault *fault)
+                               struct jetstream_request_page *out,
+                               struct jetstream_api_error *api_error)
 {
-    return read_page(body, &streams_object, arena, out, fault);
+    return read_page(body, &streams_object, arena, out, api_error);
 }
 
 bool jetstream_request_consumers(struct slice body, struct arena *arena,
-                                 struct jetstream_request_page *out, struct jetstream_fault *fault)
+                                 struct jetstream_request_page *out,
+                                 struct jetstream_api_error *api_error)
 {
-    return read_page(body, &consumers_object, arena, out, fault);
+    return read_page(body, &consumers_object, arena, out, api_error);
 }
 
 static const struct jetstream_json_field info_fields[] = {
@@ -123,10 +126,11 @@ static const struct jetstream_json_object info_object = {
 };
 
 bool jetstream_request_info(struct slice body, struct arena *arena,
-                            struct jetstream_request_info *out, struct jetstream_fault *fault)
+                            struct jetstream_request_info *out,
+                            struct jetstream_api_error *api_error)
 {
     struct page page = {0};
-    if (!read_body(object_or_empty(body), &info_object, arena, &page, fault))
+    if (!read_body(object_or_empty(body), &info_object, arena, &page, api_error))
         return false;
     *out = (struct jetstream_request_info){
         .offset = page.offset < 0 ? 0 : (uint64_t)page.offset,
@@ -149,13 +153,14 @@ static const struct jetstream_json_object purge_object = {
 };
 
 bool jetstream_request_purge(struct slice body, struct arena *arena,
-                             struct jetstream_request_purge *out, struct jetstream_fault *fault)
+                             struct jetstream_request_purge *out,
+                             struct jetstream_api_error *api_error)
 {
     struct jetstream_request_purge request = {0};
-    if (!read_body(object_or_empty(body), &purge_object, arena, &request, fault))
+    if (!read_body(object_or_empty(body), &purge_object, arena, &request, api_error))
         return false;
     if (request.seq > 0 && request.keep > 0) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_BAD_REQUEST);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_BAD_REQUEST);
         return false;
     }
     if (request.filter.size == 0)
@@ -179,10 +184,11 @@ static const struct jetstream_json_object delete_object = {
 };
 
 bool jetstream_request_delete(struct slice body, struct arena *arena, uint64_t *out_seq,
-                              struct jetstream_fault *fault)
+                              struct jetstream_api_error *api_error)
 {
     struct deletion request = {0};
-    if (refuse_empty(body, fault) || !read_body(body, &delete_object, arena, &request, fault))
+    if (refuse_empty(body, api_error) ||
+        !read_body(body, &delete_object, arena, &request, api_error))
         return false;
     *out_seq = request.seq;
     return true;
@@ -202,10 +208,10 @@ static const struct jetstream_json_object snapshot_object = {
 
 bool jetstream_request_snapshot(struct slice body, struct arena *arena,
                                 struct jetstream_request_snapshot *out,
-                                struct jetstream_fault *fault)
+                                struct jetstream_api_error *api_error)
 {
     *out = (struct jetstream_request_snapshot){0};
-    return read_body(body, &snapshot_object, arena, out, fault);
+    return read_body(body, &snapshot_object, arena, out, api_error);
 }
 
 static const struct jetstream_json_field get_fields[] = {
@@ -251,23 +257,23 @@ static bool is_mixed(const struct jetstream_request_get *request)
 }
 
 bool jetstream_request_get(struct slice body, struct arena *arena,
-                           struct jetstream_request_get *out, struct jetstream_fault *fault)
+                           struct jetstream_request_get *out, struct jetstream_api_error *api_error)
 {
     struct jetstream_request_get request = {0};
-    if (refuse_empty(body, fault) || !read_body(body, &get_object, arena, &request, fault))
+    if (refuse_empty(body, api_error) || !read_body(body, &get_object, arena, &request, api_error))
         return false;
     drop_empty(&request);
     bool is_empty = request.seq == 0 && !request.last_by_subject.data &&
                     !request.next_by_subject.data && !request.has_start_time;
     if (request.batch > 0 || request.max_bytes > 0 || is_empty || is_mixed(&request)) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_BAD_REQUEST);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_BAD_REQUEST);
         return false;
     }
     *out = request;
     return true;
 }
 
-static bool asks_nothing(const struct jetstream_request_get *request)
+static bool selects_nothing(const struct jetstream_request_get *request)
 {
     return request->seq == 0 && !request->last_by_subject.data && !request->next_by_subject.data &&
            request->multi_last_count == 0 && !request->has_start_time;
@@ -285,10 +291,10 @@ const char *jetstream_request_direct_get(struct slice body, struct slice subject
     drop_empty(&request);
     bool is_bad = false;
     if (subject.data) {
-        is_bad = subject.size == 0 || !asks_nothing(&request) || request.batch != 0 ||
+        is_bad = subject.size == 0 || !selects_nothing(&request) || request.batch != 0 ||
                  request.up_to_seq != 0 || request.has_up_to_time;
         request.last_by_subject = subject;
-    } else if (asks_nothing(&request)) {
+    } else if (selects_nothing(&request)) {
         return "408 Empty Request";
     } else {
         bool has_list = request.multi_last_count > 0;
@@ -320,10 +326,10 @@ static const struct jetstream_json_object pause_object = {
 };
 
 bool jetstream_request_pause(struct slice body, struct arena *arena, int64_t *out_until_ns,
-                             struct jetstream_fault *fault)
+                             struct jetstream_api_error *api_error)
 {
     struct pause pause = {0};
-    if (!read_body(object_or_empty(body), &pause_object, arena, &pause, fault))
+    if (!read_body(object_or_empty(body), &pause_object, arena, &pause, api_error))
         return false;
     *out_until_ns = pause.has_until ? pause.until_ns : 0;
     return true;
@@ -337,10 +343,10 @@ static const struct jetstream_json_object reset_object = {
 };
 
 bool jetstream_request_reset(struct slice body, struct arena *arena, uint64_t *out_seq,
-                             struct jetstream_fault *fault)
+                             struct jetstream_api_error *api_error)
 {
     struct deletion request = {0};
-    if (body.size > 0 && !read_body(body, &reset_object, arena, &request, fault))
+    if (body.size > 0 && !read_body(body, &reset_object, arena, &request, api_error))
         return false;
     *out_seq = request.seq;
     return true;
@@ -367,17 +373,18 @@ static const struct jetstream_json_object unpin_object = {
 };
 
 bool jetstream_request_unpin(struct slice body, struct arena *arena, struct slice *out_group,
-                             struct jetstream_fault *fault)
+                             struct jetstream_api_error *api_error)
 {
     struct jetstream_request_pull request = {0};
-    if (!read_body(body, &unpin_object, arena, &request, fault))
+    if (!read_body(body, &unpin_object, arena, &request, api_error))
         return false;
     if (request.group.size == 0) {
-        jetstream_fault_format(fault, JETSTREAM_ERROR_INVALID_JSON, "consumer group not specified");
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_INVALID_JSON,
+                                   "consumer group not specified");
         return false;
     }
     if (!jetstream_request_is_group(request.group)) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_CONSUMER_INVALID_GROUP_NAME);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_CONSUMER_INVALID_GROUP_NAME);
         return false;
     }
     *out_group = request.group;

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "jetstream/fault.h"
+#include "jetstream/api_error.h"
 
 struct jetstream_request_page {
     uint64_t offset;
@@ -14,11 +14,11 @@ struct jetstream_request_page {
 /* STREAM.NAMES and STREAM.LIST. */
 NODISCARD bool jetstream_request_streams(struct slice body, struct arena *arena,
                                          struct jetstream_request_page *out,
-                                         struct jetstream_fault *fault);
+                                         struct jetstream_api_error *api_error);
 /* CONSUMER.NAMES and CONSUMER.LIST. */
 NODISCARD bool jetstream_request_consumers(struct slice body, struct arena *arena,
                                            struct jetstream_request_page *out,
-                                           struct jetstream_fault *fault);
+                                           struct jetstream_api_error *api_error);
 
 struct jetstream_request_info {
     uint64_t offset;
@@ -28,7 +28,7 @@ struct jetstream_request_info {
 };
 NODISCARD bool jetstream_request_info(struct slice body, struct arena *arena,
                                       struct jetstream_request_info *out,
-                                      struct jetstream_fault *fault);
+                                      struct jetstream_api_error *api_error);
 
 struct jetstream_request_purge {
     uint64_t seq; /* purge all messages below; cannot be combined with keep */
@@ -37,7 +37,7 @@ struct jetstream_request_purge {
 };
 NODISCARD bool jetstream_request_purge(struct slice body, struct arena *arena,
                                        struct jetstream_request_purge *out,
-                                       struct jetstream_fault *fault);
+                                       struct jetstream_api_error *api_error);
 
 /* STREAM.SNAPSHOT; a size of 0 means unset. */
 struct jetstream_request_snapshot {
@@ -49,11 +49,11 @@ struct jetstream_request_snapshot {
 };
 NODISCARD bool jetstream_request_snapshot(struct slice body, struct arena *arena,
                                           struct jetstream_request_snapshot *out,
-                                          struct jetstream_fault *fault);
+                                          struct jetstream_api_error *api_error);
 
 /* STREAM.MSG.DELETE; the caller must reject {"seq":0}. */
 NODISCARD bool jetstream_request_delete(struct slice body, struct arena *arena, uint64_t *out_seq,
-                                        struct jetstream_fault *fault);
+                                        struct jetstream_api_error *api_error);
 
 struct jetstream_request_get {
     uint64_t seq;
@@ -73,7 +73,7 @@ struct jetstream_request_get {
 /* STREAM.MSG.GET. */
 NODISCARD bool jetstream_request_get(struct slice body, struct arena *arena,
                                      struct jetstream_request_get *out,
-                                     struct jetstream_fault *fault);
+                                     struct jetstream_api_error *api_error);
 /* Parses DIRECT.GET.<stream> (`subject` is null) or DIRECT.GET.<stream>.<subject>. Returns NULL, or
  * an error status such as "408 Empty Request". */
 NODISCARD const char *jetstream_request_direct_get(struct slice body, struct slice subject,
@@ -82,13 +82,15 @@ NODISCARD const char *jetstream_request_direct_get(struct slice body, struct sli
 
 /* CONSUMER.PAUSE; 0 means resume. */
 NODISCARD bool jetstream_request_pause(struct slice body, struct arena *arena,
-                                       int64_t *out_until_ns, struct jetstream_fault *fault);
+                                       int64_t *out_until_ns,
+                                       struct jetstream_api_error *api_error);
 /* CONSUMER.RESET; 0 means the ack floor. */
 NODISCARD bool jetstream_request_reset(struct slice body, struct arena *arena, uint64_t *out_seq,
-                                       struct jetstream_fault *fault);
+                                       struct jetstream_api_error *api_error);
 /* CONSUMER.UNPIN. */
 NODISCARD bool jetstream_request_unpin(struct slice body, struct arena *arena,
-                                       struct slice *out_group, struct jetstream_fault *fault);
+                                       struct slice *out_group,
+                                       struct jetstream_api_error *api_error);
 
 /* Returns true if `name` is a valid priority group name. */
 bool jetstream_request_is_group(struct slice name);

@@ -27,7 +27,7 @@ enum kind {
 static const struct row {
     enum kind kind;
     const char *body;
-    const char *words;
+    const char *description;
 } rows[] = {
     {GET, "", "10003 bad request"},
     {GET, "{}", "10003 bad request"},
@@ -237,7 +237,8 @@ static const struct row {
     {PULL, "{\"batch\":1} ", NULL},
 };
 
-static bool read_fault(const struct row *row, struct arena *arena, struct jetstream_fault *fault)
+static bool read_fault(const struct row *row, struct arena *arena,
+                       struct jetstream_api_error *api_error)
 {
     struct slice body = slice_text(row->body);
     struct slice group;
@@ -249,23 +250,23 @@ static bool read_fault(const struct row *row, struct arena *arena, struct jetstr
     struct jetstream_request_info info;
     switch (row->kind) {
     case GET:
-        return jetstream_request_get(body, arena, &get, fault);
+        return jetstream_request_get(body, arena, &get, api_error);
     case DELETE:
-        return jetstream_request_delete(body, arena, &seq, fault);
+        return jetstream_request_delete(body, arena, &seq, api_error);
     case PURGE:
-        return jetstream_request_purge(body, arena, &purge, fault);
+        return jetstream_request_purge(body, arena, &purge, api_error);
     case STREAMS:
-        return jetstream_request_streams(body, arena, &page, fault);
+        return jetstream_request_streams(body, arena, &page, api_error);
     case INFO:
-        return jetstream_request_info(body, arena, &info, fault);
+        return jetstream_request_info(body, arena, &info, api_error);
     case CONSUMERS:
-        return jetstream_request_consumers(body, arena, &page, fault);
+        return jetstream_request_consumers(body, arena, &page, api_error);
     case PAUSE:
-        return jetstream_request_pause(body, arena, &time_ns, fault);
+        return jetstream_request_pause(body, arena, &time_ns, api_error);
     case RESET:
-        return jetstream_request_reset(body, arena, &seq, fault);
+        return jetstream_request_reset(body, arena, &seq, api_error);
     default:
-        return jetstream_request_unpin(body, arena, &group, fault);
+        return jetstream_request_unpin(body, arena, &group, api_error);
     }
 }
 
@@ -274,7 +275,7 @@ static void read_row(const struct row *row, struct arena *arena, char *out, size
 {
     struct jetstream_request_get get;
     struct jetstream_request_pull pull;
-    struct jetstream_fault fault = {0};
+    struct jetstream_api_error api_error = {0};
     struct diag diag;
     struct slice subject = row->kind == DIRECT_GET_LAST ? slice_text("s.1") : SLICE_NULL;
     out[0] = 0;
@@ -282,15 +283,15 @@ static void read_row(const struct row *row, struct arena *arena, char *out, size
         if (!jetstream_request_pull(slice_text(row->body), arena, &pull, &diag))
             (void)snprintf(out, size, "400 Bad Request - %s", diag.text);
     } else if (row->kind == DIRECT_GET || row->kind == DIRECT_GET_LAST) {
-        const char *words =
+        const char *description =
             jetstream_request_direct_get(slice_text(row->body), subject, arena, &get);
-        (void)snprintf(out, size, "%s", words ? words : "");
-    } else if (!read_fault(row, arena, &fault)) {
-        const char *words = fault.words[0] ? fault.words : "";
-        unsigned number = fault.error == JETSTREAM_ERROR_INVALID_JSON  ? 10025
-                          : fault.error == JETSTREAM_ERROR_BAD_REQUEST ? 10003
-                                                                       : 10162;
-        (void)snprintf(out, size, "%u%s%s", number, words[0] ? " " : "", words);
+        (void)snprintf(out, size, "%s", description ? description : "");
+    } else if (!read_fault(row, arena, &api_error)) {
+        const char *description = api_error.description[0] ? api_error.description : "";
+        unsigned number = api_error.error == JETSTREAM_ERROR_INVALID_JSON  ? 10025
+                          : api_error.error == JETSTREAM_ERROR_BAD_REQUEST ? 10003
+                                                                           : 10162;
+        (void)snprintf(out, size, "%u%s%s", number, description[0] ? " " : "", description);
     }
 }
 
@@ -299,13 +300,13 @@ static void refuses_as_nats_server_does(void **state)
     struct arena arena;
     arena_init(&arena, 0);
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
-        char words[1024];
-        const char *wanted = rows[i].words ? rows[i].words : "";
-        read_row(&rows[i], &arena, words, sizeof(words));
+        char description[1024];
+        const char *wanted = rows[i].description ? rows[i].description : "";
+        read_row(&rows[i], &arena, description, sizeof(description));
         /* An error without its own description uses the default one. */
-        size_t size = strchr(words, ' ') ? strlen(wanted) + 1 : strlen(words);
-        if (strncmp(words, wanted, size) != 0)
-            fail_msg("%s: %s, not %s", rows[i].body, words, wanted);
+        size_t size = strchr(description, ' ') ? strlen(wanted) + 1 : strlen(description);
+        if (strncmp(description, wanted, size) != 0)
+            fail_msg("%s: %s, not %s", rows[i].body, description, wanted);
         arena_reset(&arena);
     }
     arena_deinit(&arena);
@@ -314,7 +315,7 @@ static void refuses_as_nats_server_does(void **state)
 static void reads_members(void **state)
 {
     struct arena arena;
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct jetstream_request_get get;
     struct jetstream_request_info info;
     struct jetstream_request_page page;
@@ -323,7 +324,7 @@ static void reads_members(void **state)
     assert_true(
         jetstream_request_get(SLICE_LITERAL("{\"next_by_subj\":\"a.\\u002a\",\"start_time\":"
                                             "\"2026-11-22T11:23:05.43Z\",\"no_hdr\":true}"),
-                              &arena, &get, &fault));
+                              &arena, &get, &api_error));
     assert_true(slice_equal_text(get.next_by_subject, "a.*"));
     assert_true(get.has_start_time && get.no_headers && !get.last_by_subject.data);
     assert_int_equal(get.start_time_ns, INT64_C(1795346585430000000));
@@ -336,13 +337,14 @@ static void reads_members(void **state)
     assert_int_equal(get.batch, 9);
     assert_true(jetstream_request_info(
         SLICE_LITERAL("{\"offset\":3,\"subjects_filter\":\">\",\"deleted_details\":true}"), &arena,
-        &info, &fault));
+        &info, &api_error));
     assert_true(info.deleted_details && slice_equal_text(info.subjects_filter, ">"));
     assert_int_equal(info.offset, 3);
-    assert_true(jetstream_request_streams(SLICE_LITERAL("{\"offset\":-3}"), &arena, &page, &fault));
+    assert_true(
+        jetstream_request_streams(SLICE_LITERAL("{\"offset\":-3}"), &arena, &page, &api_error));
     assert_int_equal(page.offset, 0);
     assert_null(page.subject.data);
-    assert_true(jetstream_request_pause(SLICE_LITERAL(""), &arena, &until_ns, &fault));
+    assert_true(jetstream_request_pause(SLICE_LITERAL(""), &arena, &until_ns, &api_error));
     assert_int_equal(until_ns, 0);
     arena_deinit(&arena);
 }

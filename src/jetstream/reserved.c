@@ -3,7 +3,7 @@
 #include "jetstream/reserved.h"
 
 #include "base/subject.h"
-#include "broker/mandate.h"
+#include "broker/run_as.h"
 #include "broker/topic_name.h"
 #include "jetstream/stream.h"
 
@@ -21,22 +21,22 @@ bool jetstream_reserved_bind(const struct jetstream_stream_config *config, struc
 
 bool jetstream_reserved_fits(const struct jetstream_account *account,
                              const struct jetstream_stream_config *config,
-                             struct jetstream_fault *fault)
+                             struct jetstream_api_error *api_error)
 {
     if (slice_equal_text(config->name, "_schemas") &&
         !jetstream_stream_find(account, config->name)) {
-        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                               "stream name _schemas is reserved for the schema registry");
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                                   "stream name _schemas is reserved for the schema registry");
         return false;
     }
     bool has_binding = account == account->js->global &&
-                       broker_topic_name_judge(config->name) == BROKER_TOPIC_NAME_OK;
+                       broker_topic_name_validate(config->name) == BROKER_TOPIC_NAME_OK;
     for (size_t i = 0; has_binding && i < config->subject_count; i++) {
         struct slice subject = config->subjects[i];
         if (broker_binding_is_reserved(subject) || !memchr(subject.data, ',', subject.size))
             continue;
-        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                               "subjects of a stream in the account $G cannot contain a comma");
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                                   "subjects of a stream in the account $G cannot contain a comma");
         return false;
     }
     return true;
@@ -84,20 +84,21 @@ static bool has_subject(const struct jetstream_stream *stream, struct slice subj
 
 bool jetstream_reserved_check(const struct jetstream_request *request,
                               const struct jetstream_stream_config *config,
-                              struct jetstream_fault *fault)
+                              struct jetstream_api_error *api_error)
 {
     const struct jetstream_stream *stream = jetstream_stream_find(request->account, config->name);
     for (size_t i = 0; i < config->subject_count; i++) {
         struct slice subject = config->subjects[i];
         if (!overlaps_reserved(subject) || has_subject(stream, subject))
             continue;
-        if (broker_mandate_allows(request->js->core, request->mandate, request->account->name,
-                                  SECURITY_ACL_ALTER, SLICE_NULL))
+        if (broker_run_as_allows(request->js->core, request->run_as, request->account->name,
+                                 SECURITY_ACL_ALTER, SLICE_NULL))
             return true;
-        jetstream_fault_format(fault, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                               "subject \"%.*s\" overlaps with $JS.>, $SYS.> or _INBOX.>, which "
-                               "requires the ACL operation ALTER on the cluster",
-                               (int)MIN(subject.size, (size_t)80), (const char *)subject.data);
+        jetstream_api_error_format(
+            api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+            "subject \"%.*s\" overlaps with $JS.>, $SYS.> or _INBOX.>, which "
+            "requires the ACL operation ALTER on the cluster",
+            (int)MIN(subject.size, (size_t)80), (const char *)subject.data);
         return false;
     }
     return true;

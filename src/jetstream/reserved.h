@@ -14,7 +14,7 @@ bool jetstream_reserved_bind(const struct jetstream_stream_config *config, struc
  * topic, and its subjects must not contain a comma, which separates them in nats.subjects. */
 NODISCARD bool jetstream_reserved_fits(const struct jetstream_account *account,
                                        const struct jetstream_stream_config *config,
-                                       struct jetstream_fault *fault);
+                                       struct jetstream_api_error *api_error);
 /* Combines the subjects of a stored configuration with the topic's binding, which may be NULL and
  * may have been changed by a Kafka client. Returns false if out of memory. */
 NODISCARD bool jetstream_reserved_merge(struct jetstream_stream_config *config,
@@ -23,4 +23,4 @@ NODISCARD bool jetstream_reserved_merge(struct jetstream_stream_config *config,
  * replies and events of all users, so with ACLs, adding one needs ALTER on the cluster. */
 NODISCARD bool jetstream_reserved_check(const struct jetstream_request *request,
                                         const struct jetstream_stream_config *config,
-                                        struct jetstream_fault *fault);
+                                        struct jetstream_api_error *api_error);

@@ -11,16 +11,16 @@
 #include "jetstream/drain.h"
 #include "jetstream/json.h"
 #include "jetstream/json_read.h"
-#include "jetstream/memo.h"
-#include "jetstream/release.h"
 #include "jetstream/restore_state.h"
+#include "jetstream/retention_scan.h"
+#include "jetstream/state_store.h"
 #include "jetstream/stream.h"
 
 #define BATCH_MAX   ((size_t)80 << 20)
-#define SILENCE_NS  UINT64_C(30000000000)
+#define TIMEOUT_NS  UINT64_C(30000000000)
 #define WAITING_MAX ((size_t)256 << 20) /* bytes of queued chunks */
 
-struct piece {
+struct chunk {
     struct list node;
     struct buf *buf; /* a reference */
     struct slice bytes;
@@ -32,12 +32,12 @@ static void step(struct jetstream_restore *restore);
 
 /* --- cleanup and failure ---------------------------------------------------------------------- */
 
-static void piece_free(struct jetstream_restore *restore, struct piece *piece)
+static void chunk_free(struct jetstream_restore *restore, struct chunk *chunk)
 {
-    restore->waiting -= piece->bytes.size;
-    list_remove(&piece->node);
-    buf_unref(piece->buf);
-    free(piece);
+    restore->waiting -= chunk->bytes.size;
+    list_remove(&chunk->node);
+    buf_unref(chunk->buf);
+    free(chunk);
 }
 
 static void consumer_free(struct restore_consumer *consumer)
@@ -49,27 +49,29 @@ static void consumer_free(struct restore_consumer *consumer)
     free(consumer);
 }
 
-static void answer(struct jetstream_restore *restore, struct slice reply, const struct text *text)
+static void send_reply(struct jetstream_restore *restore, struct slice reply,
+                       const struct text *text)
 {
-    struct exchange *exchange = restore->js->exchange;
-    struct exchange_letter letter = {
+    struct bus *bus = restore->js->bus;
+    struct bus_outbound_message outbound = {
         .account = restore->account->number, .to = reply, .payload = text_slice(text)};
     if (reply.data && !text->failed)
-        (void)exchange->ops->publish(exchange, &letter);
-    exchange->ops->flush(exchange);
+        (void)bus->ops->publish(bus, &outbound);
+    bus->ops->flush(bus);
 }
 
 static void refuse(struct jetstream_restore *restore, struct slice reply)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct text text;
     text_init(&text);
-    jetstream_fault_format(&fault, JETSTREAM_ERROR_STREAM_RESTORE, "%s", restore->words);
+    jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_RESTORE, "%s",
+                               restore->description);
     text_add_text(&text,
                   "{\"type\":\"io.nats.jetstream.api.v1.stream_create_response\",\"error\":");
-    jetstream_fault_write(&fault, &text);
+    jetstream_api_error_write(&api_error, &text);
     text_add_text(&text, "}");
-    answer(restore, reply, &text);
+    send_reply(restore, reply, &text);
     text_deinit(&text);
 }
 
@@ -77,23 +79,23 @@ static void restore_free(struct jetstream_restore *restore)
 {
     struct jetstream *js = restore->js;
     struct list *node;
-    while ((node = list_first(&restore->pieces))) {
-        struct piece *piece = LIST_ENTRY(node, struct piece, node);
-        if (restore->words[0])
-            refuse(restore, piece->reply);
-        piece_free(restore, piece);
+    while ((node = list_first(&restore->chunks))) {
+        struct chunk *chunk = LIST_ENTRY(node, struct chunk, node);
+        if (restore->description[0])
+            refuse(restore, chunk->reply);
+        chunk_free(restore, chunk);
     }
     while ((node = list_first(&restore->consumers)))
         consumer_free(LIST_ENTRY(node, struct restore_consumer, node));
     jetstream_transfer_end(&restore->transfer, NULL);
-    js->exchange->ops->unsubscribe(js->exchange, &restore->service);
+    js->bus->ops->unsubscribe(js->bus, &restore->service);
     core_task_cancel(&restore->task);
     core_timer_cancel(js->core, &restore->timer);
     list_remove(&restore->node);
     text_deinit(&restore->subject);
     jetstream_s2_deinit(&restore->s2);
     jetstream_backup_deinit(&restore->backup);
-    jetstream_filling_deinit(&restore->filling);
+    jetstream_gap_batch_deinit(&restore->builder);
     free(restore->deleted);
     if (restore->stream)
         jetstream_stream_unref(restore->stream);
@@ -113,7 +115,7 @@ static void deleted(struct broker_call *call)
     jetstream_drain_release(js);
 }
 
-/* Deletes the partly restored stream; jetstream_restore_forget() follows. */
+/* Deletes the partly restored stream; jetstream_restore_detach() follows. */
 static void delete_stream(struct jetstream_restore *restore)
 {
     struct deletion *deletion = calloc(1, sizeof(*deletion));
@@ -127,24 +129,24 @@ static void delete_stream(struct jetstream_restore *restore)
 }
 
 /* Fails the restore. The client is notified once the stream is deleted. */
-static void fail(struct jetstream_restore *restore, const char *words)
+static void fail(struct jetstream_restore *restore, const char *description)
 {
     if (restore->is_over)
         return;
     restore->is_over = true;
-    (void)snprintf(restore->words, sizeof(restore->words), "%s", words);
+    (void)snprintf(restore->description, sizeof(restore->description), "%s", description);
     log_warn(core_logger(restore->js->core), "jetstream", "restore failed stream=%.*s: %s",
-             (int)restore->name.size, (const char *)restore->name.data, words);
+             (int)restore->name.size, (const char *)restore->name.data, description);
     delete_stream(restore);
 }
 
-static void silence(struct core *core, struct core_timer *timer)
+static void timed_out(struct core *core, struct core_timer *timer)
 {
     fail(CONTAINER_OF(timer, struct jetstream_restore, timer),
          "timed out waiting for data from the client");
 }
 
-void jetstream_restore_forget(struct jetstream_stream *stream)
+void jetstream_restore_detach(struct jetstream_stream *stream)
 {
     struct jetstream *js = stream->js;
     list_for_each_safe (node, following, &js->restores) {
@@ -152,30 +154,30 @@ void jetstream_restore_forget(struct jetstream_stream *stream)
         if (restore->stream != stream)
             continue;
         restore->is_over = true;
-        if (restore->calls_out == 0)
+        if (restore->calls_in_flight == 0)
             restore_free(restore);
     }
 }
 
 /* Called when a broker call completes. Returns false if the restore is over; it may have been
  * freed. */
-static bool call_is_back(struct jetstream_restore *restore, enum err err, const char *what)
+static bool call_ended(struct jetstream_restore *restore, enum err err, const char *what)
 {
     struct jetstream *js = restore->js;
-    restore->calls_out--;
+    restore->calls_in_flight--;
     if (err && !restore->is_over)
         fail(restore, what);
-    bool goes_on = !restore->is_over;
-    if (!goes_on && restore->calls_out == 0 &&
+    bool is_running = !restore->is_over;
+    if (!is_running && restore->calls_in_flight == 0 &&
         (!restore->stream || restore->stream->stage == JETSTREAM_STAGE_CLOSED))
         restore_free(restore);
     jetstream_drain_release(js);
-    return goes_on;
+    return is_running;
 }
 
-static void call_goes_out(struct jetstream_restore *restore)
+static void call_started(struct jetstream_restore *restore)
 {
-    restore->calls_out++;
+    restore->calls_in_flight++;
     jetstream_drain_hold(restore->js);
 }
 
@@ -185,8 +187,7 @@ static void appended(struct broker_call *call)
 {
     struct jetstream_restore *restore = CONTAINER_OF(call, struct jetstream_restore, append.call);
     buf_unref(restore->append.batch.buf);
-    if (call_is_back(restore, call->err,
-                     call->diag.text[0] ? call->diag.text : err_text(call->err)))
+    if (call_ended(restore, call->err, call->diag.text[0] ? call->diag.text : err_text(call->err)))
         step(restore);
 }
 
@@ -206,7 +207,7 @@ static enum err append(struct jetstream_restore *restore, struct slice bytes, ui
         .is_delivered = true,
         .is_placed = true,
     };
-    call_goes_out(restore);
+    call_started(restore);
     broker_append(core, restore->stream->topic, 0, &restore->append);
     return ERR_OK;
 }
@@ -215,10 +216,10 @@ static enum err append(struct jetstream_restore *restore, struct slice bytes, ui
 static enum err flush(struct jetstream_restore *restore)
 {
     struct codec_output batch;
-    if (restore->filling.build.header.record_count == 0)
+    if (restore->builder.build.header.record_count == 0)
         return ERR_NOT_FOUND;
     codec_output_init(&batch, BATCH_MAX);
-    enum err err = jetstream_filling_finish(&restore->filling, &batch);
+    enum err err = jetstream_gap_batch_finish(&restore->builder, &batch);
     if (!err)
         err = append(restore, slice_make(batch.data, batch.size), restore->build_seq);
     codec_output_deinit(&batch);
@@ -231,10 +232,10 @@ static enum err flush(struct jetstream_restore *restore)
 static void complete(struct jetstream_restore *restore)
 {
     struct jetstream_stream *stream = restore->stream;
-    struct piece *last = LIST_ENTRY(restore->pieces.next, struct piece, node);
+    struct chunk *last = LIST_ENTRY(restore->chunks.next, struct chunk, node);
     struct text text;
     restore->is_over = true;
-    stream->keeping.next = (int64_t)MAX(restore->next_seq, restore->last_seq + 1) - 1;
+    stream->hook_set.next = (int64_t)MAX(restore->next_seq, restore->last_seq + 1) - 1;
     text_init(&text);
     text_add_text(&text, "$JS.API.STREAM.CREATE.");
     text_add(&text, restore->name);
@@ -244,7 +245,7 @@ static void complete(struct jetstream_restore *restore)
     if (buf) {
         memcpy(buf->data, text.data, text.size);
         size_t head = subject_size + last->reply.size;
-        struct exchange_message message = {
+        struct bus_message message = {
             .account = restore->account->number,
             .subject = slice_make(buf->data, subject_size),
             .reply = slice_make(buf->data + subject_size, last->reply.size),
@@ -261,10 +262,10 @@ static void complete(struct jetstream_restore *restore)
     jetstream_stream_unref(stream);
 }
 
-static void mark_is_gone(void *arg, enum err err)
+static void mark_erased(void *arg, enum err err)
 {
     struct jetstream_restore *restore = arg;
-    if (call_is_back(restore, err, err_text(err)))
+    if (call_ended(restore, err, err_text(err)))
         complete(restore);
 }
 
@@ -272,26 +273,26 @@ static void consumer_is_kept(void *arg, enum err err)
 {
     struct jetstream_restore *restore = arg;
     restore->is_held = true;
-    if (call_is_back(restore, err, err_text(err)))
+    if (call_ended(restore, err, err_text(err)))
         step(restore);
 }
 
 static void keep_consumer(struct jetstream_restore *restore, struct restore_consumer *consumer)
 {
-    struct jetstream_memo_record record = {.name = text_slice(&consumer->name),
-                                           .config = text_slice(&consumer->config),
-                                           .state = text_slice(&consumer->state),
-                                           .is_for_opening = true,
-                                           .is_transient = consumer->is_transient};
-    call_goes_out(restore);
-    jetstream_memo_put(restore->stream, &record, consumer_is_kept, restore);
+    struct jetstream_state_record record = {.name = text_slice(&consumer->name),
+                                            .config = text_slice(&consumer->config),
+                                            .state = text_slice(&consumer->state),
+                                            .is_for_opening = true,
+                                            .is_transient = consumer->is_transient};
+    call_started(restore);
+    jetstream_state_store_put(restore->stream, &record, consumer_is_kept, restore);
     consumer_free(consumer);
 }
 
 static void punched(struct broker_call *call)
 {
     struct jetstream_restore *restore = CONTAINER_OF(call, struct jetstream_restore, punch.call);
-    if (call_is_back(restore, call->err, err_text(call->err)))
+    if (call_ended(restore, call->err, err_text(call->err)))
         step(restore);
 }
 
@@ -325,18 +326,19 @@ static void finish(struct jetstream_restore *restore)
         restore->punch = (struct broker_punch){
             .call.done = punched, .offsets = restore->deleted, .count = restore->deleted_count};
         restore->deleted_count = 0;
-        call_goes_out(restore);
+        call_started(restore);
         broker_punch(core, broker_partition_at(restore->stream->topic, 0), &restore->punch);
     } else if (!list_empty(&restore->consumers)) {
         keep_consumer(restore, LIST_ENTRY(restore->consumers.next, struct restore_consumer, node));
     } else if (!restore->is_held &&
                restore->stream->config->retention == JETSTREAM_RETENTION_INTEREST) {
-        call_goes_out(restore);
-        jetstream_release_hold(restore->stream, restore->next_seq - 1, consumer_is_kept, restore);
+        call_started(restore);
+        jetstream_retention_scan_hold(restore->stream, restore->next_seq - 1, consumer_is_kept,
+                                      restore);
     } else {
-        struct jetstream_memo_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
-        call_goes_out(restore);
-        jetstream_memo_put(restore->stream, &mark, mark_is_gone, restore);
+        struct jetstream_state_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
+        call_started(restore);
+        jetstream_state_store_put(restore->stream, &mark, mark_erased, restore);
     }
 }
 
@@ -376,25 +378,25 @@ static enum err take_items(struct jetstream_restore *restore)
 static void step(struct jetstream_restore *restore)
 {
     enum err err = ERR_OK;
-    while (restore->calls_out == 0 && !restore->is_over) {
-        struct list *node = list_first(&restore->pieces);
-        struct piece *piece = node ? LIST_ENTRY(node, struct piece, node) : NULL;
+    while (restore->calls_in_flight == 0 && !restore->is_over) {
+        struct list *node = list_first(&restore->chunks);
+        struct chunk *chunk = node ? LIST_ENTRY(node, struct chunk, node) : NULL;
         err = take_items(restore);
-        if (err != ERR_AGAIN || !piece)
+        if (err != ERR_AGAIN || !chunk)
             break;
-        if (piece->is_added) {
-            answer(restore, piece->reply, &(struct text){0});
-            piece_free(restore, piece);
+        if (chunk->is_added) {
+            send_reply(restore, chunk->reply, &(struct text){0});
+            chunk_free(restore, chunk);
             continue;
         }
-        if (piece->bytes.size == 0) {
+        if (chunk->bytes.size == 0) {
             finish(restore);
             return;
         }
-        err = jetstream_s2_add(&restore->s2, restore->has_end ? SLICE_LITERAL("") : piece->bytes);
+        err = jetstream_s2_add(&restore->s2, restore->has_end ? SLICE_LITERAL("") : chunk->bytes);
         if (err)
             break;
-        piece->is_added = true;
+        chunk->is_added = true;
     }
     if (err && err != ERR_AGAIN && err != ERR_BUSY)
         fail(restore, err == ERR_CORRUPT ? "the backup is damaged" : err_text(err));
@@ -405,28 +407,28 @@ static void run(struct core *core, struct core_task *task)
     step(CONTAINER_OF(task, struct jetstream_restore, task));
 }
 
-static bool receive(struct exchange_service *service, struct exchange_message *message)
+static bool receive(struct bus_service *service, struct bus_message *message)
 {
     struct jetstream_restore *restore = CONTAINER_OF(service, struct jetstream_restore, service);
     struct core *core = restore->js->core;
-    struct piece *piece = restore->is_over ? NULL : malloc(sizeof(*piece));
-    if (!piece)
+    struct chunk *chunk = restore->is_over ? NULL : malloc(sizeof(*chunk));
+    if (!chunk)
         return false;
     struct slice payload = buf_range_slice(message->payload);
-    *piece = (struct piece){
+    *chunk = (struct chunk){
         .buf = buf_ref(message->payload.buf),
         .bytes =
             slice_make(payload.data + message->header_size, payload.size - message->header_size),
         .reply = message->reply,
     };
-    list_push_back(&restore->pieces, &piece->node);
-    restore->waiting += piece->bytes.size;
-    restore->transfer.size_bytes += piece->bytes.size;
+    list_push_back(&restore->chunks, &chunk->node);
+    restore->waiting += chunk->bytes.size;
+    restore->transfer.size_bytes += chunk->bytes.size;
     if (restore->waiting > WAITING_MAX) {
         fail(restore, "the client does not wait for acknowledgements");
         return true;
     }
-    core_timer_set(core, &restore->timer, core_now_ns(core) + SILENCE_NS);
+    core_timer_set(core, &restore->timer, core_now_ns(core) + TIMEOUT_NS);
     core_task_post(core, &restore->task);
     return true;
 }
@@ -444,15 +446,15 @@ static struct jetstream_restore *restore_of(const struct jetstream_stream *strea
     return NULL;
 }
 
-int64_t jetstream_restore_start(const struct jetstream_stream *stream)
+int64_t jetstream_restore_first_offset(const struct jetstream_stream *stream)
 {
     const struct jetstream_restore *restore = restore_of(stream);
     return restore ? (int64_t)restore->first_seq - 1 : 0;
 }
 
-bool jetstream_restore_is_cut_off(const struct jetstream_stream *stream)
+bool jetstream_restore_is_interrupted(const struct jetstream_stream *stream)
 {
-    return jetstream_memo_has(stream, SLICE_LITERAL(JETSTREAM_RESTORE_MARK));
+    return jetstream_state_store_has(stream, SLICE_LITERAL(JETSTREAM_RESTORE_MARK));
 }
 
 /* Sends the client the subject to upload to. */
@@ -464,15 +466,14 @@ static void begin(struct jetstream_restore *restore)
     restore->request = NULL;
     request->restore = NULL;
     if (!err)
-        err = js->exchange->ops->subscribe(js->exchange, text_slice(&restore->subject),
-                                           &restore->service);
-    if (!call_is_back(restore, err, err_text(err))) {
+        err = js->bus->ops->subscribe(js->bus, text_slice(&restore->subject), &restore->service);
+    if (!call_ended(restore, err, err_text(err))) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return;
     }
-    core_timer_set(js->core, &restore->timer, core_now_ns(js->core) + SILENCE_NS);
+    core_timer_set(js->core, &restore->timer, core_now_ns(js->core) + TIMEOUT_NS);
     jetstream_transfer_begin(&restore->transfer, "restore", request, restore->name);
-    jetstream_transfer_tell(&restore->transfer, SLICE_NULL);
+    jetstream_transfer_announce(&restore->transfer, SLICE_NULL);
     jetstream_api_begin(request);
     text_add_text(&request->out, ",\"deliver_subject\":");
     jetstream_json_text(&request->out, text_slice(&restore->subject));
@@ -482,7 +483,7 @@ static void begin(struct jetstream_restore *restore)
 
 /* The stream may exist before the call that creates its topic returns; that call needs the
  * request. */
-static void mark_is_there(void *arg, enum err err)
+static void mark_written(void *arg, enum err err)
 {
     struct jetstream_restore *restore = arg;
     restore->is_marked = true;
@@ -497,17 +498,17 @@ void jetstream_restore_refused(struct jetstream_restore *restore)
         restore_free(restore);
 }
 
-bool jetstream_restore_take(struct jetstream_stream *stream)
+bool jetstream_restore_attach(struct jetstream_stream *stream)
 {
     struct jetstream_restore *restore = restore_of(stream);
     if (!restore || restore->stream)
         return false;
     restore->stream = jetstream_stream_ref(stream);
-    struct jetstream_memo_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK),
-                                         .config = SLICE_LITERAL("{}"),
-                                         .state = SLICE_LITERAL("")};
-    call_goes_out(restore);
-    jetstream_memo_put(stream, &mark, mark_is_there, restore);
+    struct jetstream_state_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK),
+                                          .config = SLICE_LITERAL("{}"),
+                                          .state = SLICE_LITERAL("")};
+    call_started(restore);
+    jetstream_state_store_put(stream, &mark, mark_written, restore);
     return true;
 }
 
@@ -526,18 +527,18 @@ static struct jetstream_restore *restore_new(struct jetstream_request *request, 
     restore->last_seq = MIN(jetstream_json_number(state, "last_seq"), (uint64_t)INT64_MAX / 2);
     restore->next_seq = restore->first_seq;
     restore->service =
-        (struct exchange_service){.account = request->account->number, .receive = receive};
+        (struct bus_service){.account = request->account->number, .receive = receive};
     text_add_text(&restore->subject, "$JS.SNAPSHOT.RESTORE.");
     size_t prefix = restore->subject.size;
     text_add(&restore->subject, name);
     text_add_format(&restore->subject, ".%016llx", (unsigned long long)core_random(js->core));
     core_task_init(&restore->task, run);
-    core_timer_init(&restore->timer, silence);
-    list_init(&restore->pieces);
+    core_timer_init(&restore->timer, timed_out);
+    list_init(&restore->chunks);
     list_init(&restore->consumers);
     jetstream_s2_init(&restore->s2);
     jetstream_backup_init(&restore->backup);
-    jetstream_filling_init(&restore->filling, BATCH_MAX);
+    jetstream_gap_batch_init(&restore->builder, BATCH_MAX);
     list_push_back(&js->restores, &restore->node);
     if (!restore->subject.failed) {
         restore->name = slice_make((uint8_t *)restore->subject.data + prefix, name.size);
@@ -547,14 +548,15 @@ static struct jetstream_restore *restore_new(struct jetstream_request *request, 
     return NULL;
 }
 
-void jetstream_restore_answer(struct jetstream_request *request, struct slice rest)
+void jetstream_restore_handle(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
     if (request->is_done && stream) {
         if (request->restore && request->restore->is_marked)
             begin(request->restore);
         else
-            jetstream_stream_want(stream); /* jetstream_restore_take() leads to the response */
+            jetstream_stream_ensure_loading(
+                stream); /* jetstream_restore_attach() leads to the response */
         return;
     }
     struct slice config = jetstream_json_member(request->body, "config");
@@ -568,7 +570,7 @@ void jetstream_restore_answer(struct jetstream_request *request, struct slice re
     }
     request->restore = restore_new(request, rest);
     if (request->restore)
-        jetstream_api_stream_make(request, rest, config);
+        jetstream_api_stream_create_topic(request, rest, config);
     else
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
 }

@@ -15,12 +15,12 @@ struct jetstream_restore;
 
 /* Called when a stream has its partition. Returns true if a restore takes over; otherwise the
  * caller opens the stream. */
-bool jetstream_restore_take(struct jetstream_stream *stream);
+bool jetstream_restore_attach(struct jetstream_stream *stream);
 /* Returns the first log offset of a stream that is being restored, or 0 for any other stream. */
-int64_t jetstream_restore_start(const struct jetstream_stream *stream);
+int64_t jetstream_restore_first_offset(const struct jetstream_stream *stream);
 /* Whether the previous run left the stream's restore unfinished. */
-bool jetstream_restore_is_cut_off(const struct jetstream_stream *stream);
+bool jetstream_restore_is_interrupted(const struct jetstream_stream *stream);
 /* Called when the request that started the restore was rejected. */
 void jetstream_restore_refused(struct jetstream_restore *restore);
 /* Called when the stream is being closed. */
-void jetstream_restore_forget(struct jetstream_stream *stream);
+void jetstream_restore_detach(struct jetstream_stream *stream);

@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "jetstream/consumer_foreign.h"
+#include "jetstream/consumer_import.h"
+#include "jetstream/creator.h"
 #include "jetstream/json.h"
 #include "jetstream/json_read.h"
-#include "jetstream/maker.h"
-#include "jetstream/memo.h"
 #include "jetstream/restore_state.h"
+#include "jetstream/state_store.h"
 
 #define BATCH_SIZE ((size_t)1 << 20)
 #define FILL_MAX   64 /* largest sequence gap within a record batch */
@@ -17,7 +17,7 @@
 static enum err add_record(struct jetstream_restore *restore, const struct build_record *record,
                            int64_t time_ms)
 {
-    enum err err = jetstream_filling_add(&restore->filling, record, time_ms);
+    enum err err = jetstream_gap_batch_add(&restore->builder, record, time_ms);
     restore->next_seq += !err;
     return err;
 }
@@ -31,17 +31,17 @@ static enum err add_message(struct jetstream_restore *restore,
     int64_t time_ms = item->time_ns / NS_PER_MS;
     struct build_record record;
     struct arena arena;
-    bool is_empty = restore->filling.build.header.record_count == 0;
+    bool is_empty = restore->builder.build.header.record_count == 0;
     if (item->seq < restore->next_seq)
         return ERR_OK; /* the backup contains it twice */
     if (!is_empty && (item->seq - restore->next_seq > FILL_MAX ||
-                      restore->filling.build.records.size + item->payload.size > BATCH_SIZE))
+                      restore->builder.build.records.size + item->payload.size > BATCH_SIZE))
         return ERR_BUSY;
     if (is_empty)
         restore->build_seq = restore->next_seq = item->seq;
     arena_init(&arena, 0);
     enum err err =
-        jetstream_record_make(&parts, restore->stream->place.key_prefix, &arena, &record);
+        jetstream_record_build(&parts, restore->stream->place.key_prefix, &arena, &record);
     while (!err && restore->next_seq < item->seq)
         err = add_record(restore, NULL, time_ms);
     record.timestamp_ms = time_ms;
@@ -76,10 +76,10 @@ static enum err add_consumer(struct jetstream_restore *restore,
         config.data ? jetstream_consumer_config_import(config, item->name) : NULL;
     if (!known)
         return ERR_CORRUPT;
-    bool is_allowed = jetstream_maker_delivers(restore->stream, known->deliver_subject);
+    bool is_allowed = jetstream_creator_may_deliver(restore->stream, known->deliver_subject);
     struct restore_consumer *consumer = is_allowed ? calloc(1, sizeof(*consumer)) : NULL;
     if (consumer) {
-        consumer->is_transient = !jetstream_memo_stores(restore->stream, known);
+        consumer->is_transient = !jetstream_state_store_persists(restore->stream, known);
         text_add(&consumer->name, item->name);
         jetstream_consumer_config_write(known, JETSTREAM_METADATA_OWN, &consumer->config);
         list_push_back(&restore->consumers, &consumer->node);
@@ -87,8 +87,8 @@ static enum err add_consumer(struct jetstream_restore *restore,
     jetstream_consumer_config_free(known);
     if (!consumer)
         return is_allowed ? ERR_NO_MEMORY : ERR_ACCESS;
-    return jetstream_consumer_foreign_read(state, item->is_json, &consumer->state) ? ERR_OK
-                                                                                   : ERR_CORRUPT;
+    return jetstream_consumer_import_read(state, item->is_json, &consumer->state) ? ERR_OK
+                                                                                  : ERR_CORRUPT;
 }
 
 enum err jetstream_restore_item_add(struct jetstream_restore *restore,

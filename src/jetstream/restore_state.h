@@ -3,7 +3,7 @@
 #pragma once
 
 #include "jetstream/backup.h"
-#include "jetstream/filling.h"
+#include "jetstream/gap_batch.h"
 #include "jetstream/s2.h"
 #include "jetstream/state.h"
 #include "jetstream/transfer.h"
@@ -24,7 +24,7 @@ struct jetstream_restore {
     bool is_marked;                    /* writing the mark has finished, with mark_err */
     enum err mark_err;
     struct jetstream_stream *stream; /* a reference, once the stream exists */
-    struct exchange_service service;
+    struct bus_service service;
     struct jetstream_transfer transfer; /* from the client */
     struct text subject;
     struct slice name; /* points into subject */
@@ -32,11 +32,11 @@ struct jetstream_restore {
     uint64_t last_seq;
     struct core_task task;
     struct core_timer timer;
-    struct list pieces;
+    struct list chunks;
     size_t waiting; /* bytes of queued chunks */
     struct jetstream_s2 s2;
     struct jetstream_backup backup;
-    struct jetstream_filling filling;
+    struct jetstream_gap_batch builder;
     uint64_t build_seq; /* first sequence in the current batch */
     uint64_t next_seq;  /* sequence of the next record */
     struct broker_append append;
@@ -45,11 +45,11 @@ struct jetstream_restore {
     size_t deleted_count;
     size_t deleted_capacity;
     struct list consumers;
-    unsigned calls_out;
-    bool is_held;    /* a consumer or hold record protects the messages */
-    bool has_end;    /* the backup's end entry was read */
-    bool is_over;    /* failed or completed */
-    char words[128]; /* reason for the failure */
+    unsigned calls_in_flight;
+    bool is_held;          /* a consumer or hold record protects the messages */
+    bool has_end;          /* the backup's end entry was read */
+    bool is_over;          /* failed or completed */
+    char description[128]; /* reason for the failure */
 };
 
 /* Adds a message, deletion or consumer of the backup to the restore. After ERR_BUSY, the item must

@@ -17,7 +17,7 @@ void jetstream_schedule_read(struct slice header, struct jetstream_schedule *out
         {"Nats-Schedule-Target", &out->target}, {"Nats-Schedule-Source", &out->source},
         {"Nats-Schedule-TTL", &out->ttl},       {"Nats-Schedule-Rollup", &out->rollup},
         {"Nats-Schedule-Next", &out->next},     {"Nats-Scheduler", &out->scheduler},
-        {WIRE_NATS_MANDATE, &out->mandate},
+        {WIRE_NATS_RUN_AS, &out->run_as},
     };
     struct wire_nats_headers headers;
     struct wire_nats_header line;
@@ -53,14 +53,14 @@ static bool has_subject(const struct jetstream_stream_config *config, struct sli
     return false;
 }
 
-static enum jetstream_error refuse_schedule(const struct jetstream_stream_config *config,
-                                            const struct jetstream_item *item,
-                                            const struct jetstream_schedule *schedule)
+static enum jetstream_error check_schedule(const struct jetstream_stream_config *config,
+                                           const struct jetstream_batch_item *item,
+                                           const struct jetstream_schedule *schedule)
 {
     struct slice target = schedule->target;
     struct slice source = schedule->source;
-    struct slice rollup = item->asked.rollup;
-    if (schedule->ttl.size > 0 && !jetstream_asked_is_ttl(schedule->ttl))
+    struct slice rollup = item->headers.rollup;
+    if (schedule->ttl.size > 0 && !jetstream_publish_headers_is_ttl(schedule->ttl))
         return JETSTREAM_ERROR_MESSAGE_SCHEDULES_TTL_INVALID;
     if (schedule->rollup.size > 0 && !slice_equal_text(schedule->rollup, "sub"))
         return JETSTREAM_ERROR_MESSAGE_SCHEDULES_ROLLUP_INVALID;
@@ -81,9 +81,9 @@ static enum jetstream_error refuse_schedule(const struct jetstream_stream_config
 }
 
 /* A client may cancel a schedule with a message that is stored in its place. */
-static enum jetstream_error refuse_purge(const struct jetstream_stream *stream,
-                                         const struct jetstream_item *item,
-                                         const struct jetstream_schedule *schedule)
+static enum jetstream_error check_purge(const struct jetstream_stream *stream,
+                                        const struct jetstream_batch_item *item,
+                                        const struct jetstream_schedule *schedule)
 {
     struct slice scheduler = schedule->scheduler;
     if (schedule->next.size == 0 && scheduler.size == 0)
@@ -98,13 +98,13 @@ static enum jetstream_error refuse_purge(const struct jetstream_stream *stream,
                : JETSTREAM_ERROR_MESSAGE_SCHEDULES_SCHEDULER_INVALID;
 }
 
-enum jetstream_error jetstream_schedule_refuse(struct jetstream_stream *stream,
-                                               const struct jetstream_item *item)
+enum jetstream_error jetstream_schedule_validate(struct jetstream_stream *stream,
+                                                 const struct jetstream_batch_item *item)
 {
     struct jetstream_schedule schedule;
     enum jetstream_error error;
     int64_t due_ns;
-    if (!item->asked.has_schedule)
+    if (!item->headers.has_schedule)
         return JETSTREAM_ERROR_NONE;
     jetstream_schedule_read(slice_make(item->content, item->header_size), &schedule);
     enum jetstream_cron kind = jetstream_schedule_next(
@@ -114,15 +114,15 @@ enum jetstream_error jetstream_schedule_refuse(struct jetstream_stream *stream,
     if (kind == JETSTREAM_CRON_INVALID)
         return error;
     error = kind == JETSTREAM_CRON_NONE ? JETSTREAM_ERROR_NONE
-                                        : refuse_schedule(stream->config, item, &schedule);
-    return error ? error : refuse_purge(stream, item, &schedule);
+                                        : check_schedule(stream->config, item, &schedule);
+    return error ? error : check_purge(stream, item, &schedule);
 }
 
-bool jetstream_schedule_complete(struct jetstream_item *item)
+bool jetstream_schedule_complete(struct jetstream_batch_item *item)
 {
     struct jetstream_schedule schedule;
     struct text text;
-    if (!item->asked.has_schedule || item->asked.rollup.size > 0)
+    if (!item->headers.has_schedule || item->headers.rollup.size > 0)
         return true;
     jetstream_schedule_read(slice_make(item->content, item->header_size), &schedule);
     if (schedule.pattern.size == 0)
@@ -157,7 +157,7 @@ void jetstream_schedule_write(const struct jetstream_schedule *schedule, struct 
         bool is_prefix;
     } dropped[] = {
         {"Nats-Schedule", true}, {"Nats-Expected-", true}, {"Nats-Msg-Id", false},
-        {"Nats-TTL", false},     {"Nats-Rollup", false},   {WIRE_NATS_MANDATE, false},
+        {"Nats-TTL", false},     {"Nats-Rollup", false},   {WIRE_NATS_RUN_AS, false},
     };
     size_t start = out->size;
     text_add(out, header);

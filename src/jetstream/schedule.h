@@ -15,7 +15,7 @@ struct jetstream_schedule {
     struct slice rollup;                /* Nats-Schedule-Rollup */
     struct slice next;                  /* Nats-Schedule-Next: a time, or "purge" */
     struct slice scheduler;             /* Nats-Scheduler: the subject of the schedule */
-    struct slice mandate;               /* WIRE_NATS_MANDATE: the creator's run-as identity */
+    struct slice run_as;                /* WIRE_NATS_RUN_AS: the creator's run-as identity */
     const struct jetstream_zone *clock; /* set by jetstream_schedule_next(); NULL for UTC */
 };
 
@@ -26,11 +26,11 @@ enum jetstream_cron jetstream_schedule_next(struct jetstream *js,
                                             int64_t *out_ns, enum jetstream_error *error);
 /* Validates a message's schedule headers. Returns JETSTREAM_ERROR_NONE if the stream accepts
  * them. */
-enum jetstream_error jetstream_schedule_refuse(struct jetstream_stream *stream,
-                                               const struct jetstream_item *item);
+enum jetstream_error jetstream_schedule_validate(struct jetstream_stream *stream,
+                                                 const struct jetstream_batch_item *item);
 /* Adds a rollup header, so that a schedule replaces the previous one. Returns false if out of
  * memory. */
-NODISCARD bool jetstream_schedule_complete(struct jetstream_item *item);
+NODISCARD bool jetstream_schedule_complete(struct jetstream_batch_item *item);
 /* Appends the headers of the message that the schedule generates from a message with this header
  * block. next is the time of the following run, or "purge". */
 void jetstream_schedule_write(const struct jetstream_schedule *schedule, struct slice subject,

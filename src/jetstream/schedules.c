@@ -3,19 +3,19 @@
 #include "jetstream/schedules.h"
 
 #include "base/subject.h"
+#include "jetstream/creator.h"
 #include "jetstream/limits.h"
-#include "jetstream/maker.h"
 #include "jetstream/memory.h"
 #include "jetstream/publish.h"
 #include "jetstream/read.h"
 #include "jetstream/schedule.h"
 #include "jetstream/time.h"
 
-#define NS_PER_S INT64_C(1000000000)
-#define SOON_NS  (10 * JETSTREAM_NS_PER_MS) /* retry if a needed message is not durable */
-#define AGAIN_NS (30 * NS_PER_S)            /* retry if the message was not stored */
-#define LOOK_NS  (600 * NS_PER_S)           /* longest timer: the wall clock may change */
-#define RETRY_NS NS_PER_S                   /* recheck of a denied creator */
+#define NS_PER_S     INT64_C(1000000000)
+#define SOON_NS      (10 * JETSTREAM_NS_PER_MS) /* retry if a needed message is not durable */
+#define RESEND_NS    (30 * NS_PER_S)            /* retry if the message was not stored */
+#define TIMER_NS_MAX (600 * NS_PER_S)           /* longest timer: the wall clock may change */
+#define RETRY_NS     NS_PER_S                   /* recheck of a denied creator */
 
 struct schedule {
     struct tree_node node; /* by due_ns and seq */
@@ -109,49 +109,50 @@ static void purge(struct jetstream_stream *stream, struct slice scheduler, uint6
             return;
 }
 
-static void update(struct jetstream_stream *stream, const struct jetstream_schedule *said,
+static void update(struct jetstream_stream *stream, const struct jetstream_schedule *parsed,
                    uint64_t seq)
 {
-    struct schedule *schedule = find(stream, said->scheduler);
+    struct schedule *schedule = find(stream, parsed->scheduler);
     int64_t due_ns;
-    if (slice_equal_text(said->next, "purge")) {
-        purge(stream, said->scheduler, seq);
-    } else if (schedule && jetstream_time_read(said->next, &due_ns, NULL)) {
+    if (slice_equal_text(parsed->next, "purge")) {
+        purge(stream, parsed->scheduler, seq);
+    } else if (schedule && jetstream_time_read(parsed->next, &due_ns, NULL)) {
         schedule->sent_ns = 0;
         set_due(stream, schedule, due_ns);
     }
 }
 
-static NOINLINE enum err take(struct jetstream_stream *stream, const struct jetstream_news *news)
+static NOINLINE enum err take(struct jetstream_stream *stream,
+                              const struct jetstream_stored_message *msg)
 {
-    struct jetstream_schedule said = {0};
+    struct jetstream_schedule parsed = {0};
     enum jetstream_error error;
     enum err err = ERR_OK;
     struct jetstream_schedule_entry entry = {
-        .seq = news->seq, .subject_size = news->subject.size, .subject = news->subject.data};
-    if (news->asked->has_schedule)
-        jetstream_schedule_read(news->header, &said);
+        .seq = msg->seq, .subject_size = msg->subject.size, .subject = msg->subject.data};
+    if (msg->headers->has_schedule)
+        jetstream_schedule_read(msg->header, &parsed);
     enum jetstream_cron kind =
-        said.pattern.size > 0
-            ? jetstream_schedule_next(stream->js, &said, jetstream_time_ns(news->time_ms),
+        parsed.pattern.size > 0
+            ? jetstream_schedule_next(stream->js, &parsed, jetstream_time_ns(msg->time_ms),
                                       &entry.due_ns, &error)
             : JETSTREAM_CRON_NONE;
-    struct schedule *old = find(stream, news->subject);
+    struct schedule *old = find(stream, msg->subject);
     if (kind == JETSTREAM_CRON_ONCE || kind == JETSTREAM_CRON_REPEATED)
         err = jetstream_schedules_add(stream, &entry);
-    else if (old && said.scheduler.size == 0)
+    else if (old && parsed.scheduler.size == 0)
         schedule_free(stream, old);
-    if (said.next.size > 0)
-        update(stream, &said, news->seq);
-    if (stream->stage == JETSTREAM_STAGE_OPEN && news->asked->has_schedule)
+    if (parsed.next.size > 0)
+        update(stream, &parsed, msg->seq);
+    if (stream->stage == JETSTREAM_STAGE_OPEN && msg->headers->has_schedule)
         jetstream_schedules_watch(stream);
     return err;
 }
 
-enum err jetstream_schedules_take(struct jetstream_stream *stream,
-                                  const struct jetstream_news *news)
+enum err jetstream_schedules_apply(struct jetstream_stream *stream,
+                                   const struct jetstream_stored_message *msg)
 {
-    return stream->config->allow_schedules ? take(stream, news) : ERR_OK;
+    return stream->config->allow_schedules ? take(stream, msg) : ERR_OK;
 }
 
 void jetstream_schedules_forget(struct jetstream_stream *stream, uint64_t seq)
@@ -208,13 +209,14 @@ void jetstream_schedules_watch(struct jetstream_stream *stream)
     const struct schedule *first = schedule_at(tree_first(&stream->schedules.due));
     int64_t left_ns = first ? first->due_ns - jetstream_state_now_ns(stream->js) : 0;
     if (first)
-        set_timer(stream, MIN(MAX(left_ns, INT64_C(0)), LOOK_NS));
+        set_timer(stream, MIN(MAX(left_ns, INT64_C(0)), TIMER_NS_MAX));
     else
         core_timer_cancel(stream->js->core, &stream->schedules.timer);
 }
 
 /* Reads a stored message. Returns ERR_AGAIN if it is being read or is not durable yet. */
-static enum err get(struct jetstream_stream *stream, uint64_t seq, struct jetstream_found *out)
+static enum err get(struct jetstream_stream *stream, uint64_t seq,
+                    struct jetstream_read_result *out)
 {
     if (seq > stream->durable_seq) {
         set_timer(stream, SOON_NS);
@@ -226,10 +228,10 @@ static enum err get(struct jetstream_stream *stream, uint64_t seq, struct jetstr
 /* Selects the content to publish: the last message of the source subject if there is one, otherwise
  * the schedule's own. */
 static enum err get_content(struct jetstream_stream *stream, struct slice source,
-                            struct jetstream_found *found)
+                            struct jetstream_read_result *found)
 {
     struct jetstream_subject subject;
-    struct jetstream_found other;
+    struct jetstream_read_result other;
     if (source.size == 0 || !jetstream_index_subject(stream->index, source, &subject))
         return ERR_OK;
     enum err err = get(stream, subject.last_seq, &other);
@@ -240,19 +242,19 @@ static enum err get_content(struct jetstream_stream *stream, struct slice source
 
 /* Whether the schedule's creator may still publish. */
 static bool is_admitted(const struct jetstream_stream *stream, struct schedule *schedule,
-                        struct slice mandate)
+                        struct slice run_as)
 {
     struct core *core = stream->js->core;
     bool was_denied = schedule->is_denied;
-    struct slice maker = jetstream_maker_name(mandate);
-    schedule->is_denied = !jetstream_maker_writes(stream, mandate);
+    struct slice creator = jetstream_creator_name(run_as);
+    schedule->is_denied = !jetstream_creator_may_write(stream, run_as);
     if (schedule->is_denied && !was_denied)
         log_warn(core_logger(core), "jetstream",
                  "schedule publishes nothing: its creator may not write to the stream stream=%.*s "
                  "schedule=%.*s maker=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data,
-                 (int)schedule->subject_size, (const char *)schedule->subject, (int)maker.size,
-                 (const char *)maker.data);
+                 (int)schedule->subject_size, (const char *)schedule->subject, (int)creator.size,
+                 (const char *)creator.data);
     return !schedule->is_denied;
 }
 
@@ -262,22 +264,23 @@ static bool is_admitted(const struct jetstream_stream *stream, struct schedule *
 static enum err publish(struct jetstream_stream *stream, struct schedule *schedule,
                         struct slice own, size_t header_size)
 {
-    struct jetstream_schedule said;
+    struct jetstream_schedule parsed;
     enum jetstream_error error;
     int64_t next_ns;
     struct text next, text;
-    struct jetstream_found found = {
+    struct jetstream_read_result found = {
         .parts = {.header = slice_make(own.data, header_size),
                   .payload = slice_make(own.data + header_size, own.size - header_size)}};
-    jetstream_schedule_read(found.parts.header, &said);
+    jetstream_schedule_read(found.parts.header, &parsed);
     int64_t due_ns = schedule->sent_ns ? schedule->sent_ns : schedule->due_ns;
-    enum jetstream_cron kind = jetstream_schedule_next(stream->js, &said, due_ns, &next_ns, &error);
+    enum jetstream_cron kind =
+        jetstream_schedule_next(stream->js, &parsed, due_ns, &next_ns, &error);
     if (kind == JETSTREAM_CRON_INVALID || kind == JETSTREAM_CRON_NONE ||
-        !subject_is_literal(said.target))
+        !subject_is_literal(parsed.target))
         return ERR_INVALID;
-    if (!is_admitted(stream, schedule, said.mandate))
+    if (!is_admitted(stream, schedule, parsed.run_as))
         return ERR_ACCESS;
-    enum err err = get_content(stream, said.source, &found);
+    enum err err = get_content(stream, parsed.source, &found);
     if (err)
         return err;
     text_init(&next);
@@ -285,13 +288,13 @@ static enum err publish(struct jetstream_stream *stream, struct schedule *schedu
     if (kind == JETSTREAM_CRON_ONCE)
         text_add_text(&next, "purge");
     else
-        jetstream_zone_write(said.clock, next_ns / NS_PER_S, &next);
-    text_add(&text, said.target);
-    jetstream_schedule_write(&said, subject_of(schedule), found.parts.header, text_slice(&next),
+        jetstream_zone_write(parsed.clock, next_ns / NS_PER_S, &next);
+    text_add(&text, parsed.target);
+    jetstream_schedule_write(&parsed, subject_of(schedule), found.parts.header, text_slice(&next),
                              &text);
-    size_t size = text.size - said.target.size;
+    size_t size = text.size - parsed.target.size;
     text_add(&text, found.parts.payload);
-    err = !next.failed && jetstream_publish_own(stream, &text, said.target.size, size)
+    err = !next.failed && jetstream_publish_internal(stream, &text, parsed.target.size, size)
               ? ERR_OK
               : ERR_NO_MEMORY;
     text_deinit(&next);
@@ -302,7 +305,7 @@ static enum err publish(struct jetstream_stream *stream, struct schedule *schedu
 /* Returns false while a needed message is being read. */
 static bool run_one(struct jetstream_stream *stream, struct schedule *schedule)
 {
-    struct jetstream_found found;
+    struct jetstream_read_result found;
     struct text own;
     int64_t due_ns = schedule->sent_ns ? schedule->sent_ns : schedule->due_ns;
     enum err err = get(stream, schedule->seq, &found);
@@ -322,7 +325,7 @@ static bool run_one(struct jetstream_stream *stream, struct schedule *schedule)
     }
     schedule->sent_ns = due_ns;
     set_due(stream, schedule,
-            jetstream_state_now_ns(stream->js) + (err == ERR_ACCESS ? RETRY_NS : AGAIN_NS));
+            jetstream_state_now_ns(stream->js) + (err == ERR_ACCESS ? RETRY_NS : RESEND_NS));
     return true;
 }
 

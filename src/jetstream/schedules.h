@@ -6,8 +6,8 @@
 
 /* Called before a message is indexed. The message may create, replace or cancel a schedule, or set
  * its next due time. May fail with ERR_NO_MEMORY. */
-NODISCARD enum err jetstream_schedules_take(struct jetstream_stream *stream,
-                                            const struct jetstream_news *news);
+NODISCARD enum err jetstream_schedules_apply(struct jetstream_stream *stream,
+                                             const struct jetstream_stored_message *msg);
 /* Drop the schedules of removed messages: of one message, or of all below seq. */
 void jetstream_schedules_forget(struct jetstream_stream *stream, uint64_t seq);
 void jetstream_schedules_forget_before(struct jetstream_stream *stream, uint64_t seq);

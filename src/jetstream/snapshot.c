@@ -7,10 +7,10 @@
 #include "base/subject.h"
 #include "jetstream/api.h"
 #include "jetstream/backup.h"
-#include "jetstream/consumer_foreign.h"
+#include "jetstream/consumer_import.h"
+#include "jetstream/dispatcher.h"
 #include "jetstream/info.h"
 #include "jetstream/json.h"
-#include "jetstream/outlet.h"
 #include "jetstream/read.h"
 #include "jetstream/request.h"
 #include "jetstream/s2.h"
@@ -23,8 +23,8 @@
 #define WINDOW_DEFAULT ((int64_t)8 << 20)
 #define WINDOW_MAX     ((int64_t)32 << 20)
 #define SIZE_MIN       INT64_C(1024)
-#define SILENCE_NS     UINT64_C(5000000000)
-#define LISTENING_NS   UINT64_C(2000000000) /* time allowed for the client to subscribe */
+#define TIMEOUT_NS     UINT64_C(5000000000)
+#define SUBSCRIBE_NS   UINT64_C(2000000000) /* time allowed for the client to subscribe */
 #define NS_PER_MS      1000000
 #define NO_INTEREST    "no interest"
 
@@ -32,8 +32,8 @@ struct snapshot {
     struct list node; /* in js->snapshots */
     struct jetstream *js;
     struct jetstream_stream *stream; /* a reference */
-    struct exchange_watch watch;     /* clients subscribe after reading the response */
-    struct exchange_service acks;
+    struct bus_watch watch;          /* clients subscribe after reading the response */
+    struct bus_service acks;
     struct core_task task;
     struct core_timer timer;
     struct jetstream_wait wait;
@@ -60,8 +60,8 @@ static void snapshot_free(struct snapshot *snapshot)
 {
     struct jetstream *js = snapshot->js;
     jetstream_transfer_end(&snapshot->transfer, snapshot->reason);
-    js->exchange->ops->unsubscribe(js->exchange, &snapshot->acks);
-    js->exchange->ops->unwatch(js->exchange, &snapshot->watch);
+    js->bus->ops->unsubscribe(js->bus, &snapshot->acks);
+    js->bus->ops->unwatch(js->bus, &snapshot->watch);
     core_task_cancel(&snapshot->task);
     core_timer_cancel(js->core, &snapshot->timer);
     list_remove(&snapshot->wait.node);
@@ -90,22 +90,23 @@ static enum err add(struct snapshot *snapshot, const struct jetstream_backup_ite
     return err;
 }
 
-static enum err add_consumer(struct snapshot *snapshot, const struct jetstream_outlet *outlet)
+static enum err add_consumer(struct snapshot *snapshot,
+                             const struct jetstream_dispatcher *dispatcher)
 {
     struct text json;
     text_init(&json);
     text_add_text(&json, "{\"config\":");
-    jetstream_consumer_config_write(jetstream_consumer_config_of(outlet->consumer),
+    jetstream_consumer_config_write(jetstream_consumer_config_of(dispatcher->consumer),
                                     JETSTREAM_METADATA_OWN, &json);
     text_add_text(&json, ",\"state\":");
-    jetstream_consumer_foreign_write(outlet->consumer, &json);
+    jetstream_consumer_import_write(dispatcher->consumer, &json);
     text_add_text(&json, "}");
     enum err err = json.failed ? ERR_NO_MEMORY : ERR_OK;
     if (!err)
         err = add(snapshot, &(struct jetstream_backup_item){
                                 .kind = JETSTREAM_BACKUP_CONSUMER,
                                 .time_ns = jetstream_state_now_ns(snapshot->js),
-                                .name = outlet->name,
+                                .name = dispatcher->name,
                                 .payload = text_slice(&json),
                             });
     text_deinit(&json);
@@ -134,10 +135,11 @@ static enum err add_head(struct snapshot *snapshot)
                       .payload = slice_make(json.data + strlen(key), json.size - strlen(key)),
                   });
     text_deinit(&state);
-    const struct jetstream_outlet *outlet = jetstream_outlet_after(snapshot->stream, SLICE_NULL);
-    for (; outlet && !err && !snapshot->no_consumers;
-         outlet = jetstream_outlet_after(snapshot->stream, outlet->name))
-        err = add_consumer(snapshot, outlet);
+    const struct jetstream_dispatcher *dispatcher =
+        jetstream_dispatcher_after(snapshot->stream, SLICE_NULL);
+    for (; dispatcher && !err && !snapshot->no_consumers;
+         dispatcher = jetstream_dispatcher_after(snapshot->stream, dispatcher->name))
+        err = add_consumer(snapshot, dispatcher);
     snapshot->has_head = true;
     return err;
 }
@@ -147,7 +149,7 @@ static enum err add_next(struct snapshot *snapshot)
 {
     struct jetstream_stream *stream = snapshot->stream;
     uint64_t seq = jetstream_index_next(stream->index, snapshot->next_seq);
-    struct jetstream_found found;
+    struct jetstream_read_result found;
     if (seq == 0 || seq > snapshot->last_seq) {
         snapshot->has_end = true;
         return add(snapshot, &(struct jetstream_backup_item){.kind = JETSTREAM_BACKUP_END});
@@ -190,22 +192,22 @@ static enum err fill(struct snapshot *snapshot)
 static bool send_message(struct snapshot *snapshot, const char *header, struct slice bytes,
                          bool wants_ack)
 {
-    struct exchange *exchange = snapshot->js->exchange;
+    struct bus *bus = snapshot->js->bus;
     struct text reply;
     text_init(&reply);
     text_add(&reply, text_slice(&snapshot->ack));
     text_add_format(&reply, ".%zu.%llu", bytes.size, (unsigned long long)snapshot->chunks + 1);
-    struct exchange_letter letter = {
+    struct bus_outbound_message outbound = {
         .account = snapshot->stream->account->number,
         .to = text_slice(&snapshot->deliver),
         .reply = wants_ack ? text_slice(&reply) : SLICE_NULL,
         .header = header ? slice_text(header) : SLICE_NULL,
         .payload = bytes,
     };
-    bool is_heard = !reply.failed && exchange->ops->publish(exchange, &letter);
-    exchange->ops->flush(exchange);
+    bool has_receiver = !reply.failed && bus->ops->publish(bus, &outbound);
+    bus->ops->flush(bus);
     text_deinit(&reply);
-    return is_heard;
+    return has_receiver;
 }
 
 /* An empty message ends the backup. */
@@ -220,10 +222,10 @@ static void finish(struct snapshot *snapshot, const char *header)
 static void step(struct snapshot *snapshot)
 {
     struct core *core = snapshot->js->core;
-    struct exchange *exchange = snapshot->js->exchange;
+    struct bus *bus = snapshot->js->bus;
     struct codec_output *packed = &snapshot->packed;
-    if (snapshot->chunks == 0 && !exchange->ops->wants_it_alone(exchange, snapshot->acks.account,
-                                                                text_slice(&snapshot->deliver)))
+    if (snapshot->chunks == 0 && !bus->ops->has_literal_interest(bus, snapshot->acks.account,
+                                                                 text_slice(&snapshot->deliver)))
         return; /* resumed by the watch or the timer */
     if (snapshot->stream->stage != JETSTREAM_STAGE_OPEN) {
         finish(snapshot, "NATS/1.0 500 stream closed\r\n\r\n");
@@ -254,7 +256,7 @@ static void step(struct snapshot *snapshot)
         snapshot->packed_sent += chunk.size;
         if (snapshot->packed_sent == packed->size)
             packed->size = snapshot->packed_sent = 0;
-        core_timer_set(core, &snapshot->timer, core_now_ns(core) + SILENCE_NS);
+        core_timer_set(core, &snapshot->timer, core_now_ns(core) + TIMEOUT_NS);
     }
 }
 
@@ -263,28 +265,28 @@ static void run(struct core *core, struct core_task *task)
     step(CONTAINER_OF(task, struct snapshot, task));
 }
 
-static void is_heard(struct exchange_watch *watch)
+static void has_receiver(struct bus_watch *watch)
 {
     struct snapshot *snapshot = CONTAINER_OF(watch, struct snapshot, watch);
     core_task_post(snapshot->js->core, &snapshot->task);
 }
 
-static void is_read(struct jetstream_wait *wait)
+static void message_ready(struct jetstream_wait *wait)
 {
     step(CONTAINER_OF(wait, struct snapshot, wait));
 }
 
-static bool receive(struct exchange_service *service, struct exchange_message *message)
+static bool receive(struct bus_service *service, struct bus_message *message)
 {
     struct snapshot *snapshot = CONTAINER_OF(service, struct snapshot, acks);
     snapshot->acked = MIN(snapshot->acked + 1, snapshot->chunks);
     core_timer_set(snapshot->js->core, &snapshot->timer,
-                   core_now_ns(snapshot->js->core) + SILENCE_NS);
+                   core_now_ns(snapshot->js->core) + TIMEOUT_NS);
     core_task_post(snapshot->js->core, &snapshot->task);
     return true;
 }
 
-static void silence(struct core *core, struct core_timer *timer)
+static void timed_out(struct core *core, struct core_timer *timer)
 {
     struct snapshot *snapshot = CONTAINER_OF(timer, struct snapshot, timer);
     if (snapshot->chunks == 0 && !snapshot->has_head) {
@@ -293,7 +295,7 @@ static void silence(struct core *core, struct core_timer *timer)
     } else if (list_empty(&snapshot->wait.node)) {
         finish(snapshot, "NATS/1.0 408 No Flow Response\r\n\r\n");
     } else {
-        core_timer_set(core, timer, core_now_ns(core) + SILENCE_NS);
+        core_timer_set(core, timer, core_now_ns(core) + TIMEOUT_NS);
     }
 }
 
@@ -305,60 +307,58 @@ static int64_t between(int64_t size, int64_t size_default, int64_t size_max)
 }
 
 static struct snapshot *snapshot_new(struct jetstream_stream *stream,
-                                     const struct jetstream_request_snapshot *asked)
+                                     const struct jetstream_request_snapshot *params)
 {
     struct jetstream *js = stream->js;
     struct jetstream_index_state state;
     struct snapshot *snapshot = calloc(1, sizeof(*snapshot));
     if (!snapshot)
         return NULL;
-    int64_t chunk = between(asked->chunk_size, CHUNK_DEFAULT, CHUNK_MAX);
-    int64_t window = MAX(between(asked->window_size, WINDOW_DEFAULT, WINDOW_MAX), chunk);
+    int64_t chunk = between(params->chunk_size, CHUNK_DEFAULT, CHUNK_MAX);
+    int64_t window = MAX(between(params->window_size, WINDOW_DEFAULT, WINDOW_MAX), chunk);
     jetstream_index_state(stream->index, &state);
     snapshot->js = js;
-    snapshot->no_consumers = asked->no_consumers;
+    snapshot->no_consumers = params->no_consumers;
     snapshot->stream = jetstream_stream_ref(stream);
     snapshot->chunk_size = (size_t)chunk;
     snapshot->chunks_max = (uint64_t)(window / chunk);
     snapshot->next_seq = state.first_seq;
     snapshot->last_seq = MIN(state.last_seq, stream->durable_seq);
-    snapshot->acks =
-        (struct exchange_service){.account = stream->account->number, .receive = receive};
-    snapshot->wait.ready = is_read;
+    snapshot->acks = (struct bus_service){.account = stream->account->number, .receive = receive};
+    snapshot->wait.ready = message_ready;
     list_init(&snapshot->wait.node);
     core_task_init(&snapshot->task, run);
-    core_timer_init(&snapshot->timer, silence);
+    core_timer_init(&snapshot->timer, timed_out);
     codec_output_init(&snapshot->plain, SIZE_MAX / 2);
     codec_output_init(&snapshot->packed, SIZE_MAX / 2);
-    text_add(&snapshot->deliver, asked->deliver_subject);
+    text_add(&snapshot->deliver, params->deliver_subject);
     text_add_text(&snapshot->ack, "$JS.SNAPSHOT.ACK.");
     text_add(&snapshot->ack, stream->name);
     text_add_format(&snapshot->ack, ".%016llx", (unsigned long long)core_random(js->core));
     list_push_back(&js->snapshots, &snapshot->node);
-    snapshot->watch = (struct exchange_watch){.account = snapshot->acks.account,
-                                              .subject = text_slice(&snapshot->deliver),
-                                              .changed = is_heard};
+    snapshot->watch = (struct bus_watch){.account = snapshot->acks.account,
+                                         .subject = text_slice(&snapshot->deliver),
+                                         .changed = has_receiver};
     list_init(&snapshot->watch.node);
-    js->exchange->ops->watch(js->exchange, &snapshot->watch);
-    core_timer_set(js->core, &snapshot->timer, core_now_ns(js->core) + LISTENING_NS);
+    js->bus->ops->watch(js->bus, &snapshot->watch);
+    core_timer_set(js->core, &snapshot->timer, core_now_ns(js->core) + SUBSCRIBE_NS);
     struct text filter;
     text_init(&filter);
     text_add(&filter, text_slice(&snapshot->ack));
     text_add_text(&filter, ".>");
-    bool is_fine =
-        !filter.failed && !snapshot->deliver.failed &&
-        js->exchange->ops->subscribe(js->exchange, text_slice(&filter), &snapshot->acks) == ERR_OK;
+    bool is_ok = !filter.failed && !snapshot->deliver.failed &&
+                 js->bus->ops->subscribe(js->bus, text_slice(&filter), &snapshot->acks) == ERR_OK;
     text_deinit(&filter);
-    if (is_fine)
+    if (is_ok)
         return snapshot;
     snapshot_free(snapshot);
     return NULL;
 }
 
-void jetstream_snapshot_answer(struct jetstream_request *request, struct slice rest)
+void jetstream_snapshot_handle(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_request_snapshot asked;
-    struct jetstream_fault fault;
+    struct jetstream_request_snapshot params;
+    struct jetstream_api_error api_error;
     struct jetstream_stream *stream;
     struct text state;
     if (request->body.size == 0 || slice_equal_text(request->body, "{}")) {
@@ -368,15 +368,15 @@ void jetstream_snapshot_answer(struct jetstream_request *request, struct slice r
     stream = jetstream_api_stream(request, &rest);
     if (!stream)
         return;
-    if (!jetstream_request_snapshot(request->body, &request->arena, &asked, &fault)) {
-        jetstream_api_refuse(request, &fault);
+    if (!jetstream_request_snapshot(request->body, &request->arena, &params, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
-    if (!subject_is_literal(asked.deliver_subject)) {
+    if (!subject_is_literal(params.deliver_subject)) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_SNAPSHOT_DELIVER_SUBJECT_INVALID);
         return;
     }
-    struct snapshot *snapshot = snapshot_new(stream, &asked);
+    struct snapshot *snapshot = snapshot_new(stream, &params);
     if (!snapshot) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return;
@@ -392,7 +392,7 @@ void jetstream_snapshot_answer(struct jetstream_request *request, struct slice r
     request->out.failed |= state.failed;
     jetstream_transfer_begin(&snapshot->transfer, "snapshot", request, stream->name);
     jetstream_api_send(request);
-    jetstream_transfer_tell(&snapshot->transfer, text_slice(&state));
+    jetstream_transfer_announce(&snapshot->transfer, text_slice(&state));
     text_deinit(&state);
     core_task_post(snapshot->js->core, &snapshot->task);
 }

@@ -6,33 +6,33 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
-#include "broker/note.h"
+#include "broker/stream_config.h"
 #include "broker/topic_name.h"
 #include "interest/interest.h"
 #include "jetstream/account.h"
-#include "jetstream/admit.h"
-#include "jetstream/atomic.h"
+#include "jetstream/atomic_batch.h"
 #include "jetstream/batch.h"
-#include "jetstream/bookmark.h"
 #include "jetstream/checkpoint.h"
 #include "jetstream/damage.h"
+#include "jetstream/dispatcher.h"
 #include "jetstream/drain.h"
-#include "jetstream/fast.h"
-#include "jetstream/inlet.h"
+#include "jetstream/fast_batch.h"
 #include "jetstream/limits.h"
 #include "jetstream/load.h"
-#include "jetstream/memo.h"
-#include "jetstream/outlet.h"
+#include "jetstream/produce_check.h"
 #include "jetstream/prune.h"
 #include "jetstream/publish.h"
 #include "jetstream/read.h"
-#include "jetstream/release.h"
 #include "jetstream/reopen.h"
 #include "jetstream/republish.h"
 #include "jetstream/reserved.h"
+#include "jetstream/retention_scan.h"
 #include "jetstream/schedules.h"
+#include "jetstream/source.h"
+#include "jetstream/source_position.h"
+#include "jetstream/state_store.h"
 
-#define KEEP_RETRY_NS UINT64_C(50000000)
+#define HOOK_RETRY_NS UINT64_C(50000000)
 
 static struct jetstream_stream *stream_at(struct tree_node *node)
 {
@@ -68,9 +68,9 @@ void jetstream_stream_unref(struct jetstream_stream *stream)
     if (--stream->refs > 0)
         return;
     jetstream_publish_deinit(stream);
-    jetstream_repeats_deinit(&stream->repeats);
+    jetstream_dedup_deinit(&stream->dedup);
     jetstream_index_free(stream->index);
-    interest_free(stream->concerns);
+    interest_free(stream->matches);
     jetstream_stream_config_free(stream->config);
     broker_topic_unref(stream->topic);
     budget_overhead_set(&stream->overhead, 0);
@@ -82,25 +82,26 @@ void jetstream_stream_unref(struct jetstream_stream *stream)
 
 /* Performs the rollup that the message requests. Its subject may contain wildcards, which clients
  * use to clear several keys of a bucket at once. */
-static void roll_up(struct jetstream_stream *stream, const struct jetstream_news *news)
+static void roll_up(struct jetstream_stream *stream, const struct jetstream_stored_message *msg)
 {
-    bool is_all = slice_equal_text(news->asked->rollup, "all");
-    jetstream_prune_roll_up(stream, is_all ? SLICE_NULL : news->subject, news->seq);
+    bool is_all = slice_equal_text(msg->headers->rollup, "all");
+    jetstream_prune_roll_up(stream, is_all ? SLICE_NULL : msg->subject, msg->seq);
 }
 
-static enum err add_special(struct jetstream_stream *stream, const struct jetstream_news *news)
+static enum err add_special(struct jetstream_stream *stream,
+                            const struct jetstream_stored_message *msg)
 {
-    const struct jetstream_asked *asked = news->asked;
-    if (!stream->config->allow_ttl || asked->is_ttl_invalid)
+    const struct jetstream_publish_headers *headers = msg->headers;
+    if (!stream->config->allow_ttl || headers->is_ttl_invalid)
         return ERR_OK;
-    if (asked->ttl_s == JETSTREAM_TTL_NEVER)
-        return jetstream_limits_set_special(stream, news->seq, JETSTREAM_SPECIAL_ETERNAL);
+    if (headers->ttl_s == JETSTREAM_TTL_NEVER)
+        return jetstream_limits_set_special(stream, msg->seq, JETSTREAM_SPECIAL_NO_EXPIRY);
     enum err err = ERR_OK;
-    if (asked->is_marker)
-        err = jetstream_limits_set_special(stream, news->seq, JETSTREAM_SPECIAL_MARKER);
-    if (!err && asked->ttl_s > 0)
-        err = jetstream_limits_add_ttl(stream, news->seq,
-                                       jetstream_limits_ttl_end(news->time_ms, asked->ttl_s));
+    if (headers->is_marker)
+        err = jetstream_limits_set_special(stream, msg->seq, JETSTREAM_SPECIAL_MARKER);
+    if (!err && headers->ttl_s > 0)
+        err = jetstream_limits_add_ttl(stream, msg->seq,
+                                       jetstream_limits_ttl_end(msg->time_ms, headers->ttl_s));
     return err;
 }
 
@@ -115,10 +116,10 @@ uint32_t jetstream_stream_size(const struct jetstream_stream *stream, size_t sub
 bool jetstream_stream_keeps(const struct jetstream_stream *stream, struct slice subject)
 {
     return stream->config->retention != JETSTREAM_RETENTION_INTEREST || stream->is_suspended ||
-           jetstream_outlet_is_wanted(stream, subject);
+           jetstream_dispatcher_any_matches(stream, subject);
 }
 
-bool jetstream_stream_only_counts(const struct jetstream_stream *stream)
+bool jetstream_stream_is_simple(const struct jetstream_stream *stream)
 {
     const struct jetstream_stream_config *config = stream->config;
     return !stream->has_republish && !config->allow_schedules &&
@@ -135,77 +136,79 @@ static bool may_overdraw(const struct jetstream_stream *stream)
            budget_used(budget) < budget->size_max - budget->spare_size / 2;
 }
 
-enum err jetstream_stream_add(struct jetstream_stream *stream, const struct jetstream_news *news)
+enum err jetstream_stream_add(struct jetstream_stream *stream,
+                              const struct jetstream_stored_message *msg)
 {
     struct jetstream_message message = {
-        .seq = news->seq,
-        .time_ms = news->time_ms,
-        .size = jetstream_stream_size(stream, news->subject.size, news->header.size,
-                                      news->payload.size),
-        .subject = news->subject,
+        .seq = msg->seq,
+        .time_ms = msg->time_ms,
+        .size =
+            jetstream_stream_size(stream, msg->subject.size, msg->header.size, msg->payload.size),
+        .subject = msg->subject,
     };
     if (stream->has_republish && stream->stage == JETSTREAM_STAGE_OPEN &&
-        jetstream_stream_keeps(stream, news->subject))
-        jetstream_republish_add(stream, news);
-    enum err err = add_special(stream, news);
+        jetstream_stream_keeps(stream, msg->subject))
+        jetstream_republish_add(stream, msg);
+    enum err err = add_special(stream, msg);
     if (!err)
-        err = jetstream_schedules_take(stream, news);
+        err = jetstream_schedules_apply(stream, msg);
     if (!err)
         err = jetstream_index_add(stream->index, &message);
     if (err == ERR_NO_MEMORY && may_overdraw(stream))
         err = jetstream_index_add_always(stream->index, &message);
     if (err) {
-        jetstream_schedules_forget(stream, news->seq);
+        jetstream_schedules_forget(stream, msg->seq);
         if (stream->stage == JETSTREAM_STAGE_OPEN) /* a failed load logs its own error */
             log_error(core_logger(stream->js->core), "jetstream",
                       "out of memory for a message; it is not delivered until a restart "
                       "stream=%.*s seq=%llu",
                       (int)stream->name.size, (const char *)stream->name.data,
-                      (unsigned long long)news->seq);
-        jetstream_index_skip_to(stream->index, news->seq + 1);
+                      (unsigned long long)msg->seq);
+        jetstream_index_skip_to(stream->index, msg->seq + 1);
         return err;
     }
-    if (stream->stage == JETSTREAM_STAGE_OPEN && !jetstream_stream_keeps(stream, news->subject))
-        (void)jetstream_limits_remove(stream, news->seq);
+    if (stream->stage == JETSTREAM_STAGE_OPEN && !jetstream_stream_keeps(stream, msg->subject))
+        (void)jetstream_limits_remove(stream, msg->seq);
     else
-        jetstream_limits_apply(stream, news->subject);
-    if (news->asked->rollup.size > 0 && stream->config->allow_rollup)
-        roll_up(stream, news);
+        jetstream_limits_apply(stream, msg->subject);
+    if (msg->headers->rollup.size > 0 && stream->config->allow_rollup)
+        roll_up(stream, msg);
     if (stream->stage == JETSTREAM_STAGE_OPEN &&
-        (stream->config->max_age_ns > 0 || news->asked->ttl_s > 0))
-        jetstream_limits_watch_new(stream, news->time_ms, news->asked->ttl_s);
+        (stream->config->max_age_ns > 0 || msg->headers->ttl_s > 0))
+        jetstream_limits_watch_new(stream, msg->time_ms, msg->headers->ttl_s);
     return ERR_OK;
 }
 
-enum err jetstream_stream_take(struct jetstream_stream *stream, const struct jetstream_walk *walk,
-                               const struct record *record)
+enum err jetstream_stream_add_record(struct jetstream_stream *stream,
+                                     const struct jetstream_record_iter *iter,
+                                     const struct record *record)
 {
     struct jetstream *js = stream->js;
     struct jetstream_parts parts;
-    struct jetstream_asked asked;
-    bool is_ours = walk->header.attributes & BATCH_DELIVERED;
+    struct jetstream_publish_headers headers;
+    bool is_ours = iter->header.attributes & BATCH_DELIVERED;
     enum err err = jetstream_record_read(&stream->place, is_ours, record, &js->scratch, &parts);
     if (err)
         return err;
-    jetstream_asked_read(parts.header, &asked);
-    struct jetstream_news news = {
-        .seq = (uint64_t)jetstream_walk_offset(walk, record) + 1,
-        .time_ms = jetstream_walk_time_ms(walk, record),
+    jetstream_publish_headers_read(parts.header, &headers);
+    struct jetstream_stored_message msg = {
+        .seq = (uint64_t)jetstream_record_iter_offset(iter, record) + 1,
+        .time_ms = jetstream_record_iter_time_ms(iter, record),
         .subject = parts.subject,
         .header = parts.header,
         .payload = parts.payload,
-        .asked = &asked,
+        .headers = &headers,
     };
     int64_t window_ms = stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
-    bool is_recent = news.time_ms >= core_wall_ms(js->core) - window_ms;
-    err = jetstream_repeats_add(&stream->repeats, is_recent ? asked.id : SLICE_LITERAL(""),
-                                news.seq, news.time_ms);
-    stream->next_seq = news.seq + 1;
-    if (asked.has_source && is_ours)
-        jetstream_bookmark_seen(stream, news.seq, parts.header);
+    bool is_recent = msg.time_ms >= core_wall_ms(js->core) - window_ms;
+    err = jetstream_dedup_add(&stream->dedup, is_recent ? headers.id : SLICE_LITERAL(""), msg.seq,
+                              msg.time_ms);
+    stream->next_seq = msg.seq + 1;
+    if (headers.has_source && is_ours)
+        jetstream_source_position_recover(stream, msg.seq, parts.header);
     /* If there is no memory for its id, the message is still indexed, but a duplicate goes
      * undetected. */
-    return err && !may_overdraw(stream) ? err : jetstream_stream_add(stream, &news);
+    return err && !may_overdraw(stream) ? err : jetstream_stream_add(stream, &msg);
 }
 
 /* --- the partition hook ----------------------------------------------------------------------- */
@@ -217,7 +220,7 @@ static struct jetstream_stream *stream_of(struct broker_keeper *keeper)
 
 static enum err admit(struct broker_keeper *keeper, struct broker_append *append)
 {
-    return jetstream_admit(stream_of(keeper), append);
+    return jetstream_produce_check(stream_of(keeper), append);
 }
 
 /* Indexes a batch from a Kafka producer or a mirror by parsing its records, as when loading the
@@ -226,14 +229,14 @@ static void take_batch(struct jetstream_stream *stream, const struct broker_appe
 {
     struct store_chunk chunk = {.bytes = append->store.batch, .size = append->store.batch.size};
     struct broker_read read = {.store = {.chunks = &chunk, .chunk_count = 1, .size = chunk.size}};
-    struct jetstream_walk walk;
+    struct jetstream_record_iter iter;
     struct record record;
-    if (jetstream_walk_start(&walk, &read) != ERR_OK)
+    if (jetstream_record_iter_start(&iter, &read) != ERR_OK)
         return;
-    while (jetstream_walk_next(&walk, &record) == ERR_OK)
-        if (jetstream_stream_take(stream, &walk, &record) != ERR_OK)
+    while (jetstream_record_iter_next(&iter, &record) == ERR_OK)
+        if (jetstream_stream_add_record(stream, &iter, &record) != ERR_OK)
             break;
-    jetstream_walk_end(&walk);
+    jetstream_record_iter_end(&iter);
 }
 
 static void appended(struct broker_keeper *keeper, const struct broker_append *append)
@@ -264,10 +267,10 @@ static void visible(struct broker_keeper *keeper, int64_t next)
     }
     jetstream_read_durable(stream);
     jetstream_republish_send(stream);
-    jetstream_outlet_news(stream);
-    jetstream_inlet_news(stream);
+    jetstream_dispatcher_notify(stream);
+    jetstream_source_notify(stream);
     jetstream_publish_resume(stream);
-    jetstream_checkpoint_news(stream);
+    jetstream_checkpoint_poll(stream);
 }
 
 /* The log start advanced, through Kafka's DeleteRecords or JetStream's own trim. */
@@ -297,7 +300,7 @@ static const struct broker_keeper_ops keeper_ops = {
 
 /* --- opening ---------------------------------------------------------------------------------- */
 
-static void answer_waiting(struct jetstream_stream *stream)
+static void requeue_waiting(struct jetstream_stream *stream)
 {
     struct list *node;
     while ((node = list_pop_front(&stream->waiting)))
@@ -313,7 +316,7 @@ void jetstream_stream_opened(struct jetstream_stream *stream, enum err err)
     if (err) {
         jetstream_reopen_later(stream, err);
         jetstream_publish_resume(stream);
-        answer_waiting(stream);
+        requeue_waiting(stream);
         jetstream_stream_load_next(js);
         return;
     }
@@ -322,61 +325,61 @@ void jetstream_stream_opened(struct jetstream_stream *stream, enum err err)
                  (int)stream->name.size, (const char *)stream->name.data);
     stream->failures = 0;
     stream->stage = JETSTREAM_STAGE_OPEN;
-    stream->next_seq = MAX(stream->next_seq, (uint64_t)stream->keeping.next + 1);
+    stream->next_seq = MAX(stream->next_seq, (uint64_t)stream->hook_set.next + 1);
     stream->durable_seq = stream->next_seq - 1;
-    stream->told_seq = stream->durable_seq;
+    stream->notified_seq = stream->durable_seq;
     jetstream_index_skip_to(stream->index, stream->next_seq);
     jetstream_prune_limits(stream);
     jetstream_schedules_watch(stream);
     jetstream_publish_expire(stream);
-    jetstream_memo_restore(stream);
+    jetstream_state_store_restore(stream);
     jetstream_damage_check(stream);
-    jetstream_release_open(stream);
+    jetstream_retention_scan_open(stream);
     jetstream_publish_resume(stream);
-    jetstream_inlet_opened(stream);
-    jetstream_checkpoint_news(stream);
+    jetstream_source_opened(stream);
+    jetstream_checkpoint_poll(stream);
     jetstream_stream_load_next(js);
 }
 
-void jetstream_stream_released(struct jetstream_stream *stream)
+void jetstream_stream_resume(struct jetstream_stream *stream)
 {
-    struct jetstream_outlet *outlet = jetstream_outlet_after(stream, SLICE_NULL);
-    for (; outlet; outlet = jetstream_outlet_after(stream, outlet->name))
-        jetstream_outlet_wake(outlet);
-    answer_waiting(stream);
+    struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
+    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name))
+        jetstream_dispatcher_wake(dispatcher);
+    requeue_waiting(stream);
 }
 
 void jetstream_stream_read(struct jetstream_stream *stream)
 {
     struct jetstream_index_options options = {
         .budget = stream->js->budget,
-        .first_seq = (uint64_t)stream->keeping.start + 1,
+        .first_seq = (uint64_t)stream->hook_set.start + 1,
     };
     stream->next_seq = options.first_seq;
     stream->index = jetstream_index_new(&options);
     if (!stream->index)
         jetstream_stream_opened(stream, ERR_NO_MEMORY);
     else
-        jetstream_load_start(stream, stream->keeping.start);
+        jetstream_load_start(stream, stream->hook_set.start);
 }
 
 void jetstream_stream_load(struct jetstream_stream *stream)
 {
-    stream->next_seq = (uint64_t)stream->keeping.start + 1;
-    if (stream->js->upcalls->restore_take(stream))
+    stream->next_seq = (uint64_t)stream->hook_set.start + 1;
+    if (stream->js->upcalls->restore_attach(stream))
         return;
-    jetstream_bookmark_load(stream);
+    jetstream_source_position_load(stream);
     if (!jetstream_checkpoint_load(stream))
         jetstream_stream_read(stream);
 }
 
-static void kept(struct broker_call *call)
+static void hook_installed(struct broker_call *call)
 {
-    struct jetstream_stream *stream = CONTAINER_OF(call, struct jetstream_stream, keeping.call);
+    struct jetstream_stream *stream = CONTAINER_OF(call, struct jetstream_stream, hook_set.call);
     struct core *core = stream->js->core;
     stream->is_kept = call->err == ERR_OK;
     if (stream->stage == JETSTREAM_STAGE_LOADING && call->err == ERR_BUSY)
-        core_timer_set(core, &stream->keep_timer, core_now_ns(core) + KEEP_RETRY_NS);
+        core_timer_set(core, &stream->hook_timer, core_now_ns(core) + HOOK_RETRY_NS);
     else if (stream->stage == JETSTREAM_STAGE_LOADING && call->err)
         jetstream_stream_opened(stream, call->err);
     else if (stream->stage == JETSTREAM_STAGE_LOADING)
@@ -388,28 +391,28 @@ static void kept(struct broker_call *call)
     jetstream_drain_release(js);
 }
 
-static void keep(struct jetstream_stream *stream)
+static void install_hook(struct jetstream_stream *stream)
 {
     jetstream_stream_ref(stream);
     jetstream_drain_hold(stream->js);
     int64_t begin = MAX((int64_t)stream->config->first_seq, INT64_C(1)) - 1;
-    begin = MAX(begin, stream->js->upcalls->restore_start(stream));
-    stream->keeping =
-        (struct broker_keeper_set){.call.done = kept, .keeper = &stream->keeper, .begin = begin};
-    broker_keeper_set(stream->js->core, broker_partition_at(stream->topic, 0), &stream->keeping);
+    begin = MAX(begin, stream->js->upcalls->restore_first_offset(stream));
+    stream->hook_set = (struct broker_keeper_set){
+        .call.done = hook_installed, .keeper = &stream->keeper, .begin = begin};
+    broker_keeper_set(stream->js->core, broker_partition_at(stream->topic, 0), &stream->hook_set);
 }
 
-static void keep_again(struct core *core, struct core_timer *timer)
+static void retry_hook(struct core *core, struct core_timer *timer)
 {
-    keep(CONTAINER_OF(timer, struct jetstream_stream, keep_timer));
+    install_hook(CONTAINER_OF(timer, struct jetstream_stream, hook_timer));
 }
 
-void jetstream_stream_want(struct jetstream_stream *stream)
+void jetstream_stream_ensure_loading(struct jetstream_stream *stream)
 {
     if (stream->stage != JETSTREAM_STAGE_COLD || !stream->js->is_ready)
         return;
     stream->stage = JETSTREAM_STAGE_LOADING;
-    keep(stream);
+    install_hook(stream);
 }
 
 void jetstream_stream_load_next(struct jetstream *js)
@@ -426,26 +429,26 @@ void jetstream_stream_load_next(struct jetstream *js)
         }
     }
     if (cold)
-        jetstream_stream_want(cold);
+        jetstream_stream_ensure_loading(cold);
 }
 
-bool jetstream_stream_is_free(const struct jetstream_stream *stream)
+bool jetstream_stream_is_available(const struct jetstream_stream *stream)
 {
-    return stream->stage == JETSTREAM_STAGE_OPEN && stream->release.gate == 0 &&
+    return stream->stage == JETSTREAM_STAGE_OPEN && stream->scan.gate == 0 &&
            !jetstream_prune_is_busy(stream);
 }
 
 bool jetstream_stream_enter(struct jetstream_stream *stream, struct jetstream_request *request)
 {
-    if (jetstream_stream_is_free(stream))
+    if (jetstream_stream_is_available(stream))
         return true;
     if (stream->stage == JETSTREAM_STAGE_BROKEN) {
-        struct jetstream_fault fault;
-        jetstream_fault_set(&fault, JETSTREAM_ERROR_STREAM_OFFLINE);
-        request->js->upcalls->api_refuse(request, &fault);
+        struct jetstream_api_error api_error;
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_OFFLINE);
+        request->js->upcalls->api_refuse(request, &api_error);
         return false;
     }
-    jetstream_stream_want(stream);
+    jetstream_stream_ensure_loading(stream);
     list_push_back(&stream->waiting, &request->node);
     return false;
 }
@@ -454,9 +457,9 @@ bool jetstream_stream_enter(struct jetstream_stream *stream, struct jetstream_re
 
 static void unsubscribe(struct jetstream_stream *stream)
 {
-    struct exchange *exchange = stream->js->exchange;
+    struct bus *bus = stream->js->bus;
     for (size_t i = 0; i < stream->subject_count; i++)
-        exchange->ops->unsubscribe(exchange, &stream->subjects[i].service);
+        bus->ops->unsubscribe(bus, &stream->subjects[i].service);
     free(stream->subjects);
     stream->subjects = NULL;
     stream->subject_count = 0;
@@ -464,7 +467,7 @@ static void unsubscribe(struct jetstream_stream *stream)
 
 enum err jetstream_stream_subscribe(struct jetstream_stream *stream)
 {
-    struct exchange *exchange = stream->js->exchange;
+    struct bus *bus = stream->js->bus;
     const struct jetstream_stream_config *config = stream->config;
     enum err err = ERR_OK;
     if (stream->account->number == UINT32_MAX)
@@ -477,9 +480,8 @@ enum err jetstream_stream_subscribe(struct jetstream_stream *stream)
         subject->stream = stream;
         subject->service.account = stream->account->number;
         subject->service.receive = jetstream_publish_receive;
-        subject->service.tells = true;
-        err = exchange->ops->subscribe(exchange, config->subjects[stream->subject_count],
-                                       &subject->service);
+        subject->service.handles_trace = true;
+        err = bus->ops->subscribe(bus, config->subjects[stream->subject_count], &subject->service);
     }
     return err;
 }
@@ -488,9 +490,9 @@ enum err jetstream_stream_subscribe(struct jetstream_stream *stream)
  * topic settings. */
 static struct jetstream_stream_config *config_of(const struct broker_topic *topic)
 {
-    const struct broker_note *note = topic->note;
+    const struct broker_stream_config *stream_config = topic->stream_config;
     struct jetstream_stream_config *config =
-        jetstream_stream_config_restore(slice_make(note->text, note->size));
+        jetstream_stream_config_restore(slice_make(stream_config->text, stream_config->size));
     if (!config)
         return NULL;
     int64_t age_ms = MAX(topic->config->retention_ms, INT64_C(0));
@@ -517,7 +519,7 @@ static void place_set(struct jetstream_stream *stream)
     stream->has_republish = config->has_republish && config->republish_target.size > 0 &&
                             !subject_transform_make(&config->arena, config->republish_source,
                                                     config->republish_target, &stream->republish);
-    stream->place = (struct jetstream_place){
+    stream->place = (struct jetstream_record_context){
         .topic = stream->topic,
         .view_prefix = stream->js->options.view_prefix,
         .key_prefix = jetstream_record_prefix(stream->name, stream->prefix),
@@ -557,26 +559,26 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     stream->account = account;
     stream->topic = broker_topic_ref(topic);
     stream->config = config;
-    stream->maker = (struct jetstream_maker){.until_ms = 0};
+    stream->creator = (struct jetstream_creator_cache){.until_ms = 0};
     stream->name = config->name;
     stream->created_ns = topic->created_ms * JETSTREAM_NS_PER_MS;
     stream->keeper.ops = &keeper_ops;
     list_init(&stream->waiting);
     list_init(&stream->early);
-    list_init(&stream->hungry);
-    list_init(&stream->inlets);
+    list_init(&stream->waiters);
+    list_init(&stream->sources);
     list_init(&stream->followers);
-    list_init(&stream->bookmarks);
+    list_init(&stream->positions);
     list_init(&stream->copies);
-    tree_init(&stream->outlets, jetstream_outlet_compare);
-    core_timer_init(&stream->keep_timer, keep_again);
-    jetstream_repeats_init(&stream->repeats, core_random(js->core), js->budget);
-    stream->repeats.has_checkpoints = config->storage != JETSTREAM_STORAGE_MEMORY;
+    tree_init(&stream->dispatchers, jetstream_dispatcher_compare);
+    core_timer_init(&stream->hook_timer, retry_hook);
+    jetstream_dedup_init(&stream->dedup, core_random(js->core), js->budget);
+    stream->dedup.has_checkpoints = config->storage != JETSTREAM_STORAGE_MEMORY;
     stream->overhead.budget = js->budget;
     count_overhead(stream);
     jetstream_publish_init(stream);
     jetstream_limits_init(stream);
-    jetstream_release_init(stream);
+    jetstream_retention_scan_init(stream);
     jetstream_reopen_init(stream);
     jetstream_prune_init(stream);
     jetstream_schedules_init(stream);
@@ -587,8 +589,8 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
         log_error(core_logger(js->core), "jetstream",
                   "cannot subscribe to the stream's subjects stream=%.*s error=%s",
                   (int)stream->name.size, (const char *)stream->name.data, err_text(err));
-    jetstream_inlet_start(stream);
-    jetstream_stream_want(stream);
+    jetstream_source_start(stream);
+    jetstream_stream_ensure_loading(stream);
 }
 
 void jetstream_stream_changed(struct jetstream_stream *stream, const struct broker_topic *topic)
@@ -602,7 +604,7 @@ void jetstream_stream_changed(struct jetstream_stream *stream, const struct brok
     unsubscribe(stream);
     stream->topic = broker_topic_ref(topic);
     stream->config = config;
-    stream->maker = (struct jetstream_maker){.until_ms = 0};
+    stream->creator = (struct jetstream_creator_cache){.until_ms = 0};
     stream->name = config->name;
     count_overhead(stream);
     place_set(stream);
@@ -611,13 +613,13 @@ void jetstream_stream_changed(struct jetstream_stream *stream, const struct brok
                   "cannot subscribe to the stream's subjects stream=%.*s", (int)stream->name.size,
                   (const char *)stream->name.data);
     if (!config->allow_atomic)
-        jetstream_atomic_close(stream);
+        jetstream_atomic_batch_close(stream);
     if (!config->allow_batched)
-        jetstream_fast_close(stream);
-    jetstream_outlet_reconfigured(stream);
+        jetstream_fast_batch_close(stream);
+    jetstream_dispatcher_reconfigured(stream);
     if (stream->stage == JETSTREAM_STAGE_OPEN && before->retention != config->retention)
-        jetstream_release_start(stream); /* removes messages that consumers have finished */
-    jetstream_inlet_reconfigured(stream);
+        jetstream_retention_scan_start(stream); /* removes messages that consumers have finished */
+    jetstream_source_reconfigured(stream);
     jetstream_stream_config_free(before);
     broker_topic_unref(old);
     if (stream->stage != JETSTREAM_STAGE_OPEN)
@@ -630,25 +632,25 @@ void jetstream_stream_changed(struct jetstream_stream *stream, const struct brok
 void jetstream_stream_close(struct jetstream_stream *stream)
 {
     struct jetstream *js = stream->js;
-    struct jetstream_outlet *outlet;
+    struct jetstream_dispatcher *dispatcher;
     bool is_deleted = stream->is_deleted;
     if (stream->stage == JETSTREAM_STAGE_CLOSED)
         return;
     unsubscribe(stream);
-    while ((outlet = jetstream_outlet_after(stream, SLICE_NULL))) {
+    while ((dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL))) {
         if (is_deleted)
-            jetstream_memo_erase(outlet);
-        jetstream_outlet_close(outlet, is_deleted ? "409 Consumer Deleted" : NULL);
+            jetstream_state_store_erase(dispatcher);
+        jetstream_dispatcher_close(dispatcher, is_deleted ? "409 Consumer Deleted" : NULL);
     }
     stream->stage = JETSTREAM_STAGE_CLOSED;
-    core_timer_cancel(js->core, &stream->keep_timer);
+    core_timer_cancel(js->core, &stream->hook_timer);
     core_timer_cancel(js->core, &stream->reopen_timer);
-    jetstream_inlet_stop(stream);
-    jetstream_bookmark_close(stream);
+    jetstream_source_stop(stream);
+    jetstream_source_position_close(stream);
     jetstream_load_stop(stream);
-    stream->js->upcalls->restore_forget(stream);
+    stream->js->upcalls->restore_detach(stream);
     jetstream_read_forget(stream);
-    jetstream_release_stop(stream);
+    jetstream_retention_scan_stop(stream);
     jetstream_prune_stop(stream);
     jetstream_republish_close(stream);
     jetstream_checkpoint_close(stream);
@@ -656,7 +658,7 @@ void jetstream_stream_close(struct jetstream_stream *stream)
     jetstream_schedules_deinit(stream);
     jetstream_account_count(stream);
     tree_remove(&stream->account->streams, &stream->node);
-    answer_waiting(stream);
+    requeue_waiting(stream);
     if (stream->is_kept)
         broker_keeper_unset(js->core, broker_partition_at(stream->topic, 0));
     jetstream_stream_unref(stream);

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/asked.h"
+#include "jetstream/publish_headers.h"
+#include "jetstream/record_iter.h"
 #include "jetstream/state.h"
-#include "jetstream/walk.h"
 
 /* Creates the stream for a topic that has the nats.stream setting. */
 void jetstream_stream_start(struct jetstream *js, const struct broker_topic *topic);
@@ -29,11 +29,11 @@ void jetstream_stream_load(struct jetstream_stream *stream);
 /* Like _load, but ignores any checkpoint. */
 void jetstream_stream_read(struct jetstream_stream *stream);
 /* Whether the stream's contents are up to date. Until then, requests and consumers wait. */
-bool jetstream_stream_is_free(const struct jetstream_stream *stream);
-/* Resumes the waiting requests and consumers. Called by release.c and prune.c. */
-void jetstream_stream_released(struct jetstream_stream *stream);
+bool jetstream_stream_is_available(const struct jetstream_stream *stream);
+/* Resumes the waiting requests and consumers. Called by retention_scan.c and prune.c. */
+void jetstream_stream_resume(struct jetstream_stream *stream);
 /* Starts loading the stream, unless that has already started. */
-void jetstream_stream_want(struct jetstream_stream *stream);
+void jetstream_stream_ensure_loading(struct jetstream_stream *stream);
 /* Loads the streams that no client has used yet, one at a time. */
 void jetstream_stream_load_next(struct jetstream *js);
 /* Whether the stream is usable. If not, the request has been queued or rejected. */
@@ -42,9 +42,9 @@ bool jetstream_stream_enter(struct jetstream_stream *stream, struct jetstream_re
 void jetstream_stream_request_retry(struct jetstream_request *request);
 
 /* Called by load.c: _take for each record of the log, and _opened when loading ends. */
-NODISCARD enum err jetstream_stream_take(struct jetstream_stream *stream,
-                                         const struct jetstream_walk *walk,
-                                         const struct record *record);
+NODISCARD enum err jetstream_stream_add_record(struct jetstream_stream *stream,
+                                               const struct jetstream_record_iter *iter,
+                                               const struct record *record);
 void jetstream_stream_opened(struct jetstream_stream *stream, enum err err);
 
 /* Whether the stream stores messages on the subject. With interest retention, a consumer must match
@@ -55,18 +55,18 @@ uint32_t jetstream_stream_size(const struct jetstream_stream *stream, size_t sub
                                size_t header_size, size_t payload_size);
 
 /* A message that has been appended to the log. */
-struct jetstream_news {
+struct jetstream_stored_message {
     uint64_t seq;
     int64_t time_ms;
     struct slice subject;
     struct slice header;
     struct slice payload;
-    const struct jetstream_asked *asked;
+    const struct jetstream_publish_headers *headers;
 };
 /* Whether, for messages without headers, jetstream_stream_add() only indexes them and applies the
  * stream-wide limits. */
-bool jetstream_stream_only_counts(const struct jetstream_stream *stream);
+bool jetstream_stream_is_simple(const struct jetstream_stream *stream);
 /* Indexes the message, and removes the messages that now exceed the stream's limits. After
  * ERR_NO_MEMORY, the message was not added. */
 NODISCARD enum err jetstream_stream_add(struct jetstream_stream *stream,
-                                        const struct jetstream_news *news);
+                                        const struct jetstream_stored_message *msg);

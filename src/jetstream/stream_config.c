@@ -5,11 +5,11 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "broker/note.h"
-#include "jetstream/stream_config_form.h"
+#include "broker/stream_config.h"
+#include "jetstream/stream_config_draft.h"
 
-#define AT(member)        .offset = offsetof(struct jetstream_stream_form, member)
-#define MORE(member)      .more = offsetof(struct jetstream_stream_form, member)
+#define AT(member)        .offset = offsetof(struct jetstream_stream_draft, member)
+#define MORE(member)      .more = offsetof(struct jetstream_stream_draft, member)
 #define FIELDS(fields_)   .fields = (fields_), .count = COUNT_OF(fields_)
 #define CHOICES(choices_) .choices = (choices_)
 #define OMITS_ZERO        .omits_zero = true
@@ -83,9 +83,9 @@ static const struct jetstream_json_object consumer_limits = {
     FIELDS(limit_fields),
 };
 
-#define ORIGIN(member)       .offset = offsetof(struct jetstream_origin, member)
-#define ORIGIN_COUNT(member) .more = offsetof(struct jetstream_origin, member)
-#define MAPPING(member)      .offset = offsetof(struct jetstream_mapping, member)
+#define ORIGIN(member)       .offset = offsetof(struct jetstream_source_config, member)
+#define ORIGIN_COUNT(member) .more = offsetof(struct jetstream_source_config, member)
+#define MAPPING(member)      .offset = offsetof(struct jetstream_transform, member)
 
 static const struct jetstream_json_field mapping_fields[] = {
     FIELD("src", TEXT, "string", MAPPING(source)),
@@ -93,7 +93,7 @@ static const struct jetstream_json_field mapping_fields[] = {
 };
 static const struct jetstream_json_object mapping = {
     .go_name = "SubjectTransformConfig",
-    .size = sizeof(struct jetstream_mapping),
+    .size = sizeof(struct jetstream_transform),
     FIELDS(mapping_fields),
 };
 static const struct jetstream_json_field external_fields[] = {
@@ -126,7 +126,7 @@ static const struct jetstream_json_field origin_fields[] = {
 };
 static const struct jetstream_json_object origin = {
     .go_name = "StreamSource",
-    .size = sizeof(struct jetstream_origin),
+    .size = sizeof(struct jetstream_source_config),
     FIELDS(origin_fields),
 };
 
@@ -178,7 +178,7 @@ static const struct jetstream_json_field fields[] = {
     FIELD("metadata", PAIRS, "map[string]string", AT(config.metadata), MORE(config.metadata_count),
           OMITS_ZERO),
     FIELD("pedantic", BOOL, "bool", AT(is_pedantic), OMITS_ZERO),
-    FIELD("leat_mandate", TEXT, "string", AT(config.mandate), OMITS_ZERO),
+    FIELD("leat_mandate", TEXT, "string", AT(config.run_as), OMITS_ZERO),
 };
 static const struct jetstream_json_object request = {
     .go_name = "StreamConfigRequest",
@@ -208,32 +208,32 @@ void jetstream_stream_config_free(struct jetstream_stream_config *config)
 }
 
 /* The strings of the result point into a copy of the JSON. */
-static struct jetstream_stream_form *read_form(struct slice json,
-                                               const struct jetstream_json_object *object,
-                                               struct jetstream_fault *fault)
+static struct jetstream_stream_draft *read_draft(struct slice json,
+                                                 const struct jetstream_json_object *object,
+                                                 struct jetstream_api_error *api_error)
 {
     struct diag diag;
-    struct jetstream_stream_form *form = calloc(1, sizeof(*form));
-    if (!form) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+    struct jetstream_stream_draft *draft = calloc(1, sizeof(*draft));
+    if (!draft) {
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return NULL;
     }
-    arena_init(&form->config.arena, 0);
-    struct slice copy = arena_copy(&form->config.arena, slice_or_empty(json));
-    enum err err = copy.data ? jetstream_json_read(copy, object, &form->config.arena, form, &diag)
+    arena_init(&draft->config.arena, 0);
+    struct slice copy = arena_copy(&draft->config.arena, slice_or_empty(json));
+    enum err err = copy.data ? jetstream_json_read(copy, object, &draft->config.arena, draft, &diag)
                              : ERR_NO_MEMORY;
     if (!err)
-        return form;
+        return draft;
     if (err == ERR_NO_MEMORY)
-        jetstream_fault_set(fault, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     else
-        jetstream_fault_format(fault, JETSTREAM_ERROR_INVALID_JSON, "%s", diag.text);
-    jetstream_stream_config_free(&form->config);
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_INVALID_JSON, "%s", diag.text);
+    jetstream_stream_config_free(&draft->config);
     return NULL;
 }
 
 /* Returns a lower bound for the source's size as JSON. */
-static size_t origin_size(const struct jetstream_origin *source)
+static size_t origin_size(const struct jetstream_source_config *source)
 {
     size_t size = strlen("{'name':''}") + source->name.size + source->filter.size;
     for (size_t i = 0; i < source->mapping_count; i++)
@@ -253,57 +253,58 @@ static bool is_too_long(const struct jetstream_stream_config *config)
     /* one more subject fits in the topic's binding */
     for (size_t i = 1; i < config->subject_count; i++)
         subjects += config->subjects[i].size;
-    return MAX(origins, subjects) > BROKER_NOTE_SIZE_MAX;
+    return MAX(origins, subjects) > BROKER_STREAM_CONFIG_SIZE_MAX;
 }
 
 struct jetstream_stream_config *jetstream_stream_config_read(
     struct slice json, struct slice name, enum jetstream_stream_action action,
-    const struct jetstream_stream_limits *limits, struct jetstream_fault *fault)
+    const struct jetstream_stream_limits *limits, struct jetstream_api_error *api_error)
 {
-    struct jetstream_stream_form *form = read_form(json, &request, fault);
-    if (!form)
+    struct jetstream_stream_draft *draft = read_draft(json, &request, api_error);
+    if (!draft)
         return NULL;
-    bool is_named = slice_equal(form->config.name, name);
+    bool is_named = slice_equal(draft->config.name, name);
     bool is_good = false;
     if (!is_named && action != JETSTREAM_STREAM_UPDATE)
-        jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_MISMATCH);
-    else if (is_too_long(&form->config))
-        jetstream_fault_format(fault,
-                               action == JETSTREAM_STREAM_CREATE ? JETSTREAM_ERROR_STREAM_CREATE
-                                                                 : JETSTREAM_ERROR_STREAM_UPDATE,
-                               "the configuration of the stream is longer than %d bytes",
-                               BROKER_NOTE_SIZE_MAX);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_STREAM_MISMATCH);
+    else if (is_too_long(&draft->config))
+        jetstream_api_error_format(api_error,
+                                   action == JETSTREAM_STREAM_CREATE
+                                       ? JETSTREAM_ERROR_STREAM_CREATE
+                                       : JETSTREAM_ERROR_STREAM_UPDATE,
+                                   "the configuration of the stream is longer than %d bytes",
+                                   BROKER_STREAM_CONFIG_SIZE_MAX);
     else
-        is_good = jetstream_stream_config_check(form, action, limits, fault);
+        is_good = jetstream_stream_config_check(draft, action, limits, api_error);
     if (is_good && !is_named) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_MISMATCH);
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_STREAM_MISMATCH);
         is_good = false;
     }
-    if (is_good && form->config.replicas > 1) {
-        jetstream_fault_set(fault, JETSTREAM_ERROR_STREAM_REPLICAS_NOT_SUPPORTED);
+    if (is_good && draft->config.replicas > 1) {
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_STREAM_REPLICAS_NOT_SUPPORTED);
         is_good = false;
     }
     if (is_good)
-        return &form->config;
-    jetstream_stream_config_free(&form->config);
+        return &draft->config;
+    jetstream_stream_config_free(&draft->config);
     return NULL;
 }
 
 struct jetstream_stream_config *jetstream_stream_config_restore(struct slice json)
 {
-    struct jetstream_fault fault;
-    struct jetstream_stream_form *form = read_form(json, &stored, &fault);
-    if (form && form->config.name.size == 0) {
-        jetstream_stream_config_free(&form->config);
+    struct jetstream_api_error api_error;
+    struct jetstream_stream_draft *draft = read_draft(json, &stored, &api_error);
+    if (draft && draft->config.name.size == 0) {
+        jetstream_stream_config_free(&draft->config);
         return NULL;
     }
-    return form ? &form->config : NULL;
+    return draft ? &draft->config : NULL;
 }
 
 /* The result borrows the configuration's strings and arrays. */
-static struct jetstream_stream_form form_of(const struct jetstream_stream_config *config)
+static struct jetstream_stream_draft draft_of(const struct jetstream_stream_config *config)
 {
-    return (struct jetstream_stream_form){
+    return (struct jetstream_stream_draft){
         .config = *config,
         .has_limits = true,
         .has_transform = config->transform_source.data,
@@ -313,8 +314,8 @@ static struct jetstream_stream_form form_of(const struct jetstream_stream_config
 bool jetstream_stream_config_equal(const struct jetstream_stream_config *a,
                                    const struct jetstream_stream_config *b)
 {
-    struct jetstream_stream_form left = form_of(a);
-    struct jetstream_stream_form right = form_of(b);
+    struct jetstream_stream_draft left = draft_of(a);
+    struct jetstream_stream_draft right = draft_of(b);
     return jetstream_json_equal(&shown, &left, &right);
 }
 
@@ -328,7 +329,7 @@ bool jetstream_stream_config_same_mirror(const struct jetstream_stream_config *a
 void jetstream_stream_config_write(const struct jetstream_stream_config *config,
                                    enum jetstream_metadata metadata, struct text *out)
 {
-    struct jetstream_stream_form form = form_of(config);
+    struct jetstream_stream_draft draft = draft_of(config);
     struct jetstream_metadata_list list = {config->metadata, config->metadata_count};
     const char *level = config->allow_batched ? "4"
                         : config->allow_atomic || config->allow_counter ||
@@ -338,15 +339,15 @@ void jetstream_stream_config_write(const struct jetstream_stream_config *config,
                         : config->allow_ttl || config->marker_ttl_ns > 0 ? "1"
                                                                          : "0";
     if (metadata == JETSTREAM_METADATA_OWN) {
-        jetstream_json_write(&stored, &form, out);
+        jetstream_json_write(&stored, &draft, out);
         return;
     }
     if (!jetstream_metadata_extend(&list, metadata, level)) {
         out->failed = true;
         return;
     }
-    form.config.metadata = list.pairs;
-    form.config.metadata_count = list.count;
-    jetstream_json_write(&shown, &form, out);
+    draft.config.metadata = list.pairs;
+    draft.config.metadata_count = list.count;
+    jetstream_json_write(&shown, &draft, out);
     free(list.pairs);
 }

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "base/arena.h"
-#include "jetstream/fault.h"
+#include "jetstream/api_error.h"
 #include "jetstream/metadata.h"
-#include "jetstream/origin.h"
+#include "jetstream/source_config.h"
 
 enum jetstream_retention {
     JETSTREAM_RETENTION_LIMITS,
@@ -55,9 +55,9 @@ struct jetstream_stream_config {
     int64_t marker_ttl_ns;         /* subject_delete_marker_ttl; 0: no markers */
     struct slice transform_source; /* subject_transform; null if absent */
     struct slice transform_target;
-    struct jetstream_origin *mirror; /* at most one */
+    struct jetstream_source_config *mirror; /* at most one */
     size_t mirror_count;
-    struct jetstream_origin *sources;
+    struct jetstream_source_config *sources;
     size_t source_count;
     bool has_republish;
     bool republish_headers_only;
@@ -72,7 +72,7 @@ struct jetstream_stream_config {
     struct jetstream_pair *metadata; /* sorted by name; without the server's _nats. keys */
     size_t metadata_count;
     /* whose rights mirror, sources and republish run with; empty: unrestricted */
-    struct slice mandate;
+    struct slice run_as;
 };
 
 /* Server and account limits; 0 and -1 mean no limit. */
@@ -97,7 +97,7 @@ enum jetstream_stream_action {
  * memory is not charged. */
 struct jetstream_stream_config *jetstream_stream_config_read(
     struct slice json, struct slice name, enum jetstream_stream_action action,
-    const struct jetstream_stream_limits *limits, struct jetstream_fault *fault);
+    const struct jetstream_stream_limits *limits, struct jetstream_api_error *api_error);
 /* Parses the output of jetstream_stream_config_write() from this or an older version. Returns NULL
  * if it is corrupt or memory runs out. */
 struct jetstream_stream_config *jetstream_stream_config_restore(struct slice json);
@@ -109,7 +109,7 @@ bool jetstream_stream_config_equal(const struct jetstream_stream_config *a,
  * the settings that sealing implies. */
 NODISCARD bool jetstream_stream_config_may_change(const struct jetstream_stream_config *before,
                                                   struct jetstream_stream_config *after,
-                                                  struct jetstream_fault *fault);
+                                                  struct jetstream_api_error *api_error);
 
 /* Appends the JSON object, with the fields in nats-server's order. */
 void jetstream_stream_config_write(const struct jetstream_stream_config *config,

@@ -16,7 +16,7 @@ static const struct jetstream_stream_limits no_limits = {.duplicate_window_ns = 
 /* Bodies of STREAM.CREATE.S and nats-server's errors. */
 static const struct {
     const char *body;
-    const char *words;
+    const char *description;
 } refused[] = {
     {"", "10056 stream name in subject does not match request"},
     {"[]", "10025 invalid JSON: json: cannot unmarshal array into Go value of type "
@@ -376,7 +376,7 @@ static const struct {
 static const struct {
     const char *before;
     const char *after;
-    const char *words;
+    const char *description;
 } changes[] = {
     {"{\"name\":\"S\",\"no_ack\":false}", "{\"name\":\"S\",\"storage\":\"memory\"}",
      "10052 stream configuration update can not change storage type"},
@@ -404,55 +404,56 @@ static const struct {
 };
 
 static struct jetstream_stream_config *make(const char *body, enum jetstream_stream_action action,
-                                            struct jetstream_fault *fault)
+                                            struct jetstream_api_error *api_error)
 {
     return jetstream_stream_config_read(slice_text(body), slice_text("S"), action, &no_limits,
-                                        fault);
+                                        api_error);
 }
 
 /* Writes the error as "10025 invalid JSON: ..."; `json` is cleared first. */
-static void write_fault(const struct jetstream_fault *fault, struct text *json, char *out,
+static void write_error(const struct jetstream_api_error *api_error, struct text *json, char *out,
                         size_t size)
 {
     static const char before[] = "\"err_code\":";
     static const char between[] = ",\"description\":\"";
     text_clear(json);
-    jetstream_fault_write(fault, json);
+    jetstream_api_error_write(api_error, json);
     const char *at = strstr(json->data, before);
     assert_non_null(at);
-    char *words = NULL;
-    unsigned long number = strtoul(at + strlen(before), &words, 10);
-    assert_memory_equal(words, between, strlen(between));
-    words += strlen(between);
-    (void)snprintf(out, size, "%lu %.*s", number, (int)(json->data + json->size - 2 - words),
-                   words);
+    char *description = NULL;
+    unsigned long number = strtoul(at + strlen(before), &description, 10);
+    assert_memory_equal(description, between, strlen(between));
+    description += strlen(between);
+    (void)snprintf(out, size, "%lu %.*s", number, (int)(json->data + json->size - 2 - description),
+                   description);
 }
 
-static void expect_fault(const char *body, const struct jetstream_fault *fault, const char *wanted)
+static void expect_error(const char *body, const struct jetstream_api_error *api_error,
+                         const char *wanted)
 {
-    char words[1024];
+    char description[1024];
     char escaped[1024];
     struct text json;
     text_init(&json);
-    write_fault(fault, &json, words, sizeof(words));
+    write_error(api_error, &json, description, sizeof(description));
     /* Escape the expected description as JSON. */
     text_clear(&json);
     jetstream_json_text(&json, slice_text(wanted));
     (void)snprintf(escaped, sizeof(escaped), "%.*s", (int)json.size - 2, json.data + 1);
-    if (strcmp(words, escaped) != 0)
-        fail_msg("%s: %s, not %s", body, words, escaped);
+    if (strcmp(description, escaped) != 0)
+        fail_msg("%s: %s, not %s", body, description, escaped);
     text_deinit(&json);
 }
 
 static void refuses_as_nats_server_does(void **state)
 {
     for (size_t i = 0; i < COUNT_OF(refused); i++) {
-        struct jetstream_fault fault = {0};
+        struct jetstream_api_error api_error = {0};
         struct jetstream_stream_config *config =
-            make(refused[i].body, JETSTREAM_STREAM_CREATE, &fault);
+            make(refused[i].body, JETSTREAM_STREAM_CREATE, &api_error);
         if (config)
             fail_msg("%s: accepted", refused[i].body);
-        expect_fault(refused[i].body, &fault, refused[i].words);
+        expect_error(refused[i].body, &api_error, refused[i].description);
     }
 }
 
@@ -461,9 +462,9 @@ static void completes_as_nats_server_does(void **state)
     struct text text;
     text_init(&text);
     for (size_t i = 0; i < COUNT_OF(accepted); i++) {
-        struct jetstream_fault fault;
+        struct jetstream_api_error api_error;
         struct jetstream_stream_config *config =
-            make(accepted[i].body, JETSTREAM_STREAM_CREATE, &fault);
+            make(accepted[i].body, JETSTREAM_STREAM_CREATE, &api_error);
         assert_non_null(config);
         text_clear(&text);
         jetstream_stream_config_write(config, JETSTREAM_METADATA_FULL, &text);
@@ -486,17 +487,17 @@ static void completes_as_nats_server_does(void **state)
 static void changes_as_nats_server_does(void **state)
 {
     for (size_t i = 0; i < COUNT_OF(changes); i++) {
-        struct jetstream_fault fault = {0};
+        struct jetstream_api_error api_error = {0};
         struct jetstream_stream_config *before =
-            make(changes[i].before, JETSTREAM_STREAM_CREATE, &fault);
+            make(changes[i].before, JETSTREAM_STREAM_CREATE, &api_error);
         struct jetstream_stream_config *after =
-            make(changes[i].after, JETSTREAM_STREAM_UPDATE, &fault);
+            make(changes[i].after, JETSTREAM_STREAM_UPDATE, &api_error);
         assert_non_null(before);
-        bool is_done = after && jetstream_stream_config_may_change(before, after, &fault);
-        if (is_done != !changes[i].words)
-            fail_msg("%s: %s", changes[i].after, is_done ? "done" : fault.words);
-        if (changes[i].words)
-            expect_fault(changes[i].after, &fault, changes[i].words);
+        bool is_done = after && jetstream_stream_config_may_change(before, after, &api_error);
+        if (is_done != !changes[i].description)
+            fail_msg("%s: %s", changes[i].after, is_done ? "done" : api_error.description);
+        if (changes[i].description)
+            expect_error(changes[i].after, &api_error, changes[i].description);
         jetstream_stream_config_free(before);
         jetstream_stream_config_free(after);
     }
@@ -505,34 +506,34 @@ static void changes_as_nats_server_does(void **state)
 /* nats-server applies the same settings to a sealed stream. */
 static void sealing_forbids_changes(void **state)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct jetstream_stream_config *before =
-        make("{\"name\":\"S\",\"max_age\":1000000000}", JETSTREAM_STREAM_CREATE, &fault);
+        make("{\"name\":\"S\",\"max_age\":1000000000}", JETSTREAM_STREAM_CREATE, &api_error);
     struct jetstream_stream_config *after =
         make("{\"name\":\"S\",\"sealed\":true,\"max_age\":1000000000,\"allow_rollup_hdrs\":true}",
-             JETSTREAM_STREAM_UPDATE, &fault);
+             JETSTREAM_STREAM_UPDATE, &api_error);
     assert_true(before && after && !jetstream_stream_config_equal(before, after));
-    assert_true(jetstream_stream_config_may_change(before, after, &fault));
+    assert_true(jetstream_stream_config_may_change(before, after, &api_error));
     assert_true(after->deny_delete && after->deny_purge && !after->allow_rollup);
     assert_int_equal(after->max_age_ns, 0);
     assert_int_equal(after->discard, JETSTREAM_DISCARD_NEW);
-    assert_false(jetstream_stream_config_may_change(after, before, &fault));
+    assert_false(jetstream_stream_config_may_change(after, before, &api_error));
     jetstream_stream_config_free(before);
     jetstream_stream_config_free(after);
 }
 
 static void sequences_have_an_end(void **state)
 {
-    struct jetstream_fault fault = {0};
+    struct jetstream_api_error api_error = {0};
     assert_null(make("{\"name\":\"S\",\"first_seq\":9223372036854775807}", JETSTREAM_STREAM_CREATE,
-                     &fault));
-    assert_string_equal(fault.words, "first_seq must not exceed 9223372036854775806");
+                     &api_error));
+    assert_string_equal(api_error.description, "first_seq must not exceed 9223372036854775806");
 }
 
 /* The cost of a transform is the product of both lengths. */
 static void limits_the_size_of_transforms(void **state)
 {
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct text body;
     text_init(&body);
     text_add_text(&body, "{\"name\":\"S\",\"subject_transform\":{\"src\":\"*");
@@ -542,26 +543,26 @@ static void limits_the_size_of_transforms(void **state)
     for (int i = 0; i < 100000; i++)
         text_add_text(&body, ".$99999");
     text_add_text(&body, "\"}}");
-    assert_null(make(body.data, JETSTREAM_STREAM_CREATE, &fault));
-    assert_string_equal(fault.words, "stream transform: subject is too long");
+    assert_null(make(body.data, JETSTREAM_STREAM_CREATE, &api_error));
+    assert_string_equal(api_error.description, "stream transform: subject is too long");
     text_deinit(&body);
 }
 
 static void limits_the_window(void **state)
 {
     const struct jetstream_stream_limits limits = {.duplicate_window_ns = INT64_C(60000000000)};
-    struct jetstream_fault fault;
+    struct jetstream_api_error api_error;
     struct jetstream_stream_config *config =
         jetstream_stream_config_read(SLICE_LITERAL("{\"name\":\"S\"}"), SLICE_LITERAL("S"),
-                                     JETSTREAM_STREAM_CREATE, &limits, &fault);
+                                     JETSTREAM_STREAM_CREATE, &limits, &api_error);
     assert_non_null(config);
     assert_int_equal(config->duplicate_window_ns, limits.duplicate_window_ns);
     jetstream_stream_config_free(config);
     config = jetstream_stream_config_read(
         SLICE_LITERAL("{\"name\":\"S\",\"duplicate_window\":61000000000}"), SLICE_LITERAL("S"),
-        JETSTREAM_STREAM_CREATE, &limits, &fault);
+        JETSTREAM_STREAM_CREATE, &limits, &api_error);
     assert_null(config);
-    assert_string_equal(fault.words,
+    assert_string_equal(api_error.description,
                         "duplicates window can not be larger then server limit of 1m0s");
 }
 

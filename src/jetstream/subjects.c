@@ -74,7 +74,7 @@ static uint32_t cells_of(uint32_t child_count)
 
 static const uint64_t *children_of(const struct jetstream_subjects *subjects, uint64_t node)
 {
-    return jetstream_cells_at(&subjects->cells, address_of(node));
+    return jetstream_slab_at(&subjects->slab, address_of(node));
 }
 
 static struct slice name_of(const struct jetstream_subjects *subjects, uint64_t leaf)
@@ -134,13 +134,13 @@ static uint32_t difference(const struct key *key, struct slice name)
 void jetstream_subjects_init(struct jetstream_subjects *subjects, struct budget *budget)
 {
     *subjects = (struct jetstream_subjects){.root = 0};
-    jetstream_cells_init(&subjects->cells, budget, 2);
+    jetstream_slab_init(&subjects->slab, budget, 2);
 }
 
 void jetstream_subjects_deinit(struct jetstream_subjects *subjects)
 {
-    jetstream_names_free(subjects);
-    jetstream_cells_deinit(&subjects->cells);
+    jetstream_long_subjects_free(subjects);
+    jetstream_slab_deinit(&subjects->slab);
     subjects->root = 0;
     subjects->recent = 0;
 }
@@ -161,39 +161,40 @@ uint32_t jetstream_subjects_find(const struct jetstream_subjects *subjects, stru
 
 static uint32_t chain_cells(size_t name_size)
 {
-    size_t size = name_size <= JETSTREAM_CHAIN_NAME_SIZE_MAX ? name_size
-                                                             : sizeof(struct jetstream_names_place);
+    size_t size = name_size <= JETSTREAM_CHAIN_NAME_SIZE_MAX
+                      ? name_size
+                      : sizeof(struct jetstream_long_subjects_ref);
     return MAX((uint32_t)((CHAIN_SIZE + size + 7) / 8), CHAIN_CELLS_MIN);
 }
 
 static void free_chain(struct jetstream_subjects *subjects, uint32_t address)
 {
     const struct jetstream_chain *chain = jetstream_subjects_at(subjects, address);
-    uint32_t cells = chain_cells(chain->name_size);
-    struct jetstream_names_place place;
+    uint32_t slab = chain_cells(chain->name_size);
+    struct jetstream_long_subjects_ref place;
     if (chain->name_size > JETSTREAM_CHAIN_NAME_SIZE_MAX) {
         memcpy(&place, chain->name, sizeof(place));
-        jetstream_names_remove(subjects, place);
+        jetstream_long_subjects_remove(subjects, place);
     }
-    jetstream_cells_give(&subjects->cells, address, cells);
+    jetstream_slab_free(&subjects->slab, address, slab);
 }
 
 static uint32_t new_chain(struct jetstream_subjects *subjects, struct slice name)
 {
-    uint32_t end = jetstream_cells_end(&subjects->cells);
-    uint32_t address = jetstream_cells_take(&subjects->cells, chain_cells(name.size));
+    uint32_t end = jetstream_slab_end(&subjects->slab);
+    uint32_t address = jetstream_slab_alloc(&subjects->slab, chain_cells(name.size));
     if (!address)
         return 0;
-    struct jetstream_chain *chain = jetstream_subjects_own(subjects, address);
+    struct jetstream_chain *chain = jetstream_subjects_mut(subjects, address);
     memset(chain, 0, CHAIN_SIZE);
     if (address < end)
-        jetstream_cells_renew(&subjects->cells, address);
+        jetstream_slab_renew(&subjects->slab, address);
     chain->name_size = (uint16_t)name.size;
     if (name.size <= JETSTREAM_CHAIN_NAME_SIZE_MAX) {
         if (name.size)
             memcpy(chain->name, name.data, name.size);
-    } else if (!jetstream_names_add(subjects, address, name)) {
-        jetstream_cells_give(&subjects->cells, address, chain_cells(name.size));
+    } else if (!jetstream_long_subjects_add(subjects, address, name)) {
+        jetstream_slab_free(&subjects->slab, address, chain_cells(name.size));
         return 0;
     }
     return address;
@@ -202,14 +203,14 @@ static uint32_t new_chain(struct jetstream_subjects *subjects, struct slice name
 /* Returns the node in the cell at this address; 0 is the root. */
 static uint64_t node_at(const struct jetstream_subjects *subjects, uint32_t address)
 {
-    return address ? *(const uint64_t *)jetstream_cells_at(&subjects->cells, address)
+    return address ? *(const uint64_t *)jetstream_slab_at(&subjects->slab, address)
                    : subjects->root;
 }
 
 static void set_node(struct jetstream_subjects *subjects, uint32_t address, uint64_t node)
 {
     if (address)
-        *(uint64_t *)jetstream_cells_own(&subjects->cells, address) = node;
+        *(uint64_t *)jetstream_slab_mut(&subjects->slab, address) = node;
     else
         subjects->root = node;
 }
@@ -242,17 +243,17 @@ static bool add_leaf(struct jetstream_subjects *subjects, struct slice name, str
     uint32_t address = address_of(old);
     bool fits = is_child && cells_of(count) == cells_of(count + 1);
     if (!fits)
-        address = jetstream_cells_take(&subjects->cells, cells_of(count + 1));
+        address = jetstream_slab_alloc(&subjects->slab, cells_of(count + 1));
     if (!address)
         return false;
-    uint64_t *to = jetstream_cells_own(&subjects->cells, address);
+    uint64_t *to = jetstream_slab_mut(&subjects->slab, address);
     const uint64_t *from = is_child ? children_of(subjects, old) : &old;
     memmove(to + rank + 1, from + rank, (count - rank) * sizeof(*to));
     memmove(to, from, rank * sizeof(*to));
     to[rank] = leaf;
     set_node(subjects, place, branch(bitmap | 1U << step, position, address));
     if (is_child && !fits)
-        jetstream_cells_give(&subjects->cells, address_of(old), cells_of(count));
+        jetstream_slab_free(&subjects->slab, address_of(old), cells_of(count));
     return true;
 }
 
@@ -285,9 +286,9 @@ uint32_t jetstream_subjects_add(struct jetstream_subjects *subjects, struct slic
 /* Removes a child from its parent. The children move to a smaller free object if there is one. */
 static void remove_leaf(struct jetstream_subjects *subjects, uint32_t parent, uint32_t step)
 {
-    struct jetstream_cells *cells = &subjects->cells;
+    struct jetstream_slab *slab = &subjects->slab;
     uint64_t old = node_at(subjects, parent);
-    uint64_t *children = jetstream_cells_own(cells, address_of(old));
+    uint64_t *children = jetstream_slab_mut(slab, address_of(old));
     uint32_t count = count_bits(bitmap_of(old));
     uint32_t before = cells_of(count);
     uint32_t after = cells_of(count - 1);
@@ -295,19 +296,19 @@ static void remove_leaf(struct jetstream_subjects *subjects, uint32_t parent, ui
     memmove(children + rank, children + rank + 1, (count - rank - 1) * sizeof(*children));
     if (count == 2) {
         set_node(subjects, parent, *children);
-        jetstream_cells_give(cells, address_of(old), before);
+        jetstream_slab_free(slab, address_of(old), before);
         return;
     }
     uint32_t address = address_of(old);
     if (after < before) {
-        uint32_t smaller = jetstream_cells_reuse(cells, after);
+        uint32_t smaller = jetstream_slab_reuse(slab, after);
         if (smaller) {
-            void *to = jetstream_cells_own(cells, smaller);
+            void *to = jetstream_slab_mut(slab, smaller);
             memcpy(to, children_of(subjects, old), (count - 1) * sizeof(*children));
-            jetstream_cells_give(cells, address, before);
+            jetstream_slab_free(slab, address, before);
             address = smaller;
         } else {
-            jetstream_cells_cut(cells, address, before, after);
+            jetstream_slab_shrink(slab, address, before, after);
         }
     }
     set_node(subjects, parent, branch(bitmap_of(old) & ~(1U << step), position_of(old), address));
@@ -396,7 +397,7 @@ static struct slice literal_part(struct slice filter, size_t from)
 
 /* Returns true if the name matches. Otherwise sets *out_next to a key after the name that is a
  * lower bound for the next match; its head is null if no later name can match. */
-static bool judge(struct slice name, struct slice filter, struct key *out_next)
+static bool test_match(struct slice name, struct slice filter, struct key *out_next)
 {
     size_t at = 0;
     size_t from = 0;
@@ -445,7 +446,7 @@ uint32_t jetstream_subjects_after(const struct jetstream_subjects *subjects, str
     else if (filter.data)
         key.tail = literal_part(filter, 0);
     uint32_t address = seek(subjects, &key);
-    while (address && filter.data && !judge(name_of(subjects, address), filter, &key))
+    while (address && filter.data && !test_match(name_of(subjects, address), filter, &key))
         address = key.head.data ? seek(subjects, &key) : 0;
     return address;
 }

@@ -3,10 +3,11 @@
 #pragma once
 
 #include "base/slice.h"
-#include "jetstream/cells.h"
-#include "jetstream/names.h"
+#include "jetstream/long_subjects.h"
+#include "jetstream/slab.h"
 
-#define JETSTREAM_CHAIN_NAME_SIZE_MAX 232 /* longer names are stored separately: see names.h */
+#define JETSTREAM_CHAIN_NAME_SIZE_MAX                                                              \
+    232 /* longer names are stored separately: see long_subjects.h */
 
 /* A subject and its messages, which are chained through the blocks of the index. */
 struct jetstream_chain {
@@ -17,16 +18,16 @@ struct jetstream_chain {
     uint32_t count;
     uint16_t open_entry; /* its entry in the open block, if last_seq is in that block */
     uint16_t name_size;
-    uint8_t name[]; /* or a struct jetstream_names_place */
+    uint8_t name[]; /* or a struct jetstream_long_subjects_ref */
 };
 
 struct jetstream_subjects {
     /* Holds chains and tree nodes. A page's generation changes when one of its addresses may refer
      * to a different subject. */
-    struct jetstream_cells cells;
+    struct jetstream_slab slab;
     uint64_t root;
-    uint32_t recent;              /* the last subject added, cached for the next lookups; 0: none */
-    struct jetstream_names names; /* long subjects */
+    uint32_t recent; /* the last subject added, cached for the next lookups; 0: none */
+    struct jetstream_long_subjects names; /* long subjects */
 };
 
 void jetstream_subjects_init(struct jetstream_subjects *subjects, struct budget *budget);
@@ -45,23 +46,23 @@ uint32_t jetstream_subjects_after(const struct jetstream_subjects *subjects, str
 static inline const struct jetstream_chain *
 jetstream_subjects_at(const struct jetstream_subjects *subjects, uint32_t address)
 {
-    return jetstream_cells_at(&subjects->cells, address);
+    return jetstream_slab_at(&subjects->slab, address);
 }
 
 /* Returns the chain for writing. May invalidate earlier pointers to any chain. */
-static inline struct jetstream_chain *jetstream_subjects_own(struct jetstream_subjects *subjects,
+static inline struct jetstream_chain *jetstream_subjects_mut(struct jetstream_subjects *subjects,
                                                              uint32_t address)
 {
-    return jetstream_cells_own(&subjects->cells, address);
+    return jetstream_slab_mut(&subjects->slab, address);
 }
 
 /* The result is valid until the subjects change. */
 static inline struct slice jetstream_subjects_name(const struct jetstream_subjects *subjects,
                                                    const struct jetstream_chain *chain)
 {
-    struct jetstream_names_place place;
+    struct jetstream_long_subjects_ref place;
     if (chain->name_size <= JETSTREAM_CHAIN_NAME_SIZE_MAX)
         return slice_make(chain->name, chain->name_size);
     memcpy(&place, chain->name, sizeof(place));
-    return slice_make(jetstream_names_at(&subjects->names, place), chain->name_size);
+    return slice_make(jetstream_long_subjects_at(&subjects->names, place), chain->name_size);
 }

@@ -112,22 +112,22 @@ static bool read_zone(struct slice text, size_t at, int64_t *out_s, struct flaw 
 
 static void explain(struct slice text, const struct flaw *flaw, struct diag *diag)
 {
-    struct text words;
-    text_init(&words);
-    text_add_text(&words, "parsing time ");
-    jetstream_json_quote(&words, text);
+    struct text message;
+    text_init(&message);
+    text_add_text(&message, "parsing time ");
+    jetstream_json_quote(&message, text);
     if (flaw->range) {
-        text_add_format(&words, ": %s out of range", flaw->range);
+        text_add_format(&message, ": %s out of range", flaw->range);
     } else if (flaw->is_extra) {
-        text_add_text(&words, ": extra text: ");
-        jetstream_json_quote(&words, slice_make(text.data + flaw->at, text.size - flaw->at));
+        text_add_text(&message, ": extra text: ");
+        jetstream_json_quote(&message, slice_make(text.data + flaw->at, text.size - flaw->at));
     } else {
-        text_add_text(&words, " as \"" FORM "\": cannot parse ");
-        jetstream_json_quote(&words, slice_make(text.data + flaw->at, text.size - flaw->at));
-        text_add_format(&words, " as \"%s\"", flaw->wanted);
+        text_add_text(&message, " as \"" FORM "\": cannot parse ");
+        jetstream_json_quote(&message, slice_make(text.data + flaw->at, text.size - flaw->at));
+        text_add_format(&message, " as \"%s\"", flaw->wanted);
     }
-    diag_set(diag, "%s", words.failed ? "invalid time" : words.data);
-    text_deinit(&words);
+    diag_set(diag, "%s", message.failed ? "invalid time" : message.data);
+    text_deinit(&message);
 }
 
 bool jetstream_time_read(struct slice text, int64_t *out_ns, struct diag *diag)

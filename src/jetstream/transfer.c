@@ -12,8 +12,8 @@
 
 /* Publishes, for example, ADVISORY.STREAM.SNAPSHOT_CREATE.<stream> with the type
  * snapshot_create. */
-static void tell(const struct jetstream_transfer *transfer, const char *step,
-                 const struct text *text)
+static void send_advisory(const struct jetstream_transfer *transfer, const char *step,
+                          const struct text *text)
 {
     struct text to, type;
     text_init(&to);
@@ -47,7 +47,7 @@ void jetstream_transfer_begin(struct jetstream_transfer *transfer, const char *k
     text_add(&transfer->client, request->client);
 }
 
-void jetstream_transfer_tell(const struct jetstream_transfer *transfer, struct slice state)
+void jetstream_transfer_announce(const struct jetstream_transfer *transfer, struct slice state)
 {
     struct text text;
     text_init(&text);
@@ -58,7 +58,7 @@ void jetstream_transfer_tell(const struct jetstream_transfer *transfer, struct s
         text_add(&text, state);
     }
     add_client(text_slice(&transfer->client), &text);
-    tell(transfer, "create", &text);
+    send_advisory(transfer, "create", &text);
     text_deinit(&text);
 }
 
@@ -81,7 +81,7 @@ void jetstream_transfer_end(struct jetstream_transfer *transfer, const char *rea
         text_add_text(&text, ",\"error\":");
         jetstream_json_text(&text, slice_text(reason));
     }
-    tell(transfer, "complete", &text);
+    send_advisory(transfer, "complete", &text);
     text_deinit(&text);
     text_deinit(&transfer->stream);
     text_deinit(&transfer->client);

@@ -19,7 +19,7 @@ struct jetstream_transfer {
 void jetstream_transfer_begin(struct jetstream_transfer *transfer, const char *kind,
                               const struct jetstream_request *request, struct slice stream);
 /* Publishes the start advisory. state is the JSON member "state", or empty for a restore. */
-void jetstream_transfer_tell(const struct jetstream_transfer *transfer, struct slice state);
+void jetstream_transfer_announce(const struct jetstream_transfer *transfer, struct slice state);
 /* Publishes the completion advisory; reason is NULL on success. Does nothing if the transfer has
  * not started or has already ended. */
 void jetstream_transfer_end(struct jetstream_transfer *transfer, const char *reason);

@@ -10,7 +10,7 @@
 /* Capacity that an empty table keeps. */
 #define CAPACITY_IDLE 64
 #define COUNT_MAX     UINT32_MAX
-#define PLACE_MAX     INT32_MAX
+#define TICKET_MAX    INT32_MAX
 
 /* The key is the deadline in `timers` and the message's ticket in `queue`. An item is stale if the
  * message has a different deadline or ticket. */
@@ -27,9 +27,9 @@ void jetstream_unacked_init(struct jetstream_unacked *unacked, struct budget *bu
 }
 
 /* Resets an empty table and frees any array larger than capacity_max. */
-static void rest(struct jetstream_unacked *unacked, size_t capacity_max)
+static void reset(struct jetstream_unacked *unacked, size_t capacity_max)
 {
-    unacked->first = unacked->end = unacked->line = 0;
+    unacked->first = unacked->end = unacked->fifo = 0;
     unacked->timer_count = 0;
     unacked->queue_first = unacked->queue_end = 0;
     if (unacked->capacity > capacity_max) {
@@ -55,13 +55,13 @@ static void rest(struct jetstream_unacked *unacked, size_t capacity_max)
 void jetstream_unacked_clear(struct jetstream_unacked *unacked)
 {
     unacked->count = unacked->redelivered = unacked->queued = 0;
-    rest(unacked, CAPACITY_IDLE);
+    reset(unacked, CAPACITY_IDLE);
 }
 
 void jetstream_unacked_deinit(struct jetstream_unacked *unacked)
 {
     unacked->count = unacked->redelivered = unacked->queued = 0;
-    rest(unacked, 0);
+    reset(unacked, 0);
 }
 
 /* --- messages --- */
@@ -114,11 +114,11 @@ void jetstream_unacked_remove(struct jetstream_unacked *unacked,
 {
     if (message->count > 1)
         unacked->redelivered--;
-    if (message->place > 0)
+    if (message->ticket > 0)
         unacked->queued--;
     message->count = 0;
     if (--unacked->count == 0) {
-        rest(unacked, CAPACITY_IDLE);
+        reset(unacked, CAPACITY_IDLE);
         return;
     }
     while (unacked->messages[unacked->first].count == 0)
@@ -126,20 +126,20 @@ void jetstream_unacked_remove(struct jetstream_unacked *unacked,
     /* The last sequence may be added again. */
     while (unacked->messages[unacked->end - 1].count == 0)
         unacked->end--;
-    unacked->line = MIN(unacked->line, unacked->end);
+    unacked->fifo = MIN(unacked->fifo, unacked->end);
 }
 
 /* Moves the messages to the start of the array, dropping acknowledged ones. */
 static void compact(struct jetstream_unacked *unacked)
 {
-    size_t end = 0, line = 0;
+    size_t end = 0, fifo = 0;
     for (size_t i = unacked->first; i < unacked->end; i++) {
-        if (i == unacked->line)
-            line = end;
+        if (i == unacked->fifo)
+            fifo = end;
         if (unacked->messages[i].count > 0)
             unacked->messages[end++] = unacked->messages[i];
     }
-    unacked->line = unacked->line >= unacked->end ? end : line;
+    unacked->fifo = unacked->fifo >= unacked->end ? end : fifo;
     unacked->first = 0;
     unacked->end = end;
 }
@@ -178,7 +178,7 @@ static int64_t deadline_of(const struct jetstream_unacked *unacked,
 static bool is_timer_valid(const struct jetstream_unacked *unacked, const struct unacked_item *item)
 {
     const struct jetstream_unacked_message *message = jetstream_unacked_find(unacked, item->seq);
-    return message && message->has_timer && message->place == 0 &&
+    return message && message->has_timer && message->ticket == 0 &&
            deadline_of(unacked, message) == item->key;
 }
 
@@ -225,7 +225,7 @@ static void timers_rebuild(struct jetstream_unacked *unacked)
     unacked->timer_count = 0;
     for (size_t i = unacked->first; i < unacked->end; i++) {
         const struct jetstream_unacked_message *message = &unacked->messages[i];
-        if (message->count > 0 && message->has_timer && message->place == 0)
+        if (message->count > 0 && message->has_timer && message->ticket == 0)
             timer_add(unacked, (struct unacked_item){deadline_of(unacked, message), message->seq});
     }
 }
@@ -262,9 +262,9 @@ void jetstream_unacked_set_waits(struct jetstream_unacked *unacked, const int64_
 static void set_sent(struct jetstream_unacked *unacked, struct jetstream_unacked_message *message,
                      int64_t sent_ns)
 {
-    if (message->place > 0)
+    if (message->ticket > 0)
         unacked->queued--;
-    message->place = 0;
+    message->ticket = 0;
     message->sent_ns = sent_ns;
     message->has_timer = 1;
     timer_add(unacked, (struct unacked_item){deadline_of(unacked, message), message->seq});
@@ -280,12 +280,12 @@ enum err jetstream_unacked_touch(struct jetstream_unacked *unacked,
 }
 
 /* Returns the first waiting message that has no timer, and advances unacked->fifo to it. */
-static struct jetstream_unacked_message *line_first(struct jetstream_unacked *unacked)
+static struct jetstream_unacked_message *fifo_first(struct jetstream_unacked *unacked)
 {
-    unacked->line = MAX(unacked->line, unacked->first);
-    for (; unacked->line < unacked->end; unacked->line++) {
-        struct jetstream_unacked_message *message = &unacked->messages[unacked->line];
-        if (message->count > 0 && !message->has_timer && message->place == 0)
+    unacked->fifo = MAX(unacked->fifo, unacked->first);
+    for (; unacked->fifo < unacked->end; unacked->fifo++) {
+        struct jetstream_unacked_message *message = &unacked->messages[unacked->fifo];
+        if (message->count > 0 && !message->has_timer && message->ticket == 0)
             return message;
     }
     return NULL;
@@ -301,7 +301,7 @@ static const struct unacked_item *timer_first(struct jetstream_unacked *unacked)
 struct jetstream_unacked_message *jetstream_unacked_due(struct jetstream_unacked *unacked,
                                                         int64_t now_ns)
 {
-    struct jetstream_unacked_message *message = line_first(unacked);
+    struct jetstream_unacked_message *message = fifo_first(unacked);
     if (message && deadline_of(unacked, message) <= now_ns)
         return message;
     const struct unacked_item *timer = timer_first(unacked);
@@ -310,7 +310,7 @@ struct jetstream_unacked_message *jetstream_unacked_due(struct jetstream_unacked
 
 int64_t jetstream_unacked_deadline(struct jetstream_unacked *unacked)
 {
-    const struct jetstream_unacked_message *message = line_first(unacked);
+    const struct jetstream_unacked_message *message = fifo_first(unacked);
     const struct unacked_item *timer = timer_first(unacked);
     int64_t deadline = message ? deadline_of(unacked, message) : INT64_MAX;
     return timer ? MIN(deadline, timer->key) : deadline;
@@ -353,7 +353,7 @@ enum err jetstream_unacked_restore(struct jetstream_unacked *unacked,
     added->count = MAX(message->count, 1u);
     unacked->redelivered += added->count > 1;
     set_sent(unacked, added, message->sent_ns);
-    return is_queued ? jetstream_unacked_again(unacked, added) : ERR_OK;
+    return is_queued ? jetstream_unacked_enqueue(unacked, added) : ERR_OK;
 }
 
 /* --- the redelivery queue --- */
@@ -362,7 +362,7 @@ static struct jetstream_unacked_message *queue_message(const struct jetstream_un
                                                        const struct unacked_item *item)
 {
     struct jetstream_unacked_message *message = jetstream_unacked_find(unacked, item->seq);
-    return message && message->place == item->key ? message : NULL;
+    return message && message->ticket == item->key ? message : NULL;
 }
 
 static bool reserve_queue(struct jetstream_unacked *unacked)
@@ -389,16 +389,16 @@ static bool reserve_queue(struct jetstream_unacked *unacked)
     return true;
 }
 
-enum err jetstream_unacked_again(struct jetstream_unacked *unacked,
-                                 struct jetstream_unacked_message *message)
+enum err jetstream_unacked_enqueue(struct jetstream_unacked *unacked,
+                                   struct jetstream_unacked_message *message)
 {
-    if (message->place > 0)
+    if (message->ticket > 0)
         return ERR_OK;
     if (!reserve_queue(unacked))
         return ERR_NO_MEMORY;
-    unacked->place = unacked->place < PLACE_MAX ? unacked->place + 1 : 1;
-    message->place = unacked->place & PLACE_MAX;
-    unacked->queue[unacked->queue_end++] = (struct unacked_item){message->place, message->seq};
+    unacked->ticket = unacked->ticket < TICKET_MAX ? unacked->ticket + 1 : 1;
+    message->ticket = unacked->ticket & TICKET_MAX;
+    unacked->queue[unacked->queue_end++] = (struct unacked_item){message->ticket, message->seq};
     unacked->queued++;
     return ERR_OK;
 }
@@ -408,7 +408,7 @@ void jetstream_unacked_unsend(struct jetstream_unacked *unacked,
 {
     if (--message->count == 1)
         unacked->redelivered--;
-    (void)!jetstream_unacked_again(unacked, message);
+    (void)!jetstream_unacked_enqueue(unacked, message);
 }
 
 static int compare_seq(const void *a, const void *b)
@@ -429,7 +429,7 @@ void jetstream_unacked_sort(struct jetstream_unacked *unacked, size_t count)
     qsort(items, count, sizeof(*items), compare_seq);
 }
 
-struct jetstream_unacked_message *jetstream_unacked_wanted(struct jetstream_unacked *unacked)
+struct jetstream_unacked_message *jetstream_unacked_peek_queue(struct jetstream_unacked *unacked)
 {
     if (unacked->queued == 0)
         return NULL;

@@ -15,7 +15,7 @@ struct jetstream_unacked_message {
     uint64_t consumer_seq; /* consumer sequence of the first delivery */
     int64_t sent_ns;       /* when the ack wait began, usually the last delivery */
     uint32_t count;        /* delivery count; 0: acknowledged */
-    uint32_t place : 31;   /* ticket in the redelivery queue; 0: not queued */
+    uint32_t ticket : 31;  /* ticket in the redelivery queue; 0: not queued */
     uint32_t has_timer : 1;
 };
 
@@ -25,7 +25,7 @@ struct jetstream_unacked {
     size_t capacity;
     size_t first; /* the messages are in [first, end) */
     size_t end;
-    size_t line;                 /* messages without a timer from here on are in deadline order */
+    size_t fifo;                 /* messages without a timer from here on are in deadline order */
     size_t count;                /* messages */
     size_t redelivered;          /* messages delivered more than once */
     const int64_t *waits;        /* ack wait by delivery count; 0: forever */
@@ -38,7 +38,7 @@ struct jetstream_unacked {
     size_t queue_end;
     size_t queue_capacity;
     size_t queued; /* messages queued for redelivery */
-    uint32_t place;
+    uint32_t ticket;
 };
 
 /* `waits` is borrowed. */
@@ -85,12 +85,12 @@ NODISCARD enum err jetstream_unacked_touch(struct jetstream_unacked *unacked,
                                            struct jetstream_unacked_message *message,
                                            int64_t sent_ns);
 /* Appends the message to the redelivery queue, unless it is already queued. */
-NODISCARD enum err jetstream_unacked_again(struct jetstream_unacked *unacked,
-                                           struct jetstream_unacked_message *message);
+NODISCARD enum err jetstream_unacked_enqueue(struct jetstream_unacked *unacked,
+                                             struct jetstream_unacked_message *message);
 /* Sorts the last `count` messages of the redelivery queue by sequence. */
 void jetstream_unacked_sort(struct jetstream_unacked *unacked, size_t count);
 /* Returns the next message to redeliver. */
-struct jetstream_unacked_message *jetstream_unacked_wanted(struct jetstream_unacked *unacked);
+struct jetstream_unacked_message *jetstream_unacked_peek_queue(struct jetstream_unacked *unacked);
 /* Returns a message whose deadline has passed. The same message is returned until it is removed,
  * touched or queued for redelivery. */
 struct jetstream_unacked_message *jetstream_unacked_due(struct jetstream_unacked *unacked,

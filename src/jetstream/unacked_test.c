@@ -58,7 +58,7 @@ static void check(struct plain *plain, struct jetstream_unacked *unacked)
     assert_int_equal(unacked->count, count);
     assert_int_equal(unacked->redelivered, redelivered);
     assert_int_equal(jetstream_unacked_deadline(unacked), deadline);
-    const struct jetstream_unacked_message *found = jetstream_unacked_wanted(unacked);
+    const struct jetstream_unacked_message *found = jetstream_unacked_peek_queue(unacked);
     assert_int_equal(found ? found->seq : 0, wanted);
     found = jetstream_unacked_first(unacked);
     assert_int_equal(found ? found->seq : 0, first);
@@ -67,7 +67,7 @@ static void check(struct plain *plain, struct jetstream_unacked *unacked)
 static void deliver(struct plain *plain, struct jetstream_unacked *unacked)
 {
     assert_true(jetstream_unacked_reserve(unacked));
-    struct jetstream_unacked_message *again = jetstream_unacked_wanted(unacked);
+    struct jetstream_unacked_message *again = jetstream_unacked_peek_queue(unacked);
     if (again) {
         struct known *known = &plain->messages[again->seq];
         jetstream_unacked_resend(unacked, again, plain->now);
@@ -85,7 +85,7 @@ static void expire(struct plain *plain, struct jetstream_unacked *unacked)
     size_t count = 0;
     while ((message = jetstream_unacked_due(unacked, plain->now))) {
         assert_true(plain->messages[message->seq].deadline <= plain->now);
-        assert_int_equal(jetstream_unacked_again(unacked, message), ERR_OK);
+        assert_int_equal(jetstream_unacked_enqueue(unacked, message), ERR_OK);
         count++;
     }
     if (count > 0)
@@ -116,7 +116,7 @@ static void change(struct plain *plain, struct jetstream_unacked *unacked)
         known->deadline = plain->now + WAITS[known->count > 1];
         known->queued = 0;
     } else {
-        assert_int_equal(jetstream_unacked_again(unacked, message), ERR_OK);
+        assert_int_equal(jetstream_unacked_enqueue(unacked, message), ERR_OK);
         known->queued = known->queued ? known->queued : ++plain->order;
     }
 }
@@ -162,7 +162,7 @@ static void empty_tables_are_small(void **state)
             jetstream_unacked_add(&unacked, seq, seq, 0);
             if (seq % 3 == 0)
                 assert_int_equal(
-                    jetstream_unacked_again(&unacked, jetstream_unacked_find(&unacked, seq)),
+                    jetstream_unacked_enqueue(&unacked, jetstream_unacked_find(&unacked, seq)),
                     ERR_OK);
         }
         for (uint64_t seq = 100000; seq >= 1; seq--)
@@ -186,7 +186,7 @@ static void works_without_memory(void **state)
     budget.size_max = 0;
     struct jetstream_unacked_message *message = jetstream_unacked_find(&unacked, 5);
     assert_int_equal(jetstream_unacked_touch(&unacked, message, 200), ERR_NO_MEMORY);
-    assert_int_equal(jetstream_unacked_again(&unacked, message), ERR_NO_MEMORY);
+    assert_int_equal(jetstream_unacked_enqueue(&unacked, message), ERR_NO_MEMORY);
     assert_int_equal(jetstream_unacked_deadline(&unacked), 1100);
     assert_ptr_equal(jetstream_unacked_due(&unacked, 1100), message);
     jetstream_unacked_deinit(&unacked);

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FOLDER        "/usr/share/zoneinfo/"
+#define ZONE_DIR      "/usr/share/zoneinfo/"
 #define NAME_SIZE_MAX 64
 #define FILE_SIZE_MAX 65536
 
@@ -48,12 +48,12 @@ static struct jetstream_zone *read_file(struct os *os, const char *path)
 /* "Local" is the system's zone, which is UTC if none is set. */
 static struct jetstream_zone *read_zone(struct os *os, struct slice name)
 {
-    char path[sizeof(FOLDER) + NAME_SIZE_MAX];
+    char path[sizeof(ZONE_DIR) + NAME_SIZE_MAX];
     if (slice_equal_text(name, "Local")) {
         struct jetstream_zone *zone = read_file(os, "/etc/localtime");
-        return zone ? zone : read_file(os, FOLDER "UTC");
+        return zone ? zone : read_file(os, ZONE_DIR "UTC");
     }
-    (void)snprintf(path, sizeof(path), FOLDER "%.*s", (int)name.size, (const char *)name.data);
+    (void)snprintf(path, sizeof(path), ZONE_DIR "%.*s", (int)name.size, (const char *)name.data);
     return read_file(os, path);
 }
 

@@ -21,22 +21,22 @@ static void end(struct join_copy *copy, enum err err)
 {
     buf_unref(copy->buf);
     copy->buf = NULL;
-    copy->to->under_way--;
+    copy->to->in_flight--;
     cluster_replicas_rest(copy->to);
     copy->done(copy, err);
 }
 
-static void go_on(struct join_copy *copy, uint64_t wait_ns)
+static void schedule(struct join_copy *copy, uint64_t wait_ns)
 {
     core_timer_set(copy->core, &copy->timer, core_now_ns(copy->core) + wait_ns);
 }
 
 /* Returns the reason why the copy must stop, or ERR_OK. */
-static enum err look(const struct join_copy *copy)
+static enum err stop_reason(const struct join_copy *copy)
 {
     if (*copy->is_stopping)
         return ERR_CLOSED;
-    return copy->to->must_go || copy->to->lead ? ERR_MOVED : ERR_OK;
+    return copy->to->must_go || copy->to->isr ? ERR_MOVED : ERR_OK;
 }
 
 /* --- finishing -------------------------------------------------------------------------------- */
@@ -56,7 +56,7 @@ static void start_take(struct join_copy *copy)
 }
 
 /* Builds an empty batch at the log's last offset, whose record was lost or compacted. */
-static enum err filler_make(struct join_copy *copy)
+static enum err gap_batch_build(struct join_copy *copy)
 {
     struct batch_header header = {
         .base_offset = copy->end - 1,
@@ -84,14 +84,14 @@ static void records_end(struct join_copy *copy)
         return;
     }
     if (copy->next < copy->end) { /* the rest is not durable yet */
-        go_on(copy, RETRY_NS);
+        schedule(copy, RETRY_NS);
         return;
     }
     if (store_log_end(copy->to->log) >= copy->end) {
         start_take(copy);
         return;
     }
-    enum err err = filler_make(copy);
+    enum err err = gap_batch_build(copy);
     if (err)
         end(copy, err);
     else
@@ -104,12 +104,12 @@ static void step_end(struct join_copy *copy, enum err err)
 {
     if (err && !copy->err)
         copy->err = err;
-    if (--copy->under_way > 0)
+    if (--copy->in_flight > 0)
         return;
     if (copy->err && copy->err != ERR_BUSY)
         end(copy, copy->err);
     else if (copy->at < copy->size)
-        go_on(copy, copy->err ? RETRY_NS : 0);
+        schedule(copy, copy->err ? RETRY_NS : 0);
     else
         read_next(copy);
 }
@@ -136,7 +136,7 @@ static enum err append_one(struct join_copy *copy, const struct batch_header *he
     if (err)
         free(step);
     else
-        copy->under_way++;
+        copy->in_flight++;
     return err;
 }
 
@@ -149,10 +149,10 @@ static void id_given(struct broker_call *call)
     step_end(copy, err);
 }
 
-static void id_ask(struct join_copy *copy, int64_t old_id)
+static void id_request(struct join_copy *copy, int64_t old_id)
 {
     copy->old_id = old_id;
-    copy->under_way++;
+    copy->in_flight++;
     copy->id = (struct broker_producer_id){.call.done = id_given};
     broker_cluster_producer_id_get(copy->core, &copy->id);
 }
@@ -167,7 +167,7 @@ static void begun(void *arg, enum err err)
 /* Resets the replica, which may contain records from an earlier attempt. */
 static void begin_at(struct join_copy *copy, int64_t offset)
 {
-    copy->under_way++;
+    copy->in_flight++;
     store_log_restart(copy->to->log, offset, begun, copy);
 }
 
@@ -175,7 +175,7 @@ static void begin_at(struct join_copy *copy, int64_t offset)
 static void append_all(struct join_copy *copy)
 {
     enum err err = ERR_OK;
-    copy->under_way++; /* held by this function */
+    copy->in_flight++; /* held by this function */
     copy->err = ERR_OK;
     while (!err && copy->size - copy->at >= BATCH_HEADER_SIZE) {
         uint8_t *bytes = copy->buf->data + copy->at;
@@ -188,7 +188,7 @@ static void append_all(struct join_copy *copy)
         if (!err && copy->at >= copy->replaced)
             err = join_ids_replace(copy->ids, bytes, &header);
         if (err == ERR_NOT_FOUND) {
-            id_ask(copy, header.producer_id);
+            id_request(copy, header.producer_id);
             err = ERR_OK;
             break;
         }
@@ -264,7 +264,7 @@ static void read_done(struct broker_call *call)
 
 static void read_next(struct join_copy *copy)
 {
-    enum err err = look(copy);
+    enum err err = stop_reason(copy);
     if (err) {
         end(copy, err);
         return;
@@ -281,7 +281,7 @@ static void read_next(struct join_copy *copy)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct join_copy *copy = CONTAINER_OF(timer, struct join_copy, timer);
-    enum err err = look(copy);
+    enum err err = stop_reason(copy);
     if (err)
         end(copy, err);
     else if (copy->at < copy->size)
@@ -305,9 +305,9 @@ static void state_known(struct broker_call *call)
     read_next(copy);
 }
 
-static void state_ask(struct join_copy *copy)
+static void state_request(struct join_copy *copy)
 {
-    copy->to->under_way++;
+    copy->to->in_flight++;
     copy->size = copy->at = 0;
     copy->state = (struct broker_partition_state){.call.done = state_known};
     broker_partition_state(copy->core, copy->from, &copy->state);
@@ -319,13 +319,13 @@ void join_copy_start(struct join_copy *copy)
     copy->step = JOIN_COPY_RECORDS;
     copy->has_begun = false;
     copy->bytes = 0;
-    state_ask(copy);
+    state_request(copy);
 }
 
 void join_copy_finish(struct join_copy *copy)
 {
     copy->step = JOIN_COPY_END;
-    state_ask(copy);
+    state_request(copy);
 }
 
 void join_copy_drop(struct join_copy *copy)

@@ -32,7 +32,7 @@ struct join_copy {
     size_t size;
     size_t at;       /* position of the next batch in buf */
     size_t replaced; /* batches before this position have their new ids */
-    unsigned under_way;
+    unsigned in_flight;
     enum err err;
     struct core_timer timer;
 };

@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "broker/note.h"
 #include "broker/retire.h"
+#include "broker/stream_config.h"
 #include "broker/tenant.h"
 #include "join/state.h"
 
@@ -14,12 +14,12 @@
 
 const struct cluster_image *join_image(const struct join *join)
 {
-    return cluster_work.metadata(join->options.cluster);
+    return cluster_ops.metadata(join->options.cluster);
 }
 
 const char *join_obstacle(const struct broker_topic *topic)
 {
-    return topic->note ? "it is a JetStream stream"
+    return topic->stream_config ? "it is a JetStream stream"
            : broker_topic_name_is_hidden(topic->name)
                ? "it belongs to an account other than $G, or is visible only to NATS"
            : topic->binding                            ? "it is bound to subjects (nats.subjects)"
@@ -40,7 +40,7 @@ static bool is_alone(const struct join *join, const struct kafka_partition_recor
 bool join_may_fill(const struct join *join, const struct broker_topic *from)
 {
     const struct cluster_image *image = join_image(join);
-    const struct cluster_arrival *arrival = cluster_arrivals_find(join->arrivals, &from->id);
+    const struct cluster_joining_topic *joiner = cluster_joining_find(join->joining, &from->id);
     const struct cluster_entry *entry;
     struct arena arena;
     struct uuid topic;
@@ -48,7 +48,7 @@ bool join_may_fill(const struct join *join, const struct broker_topic *from)
     bool is_fine = true;
     if (!cluster_image_topic(image, from->name, &topic))
         return true;
-    if (arrival && arrival->is_empty && uuid_equal(&arrival->topic, &topic))
+    if (joiner && joiner->is_empty && uuid_equal(&joiner->topic, &topic))
         return true;
     arena_init(&arena, 0);
     for (entry = cluster_image_partition_first(image, &topic); entry;
@@ -70,7 +70,7 @@ static bool is_admitted(const struct join *join, struct admin_call *call)
     static const struct sockaddr_storage nowhere;
     const struct sockaddr_storage *peer = admin_peer(call);
     struct broker_caller caller;
-    broker_guard_caller(admin_principal(call), peer ? peer : &nowhere, &caller);
+    broker_authorizer_caller(admin_principal(call), peer ? peer : &nowhere, &caller);
     if (caller.principal->permissions ||
         !broker_tenant_allows_server(join->core, &caller, SECURITY_ACL_ALTER)) {
         admin_refuse(call, 403, "Your user needs Alter on the cluster to move topics into it.");
@@ -126,11 +126,11 @@ static void announce(void *arg, struct slice query, struct admin_call *call)
         is_admitted(join, call) ? find_topic(join, name_of(query, memory), call) : NULL;
     if (!topic)
         return;
-    if (!cluster_arrivals_expect(join->arrivals, &topic->id, topic->name, join_image(join))) {
+    if (!cluster_joining_expect(join->joining, &topic->id, topic->name, join_image(join))) {
         admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
         return;
     }
-    cluster_replicas_again(join->replicas);
+    cluster_replicas_recheck(join->replicas);
     admin_answer(call, 200, SLICE_LITERAL("{}\n"));
 }
 
@@ -149,23 +149,23 @@ static void move(void *arg, struct slice query, struct admin_call *call)
     struct slice name = name_of(query, memory);
     if (!is_admitted(join, call))
         return;
-    if (!join_topic_look(join, name, &progress)) {
+    if (!join_topic_progress(join, name, &progress)) {
         const struct broker_topic *topic = find_topic(join, name, call);
         if (!topic)
             return;
         join_topic_move(join, topic, &progress);
     }
     if (progress.state == JOIN_HAS_FAILED) {
-        admin_refuse(call, 409, progress.words);
+        admin_refuse(call, 409, progress.error_text);
         return;
     }
     if (progress.state == JOIN_HAS_MOVED)
-        admin_tell(call, &act);
+        admin_set_audit_action(call, &act);
     text_init(&text);
     text_add_format(&text,
                     "{\"state\":\"%s\",\"bytes\":%" PRIu64 ",\"why\":", names[progress.state],
                     progress.bytes);
-    text_add_json(&text, slice_text(progress.words ? progress.words : ""));
+    text_add_json(&text, slice_text(progress.error_text ? progress.error_text : ""));
     text_add_text(&text, "}\n");
     admin_answer(call, text.failed ? 503 : 200, text_slice(&text));
     text_deinit(&text);
@@ -208,14 +208,15 @@ enum err join_open(const struct join_options *options, struct join **out)
     join->options = *options;
     join->core = reactor_core(options->reactor, 0);
     join->replicas = cluster_replicas_of(options->cluster);
-    join->arrivals = cluster_replicas_arrivals(join->replicas);
+    join->joining = cluster_replicas_joining(join->replicas);
     list_init(&join->plans);
     core_task_init(&join->task, task_run);
     pages_init(join);
-    list_for_each (node, &join->arrivals->all) {
-        const struct cluster_arrival *arrival = LIST_ENTRY(node, struct cluster_arrival, node);
-        const struct broker_topic *topic = broker_topic_find_id(join->core, &arrival->from);
-        if (topic && arrival->has_moved)
+    list_for_each (node, &join->joining->all) {
+        const struct cluster_joining_topic *joiner =
+            LIST_ENTRY(node, struct cluster_joining_topic, node);
+        const struct broker_topic *topic = broker_topic_find_id(join->core, &joiner->from);
+        if (topic && joiner->has_moved)
             broker_topic_seal(topic, true);
         else if (topic)
             log_warn(core_logger(join->core), "cluster",

@@ -123,7 +123,7 @@ static void topic_add(struct plan *plan)
 
 static void topic_next(struct plan *plan);
 
-static void partition_ask(struct plan *plan);
+static void partition_request(struct plan *plan);
 
 static void state_known(struct broker_call *call)
 {
@@ -133,10 +133,10 @@ static void state_known(struct broker_call *call)
         plan->records += plan->state.high_watermark - plan->state.log_start;
     }
     plan->partition++;
-    partition_ask(plan);
+    partition_request(plan);
 }
 
-static void partition_ask(struct plan *plan)
+static void partition_request(struct plan *plan)
 {
     if (plan->partition == plan->topic->partition_count) {
         topic_add(plan);
@@ -166,7 +166,7 @@ static void topic_next(struct plan *plan)
     if (join->is_stopping) {
         plan_end(plan, ERR_CLOSED);
     } else if (next) {
-        partition_ask(plan);
+        partition_request(plan);
     } else {
         plan->offsets = (struct join_offsets){
             .core = join->core, .is_stopping = &join->is_stopping, .done = offsets_read};

@@ -3,7 +3,7 @@
 #include "broker/retire.h"
 #include "join/state.h"
 
-static void forgotten(void *arg, enum err err)
+static void entry_deleted(void *arg, enum err err)
 {
     struct join *join = arg;
     core_task_post(join->core, &join->task);
@@ -12,24 +12,24 @@ static void forgotten(void *arg, enum err err)
 static void retired(struct broker_call *call)
 {
     struct join *join = CONTAINER_OF(call, struct join, retire.call);
-    struct cluster_arrival *arrival = join->retiring;
+    struct cluster_joining_topic *joiner = join->retiring;
     join->retiring = NULL;
     if (!call->err || call->err == ERR_NOT_FOUND)
-        cluster_arrivals_end(join->arrivals, arrival, forgotten, join);
+        cluster_joining_end(join->joining, joiner, entry_deleted, join);
     else
         log_warn(core_logger(join->core), "cluster",
                  "cannot delete the old log of topic %.*s before the next start: %s",
-                 (int)arrival->name.size, (const char *)arrival->name.data, err_text(call->err));
+                 (int)joiner->name.size, (const char *)joiner->name.data, err_text(call->err));
 }
 
 void join_retire_next(struct join *join)
 {
-    list_for_each (node, &join->arrivals->all) {
-        struct cluster_arrival *arrival = LIST_ENTRY(node, struct cluster_arrival, node);
-        if (!arrival->has_moved || join->retiring || join->is_stopping)
+    list_for_each (node, &join->joining->all) {
+        struct cluster_joining_topic *joiner = LIST_ENTRY(node, struct cluster_joining_topic, node);
+        if (!joiner->has_moved || join->retiring || join->is_stopping)
             continue;
-        join->retiring = arrival;
-        join->retire = (struct broker_topic_delete){.call.done = retired, .id = arrival->from};
+        join->retiring = joiner;
+        join->retire = (struct broker_topic_delete){.call.done = retired, .id = joiner->from};
         broker_topic_retire(join->core, &join->retire);
     }
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/arrivals.h"
+#include "cluster/joining.h"
 #include "join/copy.h"
 #include "join/join.h"
 
@@ -12,12 +12,12 @@ struct join {
     struct join_options options;
     struct core *core;
     struct cluster_replicas *replicas;
-    struct cluster_arrivals *arrivals;
+    struct cluster_joining *joining;
     struct join_topic *topic; /* the topic being moved, or NULL */
     struct list plans;        /* join/plan.c: reports in progress */
     struct broker_topic_delete retire;
-    struct cluster_arrival *retiring; /* the local topic being deleted, or NULL */
-    struct core_task task;            /* finds the next topic to delete */
+    struct cluster_joining_topic *retiring; /* the local topic being deleted, or NULL */
+    struct core_task task;                  /* finds the next topic to delete */
     bool is_stopping;
     struct admin_pages pages;
     struct admin_page page[3];
@@ -35,11 +35,11 @@ const char *join_obstacle(const struct broker_topic *topic);
 struct join_progress {
     enum { JOIN_WAITS, JOIN_COPIES, JOIN_HAS_MOVED, JOIN_HAS_FAILED } state;
     uint64_t bytes;
-    const char *words; /* why it is waiting or has failed */
+    const char *error_text; /* why it is waiting or has failed */
 };
 /* Reports the progress of the move. Returns false if no move is running and the last one was not
  * for this topic. A final result is reported only once. */
-bool join_topic_look(struct join *join, struct slice name, struct join_progress *out);
+bool join_topic_progress(struct join *join, struct slice name, struct join_progress *out);
 /* Starts moving a topic. No other move may be running. */
 void join_topic_move(struct join *join, const struct broker_topic *from, struct join_progress *out);
 /* Frees the last move. It must have ended, or the reactor must have stopped. */

@@ -8,7 +8,7 @@
 struct join_topic {
     struct join *join;
     const struct broker_topic *from; /* a reference */
-    struct cluster_arrival *arrival;
+    struct cluster_joining_topic *joiner;
     struct join_ids ids;
     struct join_copy *copies; /* one for each partition */
     uint32_t at;              /* index of the partition being copied */
@@ -27,7 +27,7 @@ static void topic_free(struct join_topic *topic)
     free(topic);
 }
 
-static const char *words_of(enum err err)
+static const char *message_of(enum err err)
 {
     return err == ERR_TXN_STATE ? "a transaction from before the node was a member is open: start "
                                   "the node once without leat.cluster.member to end it"
@@ -45,7 +45,8 @@ static void topic_end(struct join_topic *topic, enum err err)
     if (err) {
         broker_topic_seal(topic->from, false);
         log_warn(core_logger(join->core), "cluster", "topic %.*s cannot join the cluster: %s",
-                 (int)topic->from->name.size, (const char *)topic->from->name.data, words_of(err));
+                 (int)topic->from->name.size, (const char *)topic->from->name.data,
+                 message_of(err));
     } else {
         log_info(core_logger(join->core), "cluster", "topic %.*s has joined the cluster",
                  (int)topic->from->name.size, (const char *)topic->from->name.data);
@@ -59,8 +60,8 @@ static void moved(void *arg, enum err err)
 {
     struct join_topic *topic = arg;
     if (!err) {
-        topic->arrival->has_moved = true;
-        cluster_replicas_again(topic->join->replicas);
+        topic->joiner->has_moved = true;
+        cluster_replicas_recheck(topic->join->replicas);
     }
     topic_end(topic, err);
 }
@@ -75,9 +76,9 @@ static void copy_next(struct join_topic *topic)
         broker_topic_seal(topic->from, true);
     }
     if (topic->at == topic->from->partition_count) {
-        struct cluster_arrival arrival = *topic->arrival;
-        arrival.has_moved = true;
-        cluster_arrivals_keep(topic->join->arrivals, &arrival, moved, topic);
+        struct cluster_joining_topic joiner = *topic->joiner;
+        joiner.has_moved = true;
+        cluster_joining_store(topic->join->joining, &joiner, moved, topic);
         return;
     }
     struct join_copy *copy = &topic->copies[topic->at];
@@ -104,15 +105,15 @@ static const char *replicas_take(struct join_topic *topic)
 {
     struct join *join = topic->join;
     for (uint32_t i = 0; i < topic->from->partition_count; i++) {
-        struct store_log_key key = {topic->arrival->topic, i};
+        struct store_log_key key = {topic->joiner->topic, i};
         struct cluster_replica *replica = cluster_replicas_find(join->replicas, &key);
         if (!replica || !replica->log || !replica->is_assigned || replica->leader < 0)
             return "the node's metadata does not have all partitions yet";
         if (replica->leader != broker_node_id(join->options.broker))
             return "another broker leads a partition of the cluster's topic";
-        if (replica->lead || replica->under_way > 0)
+        if (replica->isr || replica->in_flight > 0)
             return "the node still serves the empty topic";
-        if (!topic->arrival->is_empty && store_log_end(replica->log) > 0)
+        if (!topic->joiner->is_empty && store_log_end(replica->log) > 0)
             return "a client has already written to the cluster's topic";
         topic->copies[i] = (struct join_copy){
             .core = join->core,
@@ -127,7 +128,7 @@ static const char *replicas_take(struct join_topic *topic)
     return NULL;
 }
 
-static void remembered(void *arg, enum err err)
+static void stored(void *arg, enum err err)
 {
     struct join_topic *topic = arg;
     if (err)
@@ -137,7 +138,7 @@ static void remembered(void *arg, enum err err)
 }
 
 static struct join_topic *topic_new(struct join *join, const struct broker_topic *from,
-                                    struct cluster_arrival *arrival)
+                                    struct cluster_joining_topic *joiner)
 {
     struct join_topic *topic = calloc(1, sizeof(*topic));
     struct join_copy *copies = calloc(from->partition_count, sizeof(*copies));
@@ -147,7 +148,7 @@ static struct join_topic *topic_new(struct join *join, const struct broker_topic
         return NULL;
     }
     *topic = (struct join_topic){
-        .join = join, .from = broker_topic_ref(from), .arrival = arrival, .copies = copies};
+        .join = join, .from = broker_topic_ref(from), .joiner = joiner, .copies = copies};
     join_ids_init(&topic->ids, core_random(join->core));
     for (uint32_t i = 0; i < from->partition_count; i++) {
         copies[i].core = join->core;
@@ -159,31 +160,32 @@ static struct join_topic *topic_new(struct join *join, const struct broker_topic
 void join_topic_move(struct join *join, const struct broker_topic *from, struct join_progress *out)
 {
     join_topic_close(join); /* the previous move has ended */
-    struct cluster_arrival *arrival = cluster_arrivals_find(join->arrivals, &from->id);
-    struct join_topic *topic = arrival ? topic_new(join, from, arrival) : NULL;
-    *out = (struct join_progress){.state = JOIN_WAITS, .words = "it has not been announced"};
+    struct cluster_joining_topic *joiner = cluster_joining_find(join->joining, &from->id);
+    struct join_topic *topic = joiner ? topic_new(join, from, joiner) : NULL;
+    *out = (struct join_progress){.state = JOIN_WAITS, .error_text = "it has not been announced"};
     if (!topic)
         return;
-    out->words = replicas_take(topic);
-    if (out->words) {
+    out->error_text = replicas_take(topic);
+    if (out->error_text) {
         topic_free(topic);
         return;
     }
     out->state = JOIN_COPIES;
     join->topic = topic;
-    arrival->is_empty = true; /* from now on it contains only copied records */
+    joiner->is_empty = true; /* from now on it contains only copied records */
     broker_hold(join->core);
-    cluster_arrivals_keep(join->arrivals, arrival, remembered, topic);
+    cluster_joining_store(join->joining, joiner, stored, topic);
 }
 
-bool join_topic_look(struct join *join, struct slice name, struct join_progress *out)
+bool join_topic_progress(struct join *join, struct slice name, struct join_progress *out)
 {
     struct join_topic *topic = join->topic;
     *out = (struct join_progress){.state = JOIN_COPIES};
     if (!topic)
         return false;
     if (!slice_equal(topic->from->name, name)) {
-        *out = (struct join_progress){.state = JOIN_WAITS, .words = "another topic is joining"};
+        *out =
+            (struct join_progress){.state = JOIN_WAITS, .error_text = "another topic is joining"};
         return !topic->is_over;
     }
     for (uint32_t i = 0; i < topic->from->partition_count; i++)
@@ -191,7 +193,7 @@ bool join_topic_look(struct join *join, struct slice name, struct join_progress 
     if (!topic->is_over)
         return true;
     out->state = topic->err ? JOIN_HAS_FAILED : JOIN_HAS_MOVED;
-    out->words = topic->err ? words_of(topic->err) : NULL;
+    out->error_text = topic->err ? message_of(topic->err) : NULL;
     join_topic_close(join);
     return true;
 }

@@ -5,7 +5,7 @@
 #include "broker/binding.h"
 #include "kafka/configs.h"
 #include "kafka/conn.h"
-#include "kafka/protocol.h"
+#include "kafka/consumer_protocol.h"
 #include "kafka/state.h"
 
 struct translation {
@@ -47,7 +47,7 @@ bool kafka_account_has(const struct kafka_request *request, enum security_acl_re
 }
 
 /* Subjects also belong to accounts, and a binding always uses the subjects of $G. */
-const char *kafka_account_setting_fault(const struct kafka_request *request, struct slice name,
+const char *kafka_account_setting_error(const struct kafka_request *request, struct slice name,
                                         struct slice value)
 {
     return request->account && value.size > 0 && slice_equal_text(name, BROKER_BINDING_NAME)
@@ -66,8 +66,8 @@ static enum kafka_name_kind kind_of(enum kafka_name_kind kind, int8_t type)
                                           : KAFKA_NAME_WORDS;
 }
 
-static bool take_name(struct wire_kafka_names_visit *visit, enum kafka_name_kind kind, int8_t type,
-                      struct slice *name)
+static bool name_to_stored(struct wire_kafka_names_visit *visit, enum kafka_name_kind kind,
+                           int8_t type, struct slice *name)
 {
     const struct translation *to = CONTAINER_OF(visit, struct translation, visit);
     switch (kind_of(kind, type)) {
@@ -80,8 +80,8 @@ static bool take_name(struct wire_kafka_names_visit *visit, enum kafka_name_kind
         break;
     case KAFKA_NAME_SUBSCRIPTION:
     case KAFKA_NAME_ASSIGNMENT:
-        *name =
-            kafka_protocol_take(to->account, kind == KAFKA_NAME_ASSIGNMENT, *name, visit->arena);
+        *name = kafka_consumer_protocol_to_stored(to->account, kind == KAFKA_NAME_ASSIGNMENT, *name,
+                                                  visit->arena);
         break;
     default:
         return true;
@@ -90,9 +90,10 @@ static bool take_name(struct wire_kafka_names_visit *visit, enum kafka_name_kind
     return true;
 }
 
-bool kafka_account_take(struct kafka_request *request, const struct kafka_codec *codec, void *asked)
+bool kafka_account_to_stored(struct kafka_request *request, const struct kafka_codec *codec,
+                             void *asked)
 {
-    struct translation to = {{take_name, &request->arena, false}, request->account};
+    struct translation to = {{name_to_stored, &request->arena, false}, request->account};
     if (codec->names)
         (void)wire_kafka_names_walk(codec->names, asked, &to.visit);
     return !to.visit.has_failed;
@@ -102,9 +103,9 @@ bool kafka_account_take(struct kafka_request *request, const struct kafka_codec 
 
 /* Returns false to omit the topic. If the stored name is valid but the plain name is not, a NATS
  * client created the topic. */
-static bool give_topic(struct translation *to, struct slice *name)
+static bool topic_to_plain(struct translation *to, struct slice *name)
 {
-    enum broker_topic_name_fault fault = broker_topic_name_judge(*name);
+    enum broker_topic_name_error fault = broker_topic_name_validate(*name);
     if (!broker_account_has_topic(to->account, *name))
         return fault != BROKER_TOPIC_NAME_OK; /* an invalid name is echoed from the request */
     uint8_t *memory = arena_alloc(to->visit.arena, name->size);
@@ -112,10 +113,11 @@ static bool give_topic(struct translation *to, struct slice *name)
     if (!memory)
         return false;
     *name = broker_account_topic_plain(*name, memory);
-    return fault != BROKER_TOPIC_NAME_OK || broker_topic_name_judge(*name) == BROKER_TOPIC_NAME_OK;
+    return fault != BROKER_TOPIC_NAME_OK ||
+           broker_topic_name_validate(*name) == BROKER_TOPIC_NAME_OK;
 }
 
-static bool is_letter(uint8_t byte)
+static bool is_name_char(uint8_t byte)
 {
     return (byte >= '0' && byte <= '9') || (byte >= 'A' && byte <= 'Z') ||
            (byte >= 'a' && byte <= 'z') || byte == '-' || byte == '_';
@@ -123,37 +125,37 @@ static bool is_letter(uint8_t byte)
 
 /* Strips the account prefix from stored names quoted in an error message. A topic name is unescaped
  * up to the first character that it cannot contain; other names are copied unchanged. */
-static struct slice give_words(const struct translation *to, struct slice words)
+static struct slice message_to_plain(const struct translation *to, struct slice message)
 {
     const struct slice starts[] = {to->account->topics, to->account->ids};
-    uint8_t *out = arena_alloc(to->visit.arena, words.size);
+    uint8_t *out = arena_alloc(to->visit.arena, message.size);
     size_t size = 0;
-    for (size_t i = 0; out && i < words.size;) {
-        struct slice rest = slice_make(words.data + i, words.size - i);
+    for (size_t i = 0; out && i < message.size;) {
+        struct slice rest = slice_make(message.data + i, message.size - i);
         size_t k = 0;
         while (k < COUNT_OF(starts) && (rest.size < starts[k].size ||
                                         memcmp(rest.data, starts[k].data, starts[k].size) != 0))
             k++;
         if (k == COUNT_OF(starts)) {
-            out[size++] = words.data[i++];
+            out[size++] = message.data[i++];
             continue;
         }
         size_t end = i += starts[k].size;
-        while (k == 0 && end < words.size && is_letter(words.data[end]))
+        while (k == 0 && end < message.size && is_name_char(message.data[end]))
             end++;
-        size += broker_account_unescape(slice_make(words.data + i, end - i), out + size);
+        size += broker_account_unescape(slice_make(message.data + i, end - i), out + size);
         i = end;
     }
     return slice_make(out, size);
 }
 
-static bool give_name(struct wire_kafka_names_visit *visit, enum kafka_name_kind kind, int8_t type,
-                      struct slice *name)
+static bool name_to_plain(struct wire_kafka_names_visit *visit, enum kafka_name_kind kind,
+                          int8_t type, struct slice *name)
 {
     struct translation *to = CONTAINER_OF(visit, struct translation, visit);
     switch (kind_of(kind, type)) {
     case KAFKA_NAME_TOPIC:
-        return give_topic(to, name);
+        return topic_to_plain(to, name);
     case KAFKA_NAME_ID:
         if (name->size > 0 && !broker_account_has_id(to->account, *name))
             return false;
@@ -161,11 +163,11 @@ static bool give_name(struct wire_kafka_names_visit *visit, enum kafka_name_kind
         return true;
     case KAFKA_NAME_SUBSCRIPTION:
     case KAFKA_NAME_ASSIGNMENT:
-        *name =
-            kafka_protocol_give(to->account, kind == KAFKA_NAME_ASSIGNMENT, *name, visit->arena);
+        *name = kafka_consumer_protocol_to_plain(to->account, kind == KAFKA_NAME_ASSIGNMENT, *name,
+                                                 visit->arena);
         break;
     case KAFKA_NAME_WORDS:
-        *name = give_words(to, *name);
+        *name = message_to_plain(to, *name);
         break;
     default:
         return true;
@@ -174,10 +176,10 @@ static bool give_name(struct wire_kafka_names_visit *visit, enum kafka_name_kind
     return true;
 }
 
-const void *kafka_account_give(struct kafka_request *request, const struct kafka_codec *codec,
-                               const void *response)
+const void *kafka_account_to_plain(struct kafka_request *request, const struct kafka_codec *codec,
+                                   const void *response)
 {
-    struct translation to = {{give_name, &request->arena, false}, request->account};
+    struct translation to = {{name_to_plain, &request->arena, false}, request->account};
     if (!codec->names)
         return response;
     void *copy = arena_alloc(&request->arena, codec->size);

@@ -14,17 +14,17 @@
 bool kafka_account_enter(struct kafka_request *request);
 
 /* Replaces the names in a decoded request with stored names. Returns false if out of memory. */
-bool kafka_account_take(struct kafka_request *request, const struct kafka_codec *codec,
-                        void *asked);
+bool kafka_account_to_stored(struct kafka_request *request, const struct kafka_codec *codec,
+                             void *asked);
 /* Returns a copy of the response with the names that the client uses, or NULL if out of memory. */
-const void *kafka_account_give(struct kafka_request *request, const struct kafka_codec *codec,
-                               const void *response);
+const void *kafka_account_to_plain(struct kafka_request *request, const struct kafka_codec *codec,
+                                   const void *response);
 
 /* Whether a stored name belongs to the caller's account, which may be $G. */
 bool kafka_account_has(const struct kafka_request *request, enum security_acl_resource resource,
                        struct slice name);
 /* Returns why the caller's account may not use this topic setting, or NULL if it may. */
-const char *kafka_account_setting_fault(const struct kafka_request *request, struct slice name,
+const char *kafka_account_setting_error(const struct kafka_request *request, struct slice name,
                                         struct slice value);
 /* Returns the caller's account, or null for $G. */
 static inline struct slice kafka_account_name(const struct kafka_request *request)

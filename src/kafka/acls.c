@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "broker/guard.h"
+#include "broker/authorizer.h"
 #include "kafka/account.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
@@ -14,7 +14,7 @@
 #define NO_AUTHORIZER SLICE_LITERAL("No Authorizer is configured.")
 
 /* Values that are valid only in filters. */
-enum filter_word { FILTER_ANY = 1, FILTER_MATCH = 2 };
+enum filter_code { FILTER_ANY = 1, FILTER_MATCH = 2 };
 
 /* --- filters ---------------------------------------------------------------------------------- */
 
@@ -28,21 +28,22 @@ struct filter {
     struct slice host;
 };
 
-static bool number_passes(int8_t wanted, unsigned found)
+static bool number_matches(int8_t wanted, unsigned found)
 {
     return wanted == FILTER_ANY || wanted == (int8_t)found;
 }
 
-static bool text_passes(struct slice wanted, struct slice found)
+static bool text_matches(struct slice wanted, struct slice found)
 {
     return !wanted.data || slice_equal(wanted, found);
 }
 
 /* MATCH selects the ACLs that apply to a resource of this name: literal, prefixed or wildcard. */
-static bool name_passes(const struct filter *filter, const struct security_acl *acl)
+static bool name_matches(const struct filter *filter, const struct security_acl *acl)
 {
     if (filter->pattern != FILTER_MATCH)
-        return number_passes(filter->pattern, acl->pattern) && text_passes(filter->name, acl->name);
+        return number_matches(filter->pattern, acl->pattern) &&
+               text_matches(filter->name, acl->name);
     if (!filter->name.data)
         return true;
     if (acl->pattern == SECURITY_ACL_LITERAL)
@@ -51,16 +52,16 @@ static bool name_passes(const struct filter *filter, const struct security_acl *
            memcmp(acl->name.data, filter->name.data, acl->name.size) == 0;
 }
 
-static bool filter_passes(const struct filter *filter, const struct security_acl *acl)
+static bool filter_matches(const struct filter *filter, const struct security_acl *acl)
 {
-    return number_passes(filter->resource, acl->resource) && name_passes(filter, acl) &&
-           number_passes(filter->operation, acl->operation) &&
-           number_passes(filter->permission, acl->permission) &&
-           text_passes(filter->principal, acl->principal) && text_passes(filter->host, acl->host);
+    return number_matches(filter->resource, acl->resource) && name_matches(filter, acl) &&
+           number_matches(filter->operation, acl->operation) &&
+           number_matches(filter->permission, acl->permission) &&
+           text_matches(filter->principal, acl->principal) && text_matches(filter->host, acl->host);
 }
 
 /* Rejects UNKNOWN (0), which Kafka's clients never send. Other unknown codes match nothing. */
-static const char *filter_fault(const struct filter *filter)
+static const char *filter_error(const struct filter *filter)
 {
     if (filter->resource <= 0 || filter->pattern <= 0 || filter->operation <= 0 ||
         filter->permission <= 0)
@@ -76,14 +77,14 @@ static bool filter_collect(struct kafka_request *request, const struct filter *f
     struct slice account = kafka_account_ids(request);
     const struct security_acl *acl;
     size_t position = 0, count = 0;
-    while ((acl = broker_guard_next_of(request->core, account, &position)))
-        count += filter_passes(filter, acl);
+    while ((acl = broker_authorizer_next_of(request->core, account, &position)))
+        count += filter_matches(filter, acl);
     *out = kafka_request_alloc(request, count, sizeof(**out));
     *out_count = 0;
     if (!*out)
         return false;
-    for (position = 0; (acl = broker_guard_next_of(request->core, account, &position));) {
-        if (!filter_passes(filter, acl))
+    for (position = 0; (acl = broker_authorizer_next_of(request->core, account, &position));) {
+        if (!filter_matches(filter, acl))
             continue;
         struct security_acl *copy = &(*out)[(*out_count)++];
         *copy = *acl;
@@ -158,14 +159,14 @@ void kafka_describe_acls_handle(struct kafka_request *request)
                                   .name = asked.resource_name_filter,
                                   .principal = asked.principal_filter,
                                   .host = asked.host_filter};
-    const char *fault = filter_fault(&filter);
+    const char *error = filter_error(&filter);
     kafka_describe_acls_response_init(&response);
-    if (!broker_guard_is_on(request->core)) {
+    if (!broker_authorizer_is_enabled(request->core)) {
         response.error_code = KAFKA_SECURITY_DISABLED;
         response.error_message = NO_AUTHORIZER;
-    } else if (fault) {
+    } else if (error) {
         response.error_code = KAFKA_INVALID_REQUEST;
-        response.error_message = slice_text(fault);
+        response.error_message = slice_text(error);
     } else if (!filter_collect(request, &filter, &acls, &count) ||
                !describe_fill(request, acls, count, &response)) {
         return;
@@ -176,7 +177,7 @@ void kafka_describe_acls_handle(struct kafka_request *request)
 /* --- CreateAcls ------------------------------------------------------------------------------- */
 
 struct create {
-    struct broker_guard_alter alter;
+    struct broker_authorizer_alter alter;
     struct kafka_request *request;
     struct kafka_create_acls_response response;
 };
@@ -210,7 +211,7 @@ static bool create_prepare(struct create *state, const struct kafka_create_acls_
             .operation = (enum security_acl_operation)from->operation,
             .permission = (enum security_acl_permission)from->permission_type};
         struct diag diag = {""};
-        if (!broker_guard_is_on(request->core)) {
+        if (!broker_authorizer_is_enabled(request->core)) {
             out->error_code = KAFKA_SECURITY_DISABLED;
             out->error_message = NO_AUTHORIZER;
         } else if (security_acl_check(&acl, &diag) != ERR_OK) {
@@ -239,7 +240,7 @@ void kafka_create_acls_handle(struct kafka_request *request)
     if (!create_prepare(state, &asked))
         return;
     if (state->alter.add_count > 0)
-        broker_guard_alter(request->core, &state->alter);
+        broker_authorizer_alter(request->core, &state->alter);
     else
         kafka_request_answer(request, &kafka_create_acls_response_codec, &state->response);
 }
@@ -248,7 +249,7 @@ void kafka_create_acls_handle(struct kafka_request *request)
 
 struct delete
 {
-    struct broker_guard_alter alter;
+    struct broker_authorizer_alter alter;
     struct kafka_request *request;
     struct kafka_delete_acls_response response;
 };
@@ -276,16 +277,16 @@ static bool delete_filter(struct delete *state,
                                   .name = asked->resource_name_filter,
                                   .principal = asked->principal_filter,
                                   .host = asked->host_filter};
-    const char *fault = filter_fault(&filter);
+    const char *error = filter_error(&filter);
     *out_count = 0;
-    if (!broker_guard_is_on(state->request->core)) {
+    if (!broker_authorizer_is_enabled(state->request->core)) {
         out->error_code = KAFKA_SECURITY_DISABLED;
         out->error_message = NO_AUTHORIZER;
         return true;
     }
-    if (fault) {
+    if (error) {
         out->error_code = KAFKA_INVALID_REQUEST;
-        out->error_message = slice_text(fault);
+        out->error_message = slice_text(error);
         return true;
     }
     if (!filter_collect(state->request, &filter, out_found, out_count))
@@ -353,7 +354,7 @@ void kafka_delete_acls_handle(struct kafka_request *request)
     if (!delete_prepare(state, &asked))
         return;
     if (state->alter.remove_count > 0)
-        broker_guard_alter(request->core, &state->alter);
+        broker_authorizer_alter(request->core, &state->alter);
     else
         kafka_request_answer(request, &kafka_delete_acls_response_codec, &state->response);
 }

@@ -1,7 +1,7 @@
 // AddOffsetsToTxn: adds the offsets of a group to a transaction. KIP-98.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "transaction/transaction.h"
 #include "wire/kafka_add_offsets_to_txn.h"
@@ -27,10 +27,10 @@ void kafka_add_offsets_to_txn_handle(struct kafka_request *request)
     struct kafka_add_offsets_to_txn_request asked;
     struct offsets_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_add_offsets_to_txn_request_codec, &asked) ||
-        kafka_guard_refuses_transaction(request, asked.transactional_id,
-                                        &kafka_add_offsets_to_txn_response_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_add_offsets_to_txn_response_codec, &asked))
+        kafka_authorizer_refuses_transaction(request, asked.transactional_id,
+                                             &kafka_add_offsets_to_txn_response_codec, &asked) ||
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_add_offsets_to_txn_response_codec, &asked))
         return;
     state->request = request;
     transaction_place_of_group(request->core, asked.group_id, &state->place);

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster.h"
 #include "kafka/account.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 #include "transaction/transaction.h"
@@ -35,13 +35,13 @@ static void add_done(struct broker_call *call)
 /* Returns the error for a partition that cannot be added, or else OPERATION_NOT_ATTEMPTED, which
  * applies if another partition is refused. Internal topics are added only by the server itself (for
  * groups) or, in a cluster, by another broker. A broker's request needs no ACL on the topic. */
-static int16_t add_judge(const struct add_part *part, const struct broker_topic *topic,
-                         struct slice name, int32_t index)
+static int16_t add_validate(const struct add_part *part, const struct broker_topic *topic,
+                            struct slice name, int32_t index)
 {
     bool is_of_broker = part->request->version >= ADD_MANY_VERSION;
     if ((broker_topic_name_is_internal(name) &&
          !(is_of_broker && broker_cluster_is_on(part->request->core))) ||
-        (!is_of_broker && kafka_guard_topic(part->request, SECURITY_ACL_WRITE, name)))
+        (!is_of_broker && kafka_authorizer_topic(part->request, SECURITY_ACL_WRITE, name)))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     return kafka_topic_has(topic, index) ? KAFKA_OPERATION_NOT_ATTEMPTED
                                          : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -55,7 +55,7 @@ static bool add_topic(struct add_part *part,
     const struct broker_topic *topic = broker_cluster_topic(part->request->core, out->name);
     for (size_t i = 0; i < out->results_by_partition_count; i++) {
         int32_t index = out->results_by_partition[i].partition_index;
-        int16_t code = add_judge(part, topic, out->name, index);
+        int16_t code = add_validate(part, topic, out->name, index);
         part->add.places[part->add.place_count++] =
             (struct transaction_place){.topic = out->name, .partition = index};
         out->results_by_partition[i].partition_error_code = code;
@@ -97,14 +97,14 @@ static void add_one(struct add_part *part, const struct kafka_add_partitions_to_
 
 /* The batched form comes from other brokers, which need CLUSTER_ACTION but no ACL on each
  * transactional id. */
-static bool may_ask_for_many(const struct kafka_request *request,
-                             const struct kafka_add_partitions_to_txn_request *asked)
+static bool authorize_batch(const struct kafka_request *request,
+                            const struct kafka_add_partitions_to_txn_request *asked)
 {
     for (size_t i = 0; i < asked->transactions_count; i++)
         if (!kafka_account_has(request, SECURITY_ACL_TRANSACTIONAL_ID,
                                asked->transactions[i].transactional_id))
             return false;
-    return kafka_guard_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION);
+    return kafka_authorizer_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION);
 }
 
 void kafka_add_partitions_to_txn_handle(struct kafka_request *request)
@@ -120,12 +120,12 @@ void kafka_add_partitions_to_txn_handle(struct kafka_request *request)
         return;
     bool is_one = request->version < ADD_MANY_VERSION;
     if (is_one &&
-        kafka_guard_refuses_transaction(request, asked.v3_and_below_transactional_id,
-                                        &kafka_add_partitions_to_txn_response_codec, &asked))
+        kafka_authorizer_refuses_transaction(request, asked.v3_and_below_transactional_id,
+                                             &kafka_add_partitions_to_txn_response_codec, &asked))
         return;
-    if (!is_one && !may_ask_for_many(request, &asked)) {
-        kafka_guard_refuse(request, KAFKA_CLUSTER_AUTHORIZATION_FAILED,
-                           &kafka_add_partitions_to_txn_response_codec, &asked);
+    if (!is_one && !authorize_batch(request, &asked)) {
+        kafka_authorizer_refuse(request, KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+                                &kafka_add_partitions_to_txn_response_codec, &asked);
         return;
     }
     struct transaction_place *places = kafka_request_alloc(request, count, sizeof(*places));

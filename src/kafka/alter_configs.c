@@ -6,9 +6,9 @@
 #include "base/map.h"
 #include "group/settings.h"
 #include "kafka/account.h"
+#include "kafka/authorizer.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/loggers.h"
 #include "kafka/state.h"
@@ -223,7 +223,7 @@ static void one_judge(struct kafka_request *request, struct alter_one *one)
         one->alter.topic_id = topic->id;
         for (size_t i = 0; i < one->alter.change_count && !one->code; i++) {
             const struct broker_setting_change *change = &one->alter.changes[i];
-            const char *fault = kafka_account_setting_fault(request, change->name, change->value);
+            const char *fault = kafka_account_setting_error(request, change->name, change->value);
             if (fault)
                 one_refuse(one, KAFKA_INVALID_CONFIG, fault);
         }

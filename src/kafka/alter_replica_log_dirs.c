@@ -1,14 +1,14 @@
 // AlterReplicaLogDirs: accepts only the single data directory, so no replica ever moves.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/state.h"
 #include "kafka/topic.h"
 #include "wire/kafka_alter_replica_log_dirs.h"
 
-static int16_t dir_judge(const struct kafka_request *request, struct slice path, struct slice topic,
-                         int32_t index)
+static int16_t dir_validate(const struct kafka_request *request, struct slice path,
+                            struct slice topic, int32_t index)
 {
     const struct kafka *kafka = kafka_core(request->core)->kafka;
     if (!kafka->options.data_dir || !slice_equal_text(path, kafka->options.data_dir))
@@ -29,7 +29,8 @@ static bool dir_fill(struct kafka_request *request, struct slice path,
     out->partitions_count = asked->partitions_count;
     for (size_t i = 0; i < asked->partitions_count; i++) {
         out->partitions[i].partition_index = asked->partitions[i];
-        out->partitions[i].error_code = dir_judge(request, path, asked->name, asked->partitions[i]);
+        out->partitions[i].error_code =
+            dir_validate(request, path, asked->name, asked->partitions[i]);
     }
     return true;
 }
@@ -41,7 +42,7 @@ void kafka_alter_replica_log_dirs_handle(struct kafka_request *request)
     size_t count = 0;
     if (!kafka_request_decode(request, &kafka_alter_replica_log_dirs_request_codec, &asked))
         return;
-    if (!kafka_guard_allows_cluster(request, SECURITY_ACL_ALTER))
+    if (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_ALTER))
         request->refusal = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     for (size_t i = 0; i < asked.dirs_count; i++)
         count += asked.dirs[i].topics_count;

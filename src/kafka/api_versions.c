@@ -4,7 +4,7 @@
 
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "kafka/member.h"
+#include "kafka/routing.h"
 #include "telemetry/telemetry.h"
 
 /* Letters, digits, '-' and '.', beginning and ending with a letter or digit, as Kafka demands. */
@@ -36,7 +36,7 @@ static const struct {
 static bool api_features_fill(struct kafka_request *request,
                               struct kafka_api_versions_response *response)
 {
-    const struct kafka_api_versions_response *cluster = kafka_member_features(request);
+    const struct kafka_api_versions_response *cluster = kafka_routing_features(request);
     size_t count = COUNT_OF(api_features);
     if (cluster) {
         response->supported_features = cluster->supported_features;
@@ -81,7 +81,7 @@ static void software_keep(char out[KAFKA_SOFTWARE_SIZE_MAX + 1], struct slice te
 static bool is_told(struct kafka_request *request, int16_t key)
 {
     size_t position = 0;
-    if (!kafka_member_tells(request, key))
+    if (!kafka_routing_advertises(request, key))
         return false;
     return (key != KAFKA_API_GET_TELEMETRY_SUBSCRIPTIONS && key != KAFKA_API_PUSH_TELEMETRY) ||
            telemetry_next(request->core, &position);

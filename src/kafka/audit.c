@@ -40,7 +40,7 @@ struct kafka_audit {
     struct arena *arena; /* the request's arena */
     struct denied *denied;
     unsigned count;
-    unsigned left_out;
+    unsigned omitted;
     bool is_refused; /* the response has an authorization error */
 };
 
@@ -96,78 +96,78 @@ static void event_end(const struct kafka_request *request, enum audit_kind kind,
 /* --- changes ---------------------------------------------------------------------------------- */
 
 /* The context for logging the changes that a response confirms. */
-struct telling {
+struct reporter {
     const struct kafka_request *request;
     const void *asked;
     const void *response;
     struct text event;
 };
 
-static void change_begin(struct telling *telling, const char *resource, struct slice name)
+static void change_begin(struct reporter *reporter, const char *resource, struct slice name)
 {
-    event_begin(telling->request, "change", &telling->event);
-    add(&telling->event, "resource", slice_text(resource));
-    add(&telling->event, "name", name);
+    event_begin(reporter->request, "change", &reporter->event);
+    add(&reporter->event, "resource", slice_text(resource));
+    add(&reporter->event, "name", name);
 }
 
-static void change_end(struct telling *telling)
+static void change_end(struct reporter *reporter)
 {
-    event_end(telling->request, AUDIT_CHANGE, &telling->event);
+    event_end(reporter->request, AUDIT_CHANGE, &reporter->event);
 }
 
-static void change(struct telling *telling, const char *resource, struct slice name)
+static void change(struct reporter *reporter, const char *resource, struct slice name)
 {
-    change_begin(telling, resource, name);
-    change_end(telling);
+    change_begin(reporter, resource, name);
+    change_end(reporter);
 }
 
-static void tell_create_topics(struct telling *telling)
+static void report_create_topics(struct reporter *reporter)
 {
-    const struct kafka_create_topics_request *asked = telling->asked;
-    const struct kafka_create_topics_response *response = telling->response;
+    const struct kafka_create_topics_request *asked = reporter->asked;
+    const struct kafka_create_topics_response *response = reporter->response;
     for (size_t i = 0; i < response->topics_count && !asked->validate_only; i++)
         if (!response->topics[i].error_code)
-            change(telling, "topic", response->topics[i].name);
+            change(reporter, "topic", response->topics[i].name);
 }
 
-static void tell_delete_topics(struct telling *telling)
+static void report_delete_topics(struct reporter *reporter)
 {
-    const struct kafka_delete_topics_response *response = telling->response;
+    const struct kafka_delete_topics_response *response = reporter->response;
     for (size_t i = 0; i < response->responses_count; i++)
         if (!response->responses[i].error_code)
-            change(telling, "topic", response->responses[i].name);
+            change(reporter, "topic", response->responses[i].name);
 }
 
-static void tell_create_partitions(struct telling *telling)
+static void report_create_partitions(struct reporter *reporter)
 {
-    const struct kafka_create_partitions_request *asked = telling->asked;
-    const struct kafka_create_partitions_response *response = telling->response;
+    const struct kafka_create_partitions_request *asked = reporter->asked;
+    const struct kafka_create_partitions_response *response = reporter->response;
     for (size_t i = 0; i < response->results_count && !asked->validate_only; i++) {
         if (response->results[i].error_code)
             continue;
-        change_begin(telling, "topic", response->results[i].name);
-        add_number(&telling->event, "partitions", asked->topics[i].count);
-        change_end(telling);
+        change_begin(reporter, "topic", response->results[i].name);
+        add_number(&reporter->event, "partitions", asked->topics[i].count);
+        change_end(reporter);
     }
 }
 
-static void tell_delete_records(struct telling *telling)
+static void report_delete_records(struct reporter *reporter)
 {
-    const struct kafka_delete_records_response *response = telling->response;
+    const struct kafka_delete_records_response *response = reporter->response;
     for (size_t i = 0; i < response->topics_count; i++) {
         const struct kafka_delete_records_response_topic *topic = &response->topics[i];
         for (size_t j = 0; j < topic->partitions_count; j++) {
             if (topic->partitions[j].error_code)
                 continue;
-            change_begin(telling, "topic", topic->name);
-            add_number(&telling->event, "partition", topic->partitions[j].partition_index);
-            add_number(&telling->event, "log_start", topic->partitions[j].low_watermark);
-            change_end(telling);
+            change_begin(reporter, "topic", topic->name);
+            add_number(&reporter->event, "partition", topic->partitions[j].partition_index);
+            add_number(&reporter->event, "log_start", topic->partitions[j].low_watermark);
+            change_end(reporter);
         }
     }
 }
 
-static const char *resource_word(int8_t type)
+static const char *resource_type_name(int8_t type)
 {
     switch (type) {
     case KAFKA_RESOURCE_TOPIC:
@@ -184,62 +184,63 @@ static const char *resource_word(int8_t type)
 }
 
 /* Broker settings may contain passwords, so their values are omitted. */
-static void add_setting(struct telling *telling, int8_t type, struct slice name, struct slice value)
+static void add_setting(struct reporter *reporter, int8_t type, struct slice name,
+                        struct slice value)
 {
-    struct text *event = &telling->event;
-    struct text words;
-    text_init(&words);
-    text_add(&words, name);
+    struct text *event = &reporter->event;
+    struct text message;
+    text_init(&message);
+    text_add(&message, name);
     if (type != KAFKA_RESOURCE_BROKER && value.data) {
-        text_add_text(&words, "=");
-        text_add(&words, value);
+        text_add_text(&message, "=");
+        text_add(&message, value);
     }
     text_add_text(event, event->data && event->data[event->size - 1] == '[' ? "" : ",");
-    text_add_json(event, text_slice(&words));
-    event->failed |= words.failed;
-    text_deinit(&words);
+    text_add_json(event, text_slice(&message));
+    event->failed |= message.failed;
+    text_deinit(&message);
 }
 
-static void tell_alter_configs(struct telling *telling)
+static void report_alter_configs(struct reporter *reporter)
 {
-    const struct kafka_alter_configs_request *asked = telling->asked;
-    const struct kafka_alter_configs_response *response = telling->response;
+    const struct kafka_alter_configs_request *asked = reporter->asked;
+    const struct kafka_alter_configs_response *response = reporter->response;
     for (size_t i = 0; i < response->responses_count && !asked->validate_only; i++) {
         const struct kafka_alter_configs_request_resource *one = &asked->resources[i];
         if (response->responses[i].error_code)
             continue;
-        change_begin(telling, resource_word(one->resource_type), one->resource_name);
-        text_add_text(&telling->event, ",\"settings\":[");
+        change_begin(reporter, resource_type_name(one->resource_type), one->resource_name);
+        text_add_text(&reporter->event, ",\"settings\":[");
         for (size_t j = 0; j < one->configs_count; j++)
-            add_setting(telling, one->resource_type, one->configs[j].name, one->configs[j].value);
-        text_add_text(&telling->event, "]");
-        change_end(telling);
+            add_setting(reporter, one->resource_type, one->configs[j].name, one->configs[j].value);
+        text_add_text(&reporter->event, "]");
+        change_end(reporter);
     }
 }
 
-static void tell_incremental_alter_configs(struct telling *telling)
+static void report_incremental_alter_configs(struct reporter *reporter)
 {
-    const struct kafka_incremental_alter_configs_request *asked = telling->asked;
-    const struct kafka_incremental_alter_configs_response *response = telling->response;
+    const struct kafka_incremental_alter_configs_request *asked = reporter->asked;
+    const struct kafka_incremental_alter_configs_response *response = reporter->response;
     for (size_t i = 0; i < response->responses_count && !asked->validate_only; i++) {
         const struct kafka_incremental_alter_configs_request_resource *one = &asked->resources[i];
         if (response->responses[i].error_code)
             continue;
-        change_begin(telling, resource_word(one->resource_type), one->resource_name);
-        text_add_text(&telling->event, ",\"settings\":[");
+        change_begin(reporter, resource_type_name(one->resource_type), one->resource_name);
+        text_add_text(&reporter->event, ",\"settings\":[");
         for (size_t j = 0; j < one->configs_count; j++)
-            add_setting(telling, one->resource_type, one->configs[j].name, one->configs[j].value);
-        text_add_text(&telling->event, "]");
-        change_end(telling);
+            add_setting(reporter, one->resource_type, one->configs[j].name, one->configs[j].value);
+        text_add_text(&reporter->event, "]");
+        change_end(reporter);
     }
 }
 
-static void tell_acl(struct telling *telling, const struct security_acl *acl)
+static void report_acl(struct reporter *reporter, const struct security_acl *acl)
 {
     const char *resource = security_acl_resource_name(acl->resource);
     const char *operation = security_acl_operation_name(acl->operation);
-    struct text *event = &telling->event;
-    change_begin(telling, "acl", SLICE_NULL);
+    struct text *event = &reporter->event;
+    change_begin(reporter, "acl", SLICE_NULL);
     text_add_format(event, ",\"acl\":{\"%s\":\"%s\",\"pattern\":\"%s\"",
                     acl->permission == SECURITY_ACL_DENY ? "deny" : "allow",
                     operation ? operation : "?",
@@ -248,59 +249,59 @@ static void tell_acl(struct telling *telling, const struct security_acl *acl)
     add(event, "host", acl->host);
     add(event, resource ? resource : "?", acl->name);
     text_add_text(event, "}");
-    change_end(telling);
+    change_end(reporter);
 }
 
-static void tell_create_acls(struct telling *telling)
+static void report_create_acls(struct reporter *reporter)
 {
-    const struct kafka_create_acls_request *asked = telling->asked;
-    const struct kafka_create_acls_response *response = telling->response;
+    const struct kafka_create_acls_request *asked = reporter->asked;
+    const struct kafka_create_acls_response *response = reporter->response;
     for (size_t i = 0; i < response->results_count; i++) {
         const struct kafka_create_acls_request_creation *one = &asked->creations[i];
         if (response->results[i].error_code)
             continue;
-        tell_acl(telling, &(struct security_acl){
-                              .resource = (enum security_acl_resource)one->resource_type,
-                              .pattern = (enum security_acl_pattern)one->resource_pattern_type,
-                              .name = one->resource_name,
-                              .principal = one->principal,
-                              .host = one->host,
-                              .operation = (enum security_acl_operation)one->operation,
-                              .permission = (enum security_acl_permission)one->permission_type});
+        report_acl(reporter, &(struct security_acl){
+                                 .resource = (enum security_acl_resource)one->resource_type,
+                                 .pattern = (enum security_acl_pattern)one->resource_pattern_type,
+                                 .name = one->resource_name,
+                                 .principal = one->principal,
+                                 .host = one->host,
+                                 .operation = (enum security_acl_operation)one->operation,
+                                 .permission = (enum security_acl_permission)one->permission_type});
     }
 }
 
-static void tell_delete_acls(struct telling *telling)
+static void report_delete_acls(struct reporter *reporter)
 {
-    const struct kafka_delete_acls_response *response = telling->response;
+    const struct kafka_delete_acls_response *response = reporter->response;
     for (size_t i = 0; i < response->filter_results_count; i++) {
         const struct kafka_delete_acls_response_filter_result *result =
             &response->filter_results[i];
         for (size_t j = 0; j < result->matching_acls_count; j++) {
             const struct kafka_delete_acls_response_acl *one = &result->matching_acls[j];
-            tell_acl(telling,
-                     &(struct security_acl){
-                         .resource = (enum security_acl_resource)one->resource_type,
-                         .pattern = (enum security_acl_pattern)one->pattern_type,
-                         .name = one->resource_name,
-                         .principal = one->principal,
-                         .host = one->host,
-                         .operation = (enum security_acl_operation)one->operation,
-                         .permission = (enum security_acl_permission)one->permission_type});
+            report_acl(reporter,
+                       &(struct security_acl){
+                           .resource = (enum security_acl_resource)one->resource_type,
+                           .pattern = (enum security_acl_pattern)one->pattern_type,
+                           .name = one->resource_name,
+                           .principal = one->principal,
+                           .host = one->host,
+                           .operation = (enum security_acl_operation)one->operation,
+                           .permission = (enum security_acl_permission)one->permission_type});
         }
     }
 }
 
-static void tell_alter_client_quotas(struct telling *telling)
+static void report_alter_client_quotas(struct reporter *reporter)
 {
-    const struct kafka_alter_client_quotas_request *asked = telling->asked;
-    const struct kafka_alter_client_quotas_response *response = telling->response;
-    struct text *event = &telling->event;
+    const struct kafka_alter_client_quotas_request *asked = reporter->asked;
+    const struct kafka_alter_client_quotas_response *response = reporter->response;
+    struct text *event = &reporter->event;
     for (size_t i = 0; i < response->entries_count && !asked->validate_only; i++) {
         const struct kafka_alter_client_quotas_request_entry *one = &asked->entries[i];
         if (response->entries[i].error_code)
             continue;
-        change_begin(telling, "quota", SLICE_NULL);
+        change_begin(reporter, "quota", SLICE_NULL);
         text_add_text(event, ",\"of\":{");
         for (size_t j = 0; j < one->entity_count; j++) {
             text_add_text(event, j > 0 ? "," : "");
@@ -321,108 +322,108 @@ static void tell_alter_client_quotas(struct telling *telling)
                 text_add_format(event, ":%.17g", one->ops[j].value);
         }
         text_add_text(event, "}");
-        change_end(telling);
+        change_end(reporter);
     }
 }
 
-static void tell_alter_user_scram_credentials(struct telling *telling)
+static void report_alter_user_scram_credentials(struct reporter *reporter)
 {
-    const struct kafka_alter_user_scram_credentials_response *response = telling->response;
+    const struct kafka_alter_user_scram_credentials_response *response = reporter->response;
     for (size_t i = 0; i < response->results_count; i++)
         if (!response->results[i].error_code)
-            change(telling, "user", response->results[i].user);
+            change(reporter, "user", response->results[i].user);
 }
 
-static void tell_create_delegation_token(struct telling *telling)
+static void report_create_delegation_token(struct reporter *reporter)
 {
-    const struct kafka_create_delegation_token_response *response = telling->response;
+    const struct kafka_create_delegation_token_response *response = reporter->response;
     if (response->error_code)
         return;
-    change_begin(telling, "token", response->token_id);
-    add(&telling->event, "owner", response->principal_name);
-    add_number(&telling->event, "expires_ms", response->expiry_timestamp_ms);
-    change_end(telling);
+    change_begin(reporter, "token", response->token_id);
+    add(&reporter->event, "owner", response->principal_name);
+    add_number(&reporter->event, "expires_ms", response->expiry_timestamp_ms);
+    change_end(reporter);
 }
 
 /* The token is not named, because the request identifies it by its secret. */
-static void tell_renew_delegation_token(struct telling *telling)
+static void report_renew_delegation_token(struct reporter *reporter)
 {
-    const struct kafka_renew_delegation_token_response *response = telling->response;
+    const struct kafka_renew_delegation_token_response *response = reporter->response;
     if (response->error_code)
         return;
-    change_begin(telling, "token", SLICE_NULL);
-    add_number(&telling->event, "expires_ms", response->expiry_timestamp_ms);
-    change_end(telling);
+    change_begin(reporter, "token", SLICE_NULL);
+    add_number(&reporter->event, "expires_ms", response->expiry_timestamp_ms);
+    change_end(reporter);
 }
 
-static void tell_expire_delegation_token(struct telling *telling)
+static void report_expire_delegation_token(struct reporter *reporter)
 {
-    const struct kafka_expire_delegation_token_response *response = telling->response;
+    const struct kafka_expire_delegation_token_response *response = reporter->response;
     if (response->error_code)
         return;
-    change_begin(telling, "token", SLICE_NULL);
-    add_number(&telling->event, "expires_ms", response->expiry_timestamp_ms);
-    change_end(telling);
+    change_begin(reporter, "token", SLICE_NULL);
+    add_number(&reporter->event, "expires_ms", response->expiry_timestamp_ms);
+    change_end(reporter);
 }
 
-static void tell_delete_groups(struct telling *telling)
+static void report_delete_groups(struct reporter *reporter)
 {
-    const struct kafka_delete_groups_response *response = telling->response;
+    const struct kafka_delete_groups_response *response = reporter->response;
     for (size_t i = 0; i < response->results_count; i++)
         if (!response->results[i].error_code)
-            change(telling, "group", response->results[i].group_id);
+            change(reporter, "group", response->results[i].group_id);
 }
 
-static void tell_group_topic(struct telling *telling, struct slice group, struct slice topic)
+static void report_group_topic(struct reporter *reporter, struct slice group, struct slice topic)
 {
-    change_begin(telling, "group", group);
-    add(&telling->event, "topic", topic);
-    change_end(telling);
+    change_begin(reporter, "group", group);
+    add(&reporter->event, "topic", topic);
+    change_end(reporter);
 }
 
-static void tell_offset_delete(struct telling *telling)
+static void report_offset_delete(struct reporter *reporter)
 {
-    const struct kafka_offset_delete_request *asked = telling->asked;
-    const struct kafka_offset_delete_response *response = telling->response;
+    const struct kafka_offset_delete_request *asked = reporter->asked;
+    const struct kafka_offset_delete_response *response = reporter->response;
     for (size_t i = 0; i < response->topics_count && !response->error_code; i++) {
         size_t done = 0;
         for (size_t j = 0; j < response->topics[i].partitions_count; j++)
             done += !response->topics[i].partitions[j].error_code;
         if (done > 0)
-            tell_group_topic(telling, asked->group_id, response->topics[i].name);
+            report_group_topic(reporter, asked->group_id, response->topics[i].name);
     }
 }
 
-static void tell_alter_share_group_offsets(struct telling *telling)
+static void report_alter_share_group_offsets(struct reporter *reporter)
 {
-    const struct kafka_alter_share_group_offsets_request *asked = telling->asked;
-    const struct kafka_alter_share_group_offsets_response *response = telling->response;
+    const struct kafka_alter_share_group_offsets_request *asked = reporter->asked;
+    const struct kafka_alter_share_group_offsets_response *response = reporter->response;
     for (size_t i = 0; i < response->responses_count && !response->error_code; i++) {
         size_t done = 0;
         for (size_t j = 0; j < response->responses[i].partitions_count; j++)
             done += !response->responses[i].partitions[j].error_code;
         if (done > 0)
-            tell_group_topic(telling, asked->group_id, response->responses[i].topic_name);
+            report_group_topic(reporter, asked->group_id, response->responses[i].topic_name);
     }
 }
 
-static void tell_delete_share_group_offsets(struct telling *telling)
+static void report_delete_share_group_offsets(struct reporter *reporter)
 {
-    const struct kafka_delete_share_group_offsets_request *asked = telling->asked;
-    const struct kafka_delete_share_group_offsets_response *response = telling->response;
+    const struct kafka_delete_share_group_offsets_request *asked = reporter->asked;
+    const struct kafka_delete_share_group_offsets_response *response = reporter->response;
     for (size_t i = 0; i < response->responses_count && !response->error_code; i++)
         if (!response->responses[i].error_code)
-            tell_group_topic(telling, asked->group_id, response->responses[i].topic_name);
+            report_group_topic(reporter, asked->group_id, response->responses[i].topic_name);
 }
 
 static const struct change_api {
     int16_t key;
     const struct kafka_codec *request_codec;
-    void (*tell)(struct telling *telling);
+    void (*report)(struct reporter *reporter);
 } change_apis[] = {
 #define CHANGE(API, api)                                                                           \
     {                                                                                              \
-        KAFKA_API_##API, &kafka_##api##_request_codec, tell_##api                                  \
+        KAFKA_API_##API, &kafka_##api##_request_codec, report_##api                                \
     }
     CHANGE(CREATE_TOPICS, create_topics),
     CHANGE(DELETE_TOPICS, delete_topics),
@@ -454,10 +455,10 @@ void kafka_audit_changes(struct kafka_request *request, const void *response)
         return;
     /* Decode the request again: the handler's copy may no longer exist. */
     void *asked = arena_alloc(&request->arena, api->request_codec->size);
-    struct telling telling = {.request = request, .asked = asked, .response = response};
+    struct reporter reporter = {.request = request, .asked = asked, .response = response};
     if (asked && wire_kafka_codec_decode(api->request_codec, request->frame.body, request->version,
                                          &request->arena, asked) == ERR_OK)
-        api->tell(&telling);
+        api->report(&reporter);
 }
 
 /* --- denials ---------------------------------------------------------------------------------- */
@@ -487,7 +488,7 @@ void kafka_audit_deny(struct kafka_audit *audit, enum security_acl_resource reso
     struct denied *copy =
         audit->count < DENIED_MAX ? arena_alloc(audit->arena, sizeof(*copy)) : NULL;
     if (!copy) {
-        audit->left_out++;
+        audit->omitted++;
         return;
     }
     *copy = denied;
@@ -532,25 +533,25 @@ void kafka_audit_end(struct kafka_request *request)
         add(&event, "name", one->name);
         event_end(request, AUDIT_REFUSAL, &event);
     }
-    if (audit->left_out > 0) {
+    if (audit->omitted > 0) {
         event_begin(request, "refusal", &event);
-        add_number(&event, "more", audit->left_out);
+        add_number(&event, "more", audit->omitted);
         event_end(request, AUDIT_REFUSAL, &event);
     }
 }
 
 void kafka_audit_login(const struct kafka_request *request, const struct kafka_audit_login *login)
 {
-    struct text event, words;
-    text_init(&words);
-    text_add(&words, login->words);
-    text_add_text(&words, login->why ? ": " : "");
-    text_add_text(&words, login->why ? login->why : "");
+    struct text event, message;
+    text_init(&message);
+    text_add(&message, login->message);
+    text_add_text(&message, login->why ? ": " : "");
+    text_add_text(&message, login->why ? login->why : "");
     event_begin(request, "refusal", &event);
     add(&event, "user", login->user);
     add(&event, "mechanism", slice_text(login->mechanism));
-    add(&event, "reason", text_slice(&words));
-    event.failed |= words.failed;
+    add(&event, "reason", text_slice(&message));
+    event.failed |= message.failed;
     event_end(request, AUDIT_REFUSAL, &event);
-    text_deinit(&words);
+    text_deinit(&message);
 }

@@ -22,7 +22,7 @@ void kafka_audit_end(struct kafka_request *request);
 struct kafka_audit_login {
     struct slice user;
     const char *mechanism;
-    struct slice words;
+    struct slice message;
     const char *why; /* detail that is not sent to the client, or NULL */
 };
 void kafka_audit_login(const struct kafka_request *request, const struct kafka_audit_login *login);

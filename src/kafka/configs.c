@@ -3,10 +3,10 @@
 #include <inttypes.h>
 
 #include "base/text.h"
+#include "kafka/authorizer.h"
 #include "kafka/configs.h"
 #include "kafka/conn.h"
 #include "kafka/endpoint.h"
-#include "kafka/guard.h"
 #include "kafka/state.h"
 
 enum static_setting { BROKER_ID, LISTENERS, ADVERTISED, PROTOCOLS, LOG_DIRS, STATIC_COUNT };
@@ -129,12 +129,12 @@ int16_t kafka_configs_refusal(const struct kafka_request *request, int8_t type, 
                               enum security_acl_operation operation)
 {
     if (type == KAFKA_RESOURCE_TOPIC)
-        return kafka_guard_topic(request, operation, name);
+        return kafka_authorizer_topic(request, operation, name);
     if (type == KAFKA_RESOURCE_GROUP)
-        return kafka_guard_allows(request, SECURITY_ACL_GROUP, operation, name)
+        return kafka_authorizer_allows(request, SECURITY_ACL_GROUP, operation, name)
                    ? KAFKA_NONE
                    : KAFKA_GROUP_AUTHORIZATION_FAILED;
-    return !request->account && kafka_guard_allows_cluster(request, operation)
+    return !request->account && kafka_authorizer_allows_cluster(request, operation)
                ? KAFKA_NONE
                : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 }

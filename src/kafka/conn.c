@@ -6,11 +6,11 @@
 
 #include "base/endian.h"
 #include "kafka/account.h"
+#include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
-#include "kafka/member.h"
 #include "kafka/quota.h"
+#include "kafka/routing.h"
 #include "kafka/share.h"
 #include "kafka/state.h"
 #include "security/certificate.h"
@@ -255,9 +255,9 @@ static void request_start(struct kafka_request *request, const struct kafka_hand
     request->version = request->frame.header.request_api_version;
     if (request->conn->has_account && is_known && !kafka_account_enter(request))
         return;
-    if (!is_known || kafka_guard_admits(request))
+    if (!is_known || kafka_authorizer_admits(request))
         kafka_conn_run(request,
-                       is_known ? kafka_member_way(request, handler->handle) : request_refuse);
+                       is_known ? kafka_routing_handler(request, handler->handle) : request_refuse);
 }
 
 static struct slice moved(struct slice part, const uint8_t *from, const uint8_t *to)
@@ -270,7 +270,7 @@ static bool kafka_conn_admits(struct kafka_conn *conn, const struct wire_kafka_f
 {
     const char *why = "";
     char peer[KAFKA_ENDPOINT_PEER_SIZE];
-    if (!conn->sasl || kafka_sasl_is_bare(conn->sasl) || kafka_sasl_admits(conn->sasl, frame, &why))
+    if (!conn->sasl || kafka_sasl_is_raw(conn->sasl) || kafka_sasl_admits(conn->sasl, frame, &why))
         return true;
     kafka_endpoint_of_peer(conn->conn, peer);
     log_info(core_logger(conn_core(conn->conn)), "kafka",
@@ -286,7 +286,7 @@ enum kafka_taken { KAFKA_TAKEN, KAFKA_BLOCKED, KAFKA_BROKEN };
 static enum kafka_taken kafka_conn_take(struct kafka_conn *conn, struct buf_range range)
 {
     struct wire_kafka_frame frame = {.api = kafka_api_find(KAFKA_API_SASL_AUTHENTICATE)};
-    enum err err = kafka_sasl_is_bare(conn->sasl)
+    enum err err = kafka_sasl_is_raw(conn->sasl)
                        ? ERR_OK
                        : wire_kafka_frame_parse(buf_range_slice(range), &frame);
     if (err) {
@@ -353,7 +353,7 @@ static bool check_size(struct kafka_conn *conn, const uint8_t *bytes)
 {
     struct core *core = conn_core(conn->conn);
     int32_t size = (int32_t)be32_get(bytes);
-    int32_t size_min = kafka_sasl_is_bare(conn->sasl) ? 0 : KAFKA_FRAME_SIZE_MIN;
+    int32_t size_min = kafka_sasl_is_raw(conn->sasl) ? 0 : KAFKA_FRAME_SIZE_MIN;
     int32_t size_max =
         kafka_sasl_frame_size_max(conn->sasl, broker_settings_now(core)->socket_request_max_bytes);
     if (size >= size_min && size <= size_max)
@@ -433,7 +433,7 @@ static void kafka_conn_closed(struct conn *conn, enum conn_close_reason reason)
         }
     }
     security_tls_unref(state->tls);
-    kafka_sasl_gone(state->sasl);
+    kafka_sasl_release(state->sasl);
     security_principal_unref(state->principal);
     free(state);
 }

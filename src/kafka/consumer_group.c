@@ -1,10 +1,10 @@
 // ConsumerGroupHeartbeat and ConsumerGroupDescribe. KIP-848.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 #include "wire/kafka_consumer_group_describe.h"
@@ -112,10 +112,11 @@ static bool topics_are_refused(struct kafka_request *request,
 {
     int16_t refused = KAFKA_NONE;
     for (size_t i = 0; i < asked->subscribed_topic_names_count && !refused; i++)
-        refused =
-            kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, asked->subscribed_topic_names[i]);
+        refused = kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE,
+                                         asked->subscribed_topic_names[i]);
     if (refused)
-        kafka_guard_refuse(request, refused, &kafka_consumer_group_heartbeat_response_codec, asked);
+        kafka_authorizer_refuse(request, refused, &kafka_consumer_group_heartbeat_response_codec,
+                                asked);
     return refused;
 }
 
@@ -125,8 +126,8 @@ void kafka_consumer_group_heartbeat_handle(struct kafka_request *request)
     struct beat_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state ||
         !kafka_request_decode(request, &kafka_consumer_group_heartbeat_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_consumer_group_heartbeat_response_codec, &asked) ||
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_consumer_group_heartbeat_response_codec, &asked) ||
         topics_are_refused(request, &asked))
         return;
     state->request = request;
@@ -186,7 +187,7 @@ static enum err describe_parts(struct describe_part *part, const struct group_pa
             indexes[i] = parts[i].index;
         if (!topic)
             continue;
-        if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, topic->name))
+        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, topic->name))
             return ERR_ACCESS;
         to->topic_name = arena_copy(arena, topic->name);
         if (!to->topic_name.data)
@@ -217,7 +218,8 @@ static enum err describe_members(struct describe_part *part)
         to->subscribed_topic_names = (struct slice *)(uintptr_t)member->topics;
         to->subscribed_topic_names_count = member->topic_count;
         for (size_t j = 0; j < member->topic_count && !err; j++)
-            if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, member->topics[j]))
+            if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE,
+                                       member->topics[j]))
                 err = ERR_ACCESS;
         to->subscribed_topic_regex = member->regex;
         to->member_type = member->is_classic ? MEMBER_TYPE_CLASSIC : MEMBER_TYPE_CONSUMER;
@@ -273,7 +275,7 @@ static void describe_done(struct broker_call *call)
         out->assignor_name = slice_text(part->describe.assignor);
         if (state->asked.include_authorized_operations)
             out->authorized_operations =
-                kafka_guard_group_operations(part->base.request, part->describe.group_id);
+                kafka_authorizer_group_operations(part->base.request, part->describe.group_id);
     }
     kafka_fanout_end(&part->base);
 }
@@ -297,8 +299,8 @@ void kafka_consumer_group_describe_handle(struct kafka_request *request)
         parts[i].out = &state->response.groups[i];
         parts[i].describe.call.done = describe_done;
         parts[i].describe.group_id = state->asked.group_ids[i];
-        if (!kafka_guard_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
-                                state->asked.group_ids[i])) {
+        if (!kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
+                                     state->asked.group_ids[i])) {
             parts[i].out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
             continue;
         }

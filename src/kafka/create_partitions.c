@@ -1,7 +1,7 @@
 // CreatePartitions: adds partitions to topics.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
 #include "kafka/topic.h"
@@ -37,9 +37,9 @@ static void topic_grown(struct broker_call *call)
     kafka_request_call_end(grow->request);
 }
 
-static int16_t growth_judge(struct kafka_request *request,
-                            const struct kafka_create_partitions_request_topic *asked,
-                            const struct broker_topic *topic, struct diag *diag)
+static int16_t growth_validate(struct kafka_request *request,
+                               const struct kafka_create_partitions_request_topic *asked,
+                               const struct broker_topic *topic, struct diag *diag)
 {
     int32_t node = broker_node_id(broker_of(request->core));
     if (!topic) {
@@ -80,9 +80,9 @@ static void growth_start(struct kafka_request *request,
     struct growth *state = request->state;
     const struct broker_topic *topic = kafka_topic_find(request, asked->name);
     struct diag diag = {""};
-    grow->out->error_code = kafka_guard_topic(request, SECURITY_ACL_ALTER, asked->name);
+    grow->out->error_code = kafka_authorizer_topic(request, SECURITY_ACL_ALTER, asked->name);
     if (!grow->out->error_code)
-        grow->out->error_code = growth_judge(request, asked, topic, &diag);
+        grow->out->error_code = growth_validate(request, asked, topic, &diag);
     if (!grow->out->error_code && !state->asked.validate_only &&
         kafka_quota_change(request, (size_t)asked->count - topic->partition_count,
                            CREATE_STRICT_VERSION)) {

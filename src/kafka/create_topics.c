@@ -3,8 +3,8 @@
 #include "base/map.h"
 #include "broker/topic_config.h"
 #include "kafka/account.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
 #include "kafka/topic.h"
@@ -108,7 +108,7 @@ static void topic_created(struct broker_call *call)
     if (!call->err) {
         out->topic_id = made->create.out_id;
         out->topic_config_error_code =
-            kafka_guard_topic(request, SECURITY_ACL_DESCRIBE_CONFIGS, made->create.name);
+            kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE_CONFIGS, made->create.name);
         if (!out->topic_config_error_code) {
             out->num_partitions = made->create.out_partition_count;
             out->replication_factor = 1;
@@ -151,8 +151,8 @@ static int16_t topic_judge(struct kafka_request *request,
                            const struct kafka_create_topics_request_topic *asked, struct diag *diag)
 {
     if (!kafka_account_has(request, SECURITY_ACL_TOPIC, asked->name) ||
-        (!kafka_guard_allows_cluster(request, SECURITY_ACL_CREATE) &&
-         kafka_guard_topic(request, SECURITY_ACL_CREATE, asked->name))) {
+        (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_CREATE) &&
+         kafka_authorizer_topic(request, SECURITY_ACL_CREATE, asked->name))) {
         diag_set(diag, "Authorization failed.");
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     }
@@ -172,7 +172,7 @@ static int16_t topic_judge(struct kafka_request *request,
     }
     for (size_t i = 0; i < asked->configs_count; i++) {
         fault =
-            kafka_account_setting_fault(request, asked->configs[i].name, asked->configs[i].value);
+            kafka_account_setting_error(request, asked->configs[i].name, asked->configs[i].value);
         if (fault) {
             diag_set(diag, "%s", fault);
             return KAFKA_INVALID_CONFIG;

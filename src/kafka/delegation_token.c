@@ -3,9 +3,9 @@
 #include "base/map.h"
 #include "base/text.h"
 #include "broker/account.h"
+#include "kafka/authorizer.h"
 #include "kafka/conn.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "users/token.h"
 #include "wire/kafka_create_delegation_token.h"
@@ -17,7 +17,7 @@
 
 /* Anonymous clients cannot use these APIs. Nor can clients that authenticated with a token, because
  * they could extend their access forever. */
-static int16_t admit(const struct kafka_request *request)
+static int16_t check_login(const struct kafka_request *request)
 {
     enum security_login login = kafka_conn_principal(request->conn)->login;
     if (login == SECURITY_LOGIN_NONE || login == SECURITY_LOGIN_DELEGATION_TOKEN)
@@ -46,8 +46,9 @@ static bool allows_user(struct kafka_request *request, enum security_acl_operati
     text_init(&principal);
     text_add_text(&principal, USER ":");
     text_add(&principal, broker_account_id_plain(user));
-    bool is_allowed = !principal.failed && kafka_guard_allows(request, SECURITY_ACL_USER, operation,
-                                                              text_slice(&principal));
+    bool is_allowed =
+        !principal.failed &&
+        kafka_authorizer_allows(request, SECURITY_ACL_USER, operation, text_slice(&principal));
     text_deinit(&principal);
     return is_allowed;
 }
@@ -82,12 +83,12 @@ static void create_done(struct broker_call *call)
 }
 
 /* Validates the request, with the same order of checks as Kafka. */
-static int16_t create_judge(struct create_state *state,
-                            const struct kafka_create_delegation_token_request *asked)
+static int16_t create_validate(struct create_state *state,
+                               const struct kafka_create_delegation_token_request *asked)
 {
     struct kafka_request *request = state->request;
     const struct users_token_create *create = &state->create;
-    int16_t code = admit(request);
+    int16_t code = check_login(request);
     if (code)
         return code;
     if (asked->owner_principal_name.size > 0 &&
@@ -146,7 +147,7 @@ void kafka_create_delegation_token_handle(struct kafka_request *request)
     response->token_requester_principal_name = broker_account_id_plain(caller);
     response->token_id = response->hmac = SLICE_LITERAL("");
     response->issue_timestamp_ms = response->expiry_timestamp_ms = response->max_timestamp_ms = -1;
-    int16_t code = create_judge(state, &asked);
+    int16_t code = create_validate(state, &asked);
     if (code)
         create_answer(state, code);
     else
@@ -196,7 +197,7 @@ static void change_done(struct broker_call *call)
 
 static void change(struct kafka_request *request, const struct users_token_change *wanted)
 {
-    int16_t code = admit(request);
+    int16_t code = check_login(request);
     if (!code && !users_token_is_on(request->core))
         code = KAFKA_DELEGATION_TOKEN_AUTH_DISABLED;
     if (code) {
@@ -236,9 +237,9 @@ void kafka_expire_delegation_token_handle(struct kafka_request *request)
 /* --- describe --------------------------------------------------------------------------------- */
 
 /* Collects the owners that the request filters by. Returns false if out of memory. */
-static bool note_owners(struct kafka_request *request,
-                        const struct kafka_describe_delegation_token_request *asked,
-                        struct map *owners)
+static bool collect_owners(struct kafka_request *request,
+                           const struct kafka_describe_delegation_token_request *asked,
+                           struct map *owners)
 {
     bool is_fine = true;
     for (size_t i = 0; i < asked->owners_count && is_fine; i++) {
@@ -249,7 +250,7 @@ static bool note_owners(struct kafka_request *request,
     return is_fine;
 }
 
-static bool is_asked(const struct map *owners, const struct users_token *token)
+static bool is_requested(const struct map *owners, const struct users_token *token)
 {
     struct slice renewers = token->renewers, name;
     bool is_there = map_get(owners, token->owner);
@@ -265,8 +266,8 @@ static bool is_visible(struct kafka_request *request, struct slice caller,
     if (!broker_account_has_id(request->account, token->owner))
         return false;
     return users_token_belongs(token, caller) ||
-           kafka_guard_allows(request, SECURITY_ACL_DELEGATION_TOKEN, SECURITY_ACL_DESCRIBE,
-                              token->id) ||
+           kafka_authorizer_allows(request, SECURITY_ACL_DELEGATION_TOKEN, SECURITY_ACL_DESCRIBE,
+                                   token->id) ||
            allows_user(request, SECURITY_ACL_DESCRIBE_TOKENS, token->owner);
 }
 
@@ -305,7 +306,7 @@ static bool describe_all(struct kafka_request *request, const struct map *owners
     const struct users_token **shown =
         kafka_request_alloc(request, users_token_count(request->core), sizeof(*shown));
     while (shown && (token = users_token_next(request->core, &position)))
-        if ((!owners || is_asked(owners, token)) && is_visible(request, caller, token))
+        if ((!owners || is_requested(owners, token)) && is_visible(request, caller, token))
             shown[count++] = token;
     response->tokens =
         shown ? kafka_request_alloc(request, count, sizeof(*response->tokens)) : NULL;
@@ -325,11 +326,11 @@ void kafka_describe_delegation_token_handle(struct kafka_request *request)
     if (!kafka_request_decode(request, &kafka_describe_delegation_token_request_codec, &asked))
         return;
     kafka_describe_delegation_token_response_init(&response);
-    response.error_code = admit(request);
+    response.error_code = check_login(request);
     if (!response.error_code && !users_token_is_on(request->core))
         response.error_code = KAFKA_DELEGATION_TOKEN_AUTH_DISABLED;
     map_init(&owners, core_random(request->core));
-    bool is_fine = note_owners(request, &asked, &owners);
+    bool is_fine = collect_owners(request, &asked, &owners);
     if (!is_fine)
         kafka_request_reject_memory(request);
     else if (!response.error_code)

@@ -1,8 +1,8 @@
 // DeleteGroups: deletes empty groups with their offsets.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_delete_groups.h"
 
@@ -34,8 +34,8 @@ void kafka_delete_groups_handle(struct kafka_request *request)
     for (size_t i = 0; i < count; i++) {
         parts[i].request = request;
         parts[i].out = &response->results[i];
-        if (!kafka_guard_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DELETE,
-                                asked.groups_names[i])) {
+        if (!kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DELETE,
+                                     asked.groups_names[i])) {
             parts[i].out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
             continue;
         }

@@ -3,8 +3,8 @@
 #include "wire/kafka_delete_records.h"
 
 #include "broker/topic_config.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 
@@ -75,7 +75,7 @@ void kafka_delete_records_handle(struct kafka_request *request)
     for (size_t i = 0; i < state->asked.topics_count; i++) {
         const struct kafka_delete_records_request_topic *asked = &state->asked.topics[i];
         const struct broker_topic *topic = kafka_topic_find(request, asked->name);
-        int16_t refused = kafka_guard_topic(request, SECURITY_ACL_DELETE, asked->name);
+        int16_t refused = kafka_authorizer_topic(request, SECURITY_ACL_DELETE, asked->name);
         for (size_t j = 0; j < asked->partitions_count; j++, part++) {
             part->out = &state->response.topics[i].partitions[j];
             part->out->error_code = refused;

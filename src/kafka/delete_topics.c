@@ -3,8 +3,8 @@
 #include "wire/kafka_delete_topics.h"
 
 #include "base/map.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
 #include "kafka/topic.h"
@@ -44,9 +44,9 @@ static int16_t delete_judge(const struct kafka_request *request,
                         : "Neither topic name nor id were specified.";
         return KAFKA_INVALID_REQUEST;
     }
-    if (!kafka_guard_allows_cluster(request, SECURITY_ACL_DELETE) &&
-        (has_name ? kafka_guard_topic(request, SECURITY_ACL_DELETE, asked->name)
-                  : kafka_guard_found(request, SECURITY_ACL_DELETE, topic))) {
+    if (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_DELETE) &&
+        (has_name ? kafka_authorizer_topic(request, SECURITY_ACL_DELETE, asked->name)
+                  : kafka_authorizer_topic_by_id(request, SECURITY_ACL_DELETE, topic))) {
         *words = "Topic authorization failed.";
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     }

@@ -1,8 +1,8 @@
 // DescribeCluster: describes this node as a cluster of one broker.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_describe_cluster.h"
 
@@ -25,7 +25,7 @@ void kafka_describe_cluster_handle(struct kafka_request *request)
         response.brokers = &node;
         response.brokers_count = 1;
         if (asked.include_cluster_authorized_operations)
-            response.cluster_authorized_operations = kafka_guard_cluster_operations(request);
+            response.cluster_authorized_operations = kafka_authorizer_cluster_operations(request);
     } else if (asked.endpoint_type == ENDPOINT_CONTROLLERS) {
         response.error_code = KAFKA_MISMATCHED_ENDPOINT_TYPE;
         response.error_message =

@@ -4,9 +4,9 @@
 
 #include "broker/topic_config.h"
 #include "group/settings.h"
+#include "kafka/authorizer.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/loggers.h"
 #include "kafka/topic.h"
@@ -124,19 +124,19 @@ static void entries_fill(struct describe *describe, const struct broker_topic *t
 }
 
 static void resource_refuse(struct kafka_describe_configs_response_result *out, int16_t code,
-                            const char *words)
+                            const char *message)
 {
     out->error_code = code;
-    out->error_message = slice_text(words);
+    out->error_message = slice_text(message);
 }
 
 static void topic_describe(struct describe *describe)
 {
     struct slice name = describe->resource->resource_name;
-    const char *fault = kafka_topic_name_fault(name);
+    const char *error = kafka_topic_name_fault(name);
     const struct broker_topic *topic = kafka_topic_find(describe->request, name);
-    if (fault)
-        resource_refuse(describe->out, KAFKA_INVALID_TOPIC_EXCEPTION, fault);
+    if (error)
+        resource_refuse(describe->out, KAFKA_INVALID_TOPIC_EXCEPTION, error);
     else if (!topic)
         resource_refuse(describe->out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
                         "This server does not host this topic-partition.");
@@ -148,7 +148,7 @@ static void topic_describe(struct describe *describe)
 #define KEYS_MAX 4096
 
 /* Returns why a resource other than a topic cannot be described, or NULL. */
-static const char *resource_fault(struct core *core,
+static const char *resource_error(struct core *core,
                                   const struct kafka_describe_configs_request_resource *resource)
 {
     bool has_name = resource->resource_name.size > 0;
@@ -176,7 +176,7 @@ static void resource_describe(struct describe *describe)
     const struct kafka_describe_configs_request_resource *resource = describe->resource;
     describe->out->resource_type = resource->resource_type;
     describe->out->resource_name = resource->resource_name;
-    const char *fault = NULL;
+    const char *error = NULL;
     int16_t refused = kafka_configs_refusal(describe->request, resource->resource_type,
                                             resource->resource_name, SECURITY_ACL_DESCRIBE_CONFIGS);
     if (refused) {
@@ -184,11 +184,11 @@ static void resource_describe(struct describe *describe)
         return;
     }
     if (resource->configuration_keys_count > KEYS_MAX)
-        fault = "More than 4096 setting names were requested";
+        error = "More than 4096 setting names were requested";
     else if (resource->resource_type != KAFKA_RESOURCE_TOPIC)
-        fault = resource_fault(describe->request->core, resource);
-    if (fault)
-        resource_refuse(describe->out, KAFKA_INVALID_REQUEST, fault);
+        error = resource_error(describe->request->core, resource);
+    if (error)
+        resource_refuse(describe->out, KAFKA_INVALID_REQUEST, error);
     else if (resource->resource_type == KAFKA_RESOURCE_TOPIC)
         topic_describe(describe);
     else

@@ -1,9 +1,9 @@
 // DescribeGroups: state and members of classic groups.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_describe_groups.h"
 
@@ -52,7 +52,7 @@ static void describe_unknown(struct describe_part *part)
         diag->text[0] ? slice_text(diag->text) : SLICE_LITERAL("The group does not exist.");
 }
 
-static void describe_ask(struct kafka_fanout_part *base)
+static void describe_start(struct kafka_fanout_part *base)
 {
     struct describe_part *part = CONTAINER_OF(base, struct describe_part, base);
     group_describe(base->request->core, &part->describe);
@@ -81,7 +81,7 @@ static void describe_done(struct broker_call *call)
         out->error_code = kafka_error_of_group(err);
     if (!out->error_code && state->asked.include_authorized_operations)
         out->authorized_operations =
-            kafka_guard_group_operations(part->base.request, part->describe.group_id);
+            kafka_authorizer_group_operations(part->base.request, part->describe.group_id);
     kafka_fanout_end(&part->base);
 }
 
@@ -98,13 +98,13 @@ void kafka_describe_groups_handle(struct kafka_request *request)
     if (!parts)
         return;
     request->state = state;
-    kafka_fanout_init(&state->fanout, request, describe_ask);
+    kafka_fanout_init(&state->fanout, request, describe_start);
     for (size_t i = 0; i < count; i++) {
         parts[i].out = &state->response.groups[i];
         parts[i].describe.call.done = describe_done;
         parts[i].describe.group_id = state->asked.groups[i];
-        if (!kafka_guard_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
-                                state->asked.groups[i])) {
+        if (!kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
+                                     state->asked.groups[i])) {
             parts[i].out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
             continue;
         }

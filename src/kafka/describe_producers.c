@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "wire/kafka_describe_producers.h"
 
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 
@@ -82,7 +82,7 @@ void kafka_describe_producers_handle(struct kafka_request *request)
         return;
     for (size_t i = 0; i < state->response.topics_count; i++) {
         const struct kafka_describe_producers_response_topic *out = &state->response.topics[i];
-        int16_t refused = kafka_guard_topic(request, SECURITY_ACL_READ, out->name);
+        int16_t refused = kafka_authorizer_topic(request, SECURITY_ACL_READ, out->name);
         for (size_t j = 0; j < out->partitions_count; j++, part++) {
             part->out = &out->partitions[j];
             part->out->error_code = refused;

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 
@@ -48,7 +48,7 @@ static struct kafka_describe_topic_partitions_response_topic *page_add(struct pa
         &page->response.topics[page->response.topics_count++];
     kafka_describe_topic_partitions_response_topic_init(out);
     out->name = name;
-    out->topic_authorized_operations = kafka_guard_topic_operations(page->request, name);
+    out->topic_authorized_operations = kafka_authorizer_topic_operations(page->request, name);
     return out;
 }
 
@@ -132,7 +132,7 @@ static void fill_all(struct page *page, bool *out_rejected)
         topic = broker_topic_after(core, from);
     for (; topic && page->response.topics_count < page->capacity;
          topic = broker_topic_after(core, topic->name))
-        if (!kafka_guard_topic(page->request, SECURITY_ACL_DESCRIBE, topic->name) &&
+        if (!kafka_authorizer_topic(page->request, SECURITY_ACL_DESCRIBE, topic->name) &&
             !topic_fill(page, topic, out_rejected))
             return;
 }
@@ -150,7 +150,7 @@ static void fill_requested(struct page *page, bool *out_rejected)
             (page->asked.cursor && slice_compare(name, page->asked.cursor->topic_name) < 0))
             continue;
         const struct broker_topic *topic = broker_topic_find(core, name);
-        int16_t refused = kafka_guard_topic(page->request, SECURITY_ACL_DESCRIBE, name);
+        int16_t refused = kafka_authorizer_topic(page->request, SECURITY_ACL_DESCRIBE, name);
         if (refused)
             topic = NULL;
         if (!topic && page->left == 0) {

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "transaction/transaction.h"
 #include "wire/kafka_describe_transactions.h"
@@ -46,7 +46,7 @@ static enum err describe_topics(struct describe_part *part)
         const struct transaction_place *place = &from->places[i];
         bool is_first = i == 0 || !slice_equal(place->topic, from->places[i - 1].topic);
         partitions[i] = place->partition;
-        if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, place->topic))
+        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, place->topic))
             continue;
         if (is_first)
             out->topics[out->topics_count++] = (struct kafka_describe_transactions_response_topic){
@@ -56,7 +56,7 @@ static enum err describe_topics(struct describe_part *part)
     return ERR_OK;
 }
 
-static void describe_ask(struct kafka_fanout_part *base)
+static void describe_start(struct kafka_fanout_part *base)
 {
     struct describe_part *part = CONTAINER_OF(base, struct describe_part, base);
     transaction_describe(base->request->core, &part->describe);
@@ -104,13 +104,13 @@ void kafka_describe_transactions_handle(struct kafka_request *request)
     struct describe_part *parts = kafka_request_alloc(request, count, sizeof(*parts));
     if (!parts)
         return;
-    kafka_fanout_init(&state->fanout, request, describe_ask);
+    kafka_fanout_init(&state->fanout, request, describe_start);
     for (size_t i = 0; i < count; i++) {
         parts[i].out = &state->response.transaction_states[i];
         parts[i].describe.of.call.done = describe_done;
         parts[i].describe.of.id = asked.transactional_ids[i];
-        if (!kafka_guard_allows(request, SECURITY_ACL_TRANSACTIONAL_ID, SECURITY_ACL_DESCRIBE,
-                                asked.transactional_ids[i])) {
+        if (!kafka_authorizer_allows(request, SECURITY_ACL_TRANSACTIONAL_ID, SECURITY_ACL_DESCRIBE,
+                                     asked.transactional_ids[i])) {
             parts[i].out->error_code = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
             continue;
         }

@@ -1,7 +1,7 @@
 // EndTxn: commits or aborts a transaction. KIP-98, KIP-890.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "transaction/transaction.h"
 #include "wire/kafka_end_txn.h"
@@ -33,8 +33,8 @@ void kafka_end_txn_handle(struct kafka_request *request)
     struct kafka_end_txn_request asked;
     struct end_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_end_txn_request_codec, &asked) ||
-        kafka_guard_refuses_transaction(request, asked.transactional_id,
-                                        &kafka_end_txn_response_codec, &asked))
+        kafka_authorizer_refuses_transaction(request, asked.transactional_id,
+                                             &kafka_end_txn_response_codec, &asked))
         return;
     state->request = request;
     state->end = (struct transaction_end){.of = {.call.done = end_done,

@@ -11,9 +11,9 @@ static void fanout_release(struct kafka_request *request)
 }
 
 void kafka_fanout_init(struct kafka_fanout *fanout, struct kafka_request *request,
-                       void (*ask)(struct kafka_fanout_part *part))
+                       void (*start)(struct kafka_fanout_part *part))
 {
-    fanout->ask = ask;
+    fanout->start = start;
     list_init(&fanout->parts);
     fanout->next = &fanout->parts;
     request->fanout = fanout;
@@ -29,7 +29,7 @@ void kafka_fanout_add(struct kafka_request *request, struct kafka_fanout_part *p
     list_push_back(&request->fanout->parts, &part->node);
 }
 
-static void ask_next(struct kafka_request *request)
+static void start_next(struct kafka_request *request)
 {
     struct kafka_fanout *fanout = request->fanout;
     struct list *node = fanout->next;
@@ -37,14 +37,14 @@ static void ask_next(struct kafka_request *request)
         return;
     fanout->next = node->next;
     kafka_request_call_begin(request);
-    fanout->ask(LIST_ENTRY(node, struct kafka_fanout_part, node));
+    fanout->start(LIST_ENTRY(node, struct kafka_fanout_part, node));
 }
 
 void kafka_fanout_start(struct kafka_request *request)
 {
     request->fanout->next = request->fanout->parts.next;
     for (unsigned i = 0; i < CALLS_MAX; i++)
-        ask_next(request);
+        start_next(request);
 }
 
 enum err kafka_fanout_charge(struct kafka_fanout_part *part)
@@ -57,6 +57,6 @@ enum err kafka_fanout_charge(struct kafka_fanout_part *part)
 
 void kafka_fanout_end(struct kafka_fanout_part *part)
 {
-    ask_next(part->request);
+    start_next(part->request);
     kafka_request_call_end(part->request);
 }

@@ -15,14 +15,14 @@ struct kafka_fanout_part {
 };
 
 struct kafka_fanout {
-    void (*ask)(struct kafka_fanout_part *part); /* starts the part's broker call */
+    void (*start)(struct kafka_fanout_part *part); /* starts the part's broker call */
     struct list parts;
     struct list *next; /* the next part to start; &parts when all have started */
 };
 
 /* Sets request->fanout and request->release. */
 void kafka_fanout_init(struct kafka_fanout *fanout, struct kafka_request *request,
-                       void (*ask)(struct kafka_fanout_part *part));
+                       void (*start)(struct kafka_fanout_part *part));
 /* Adds a part and initialises its arena, which is freed with the request. */
 void kafka_fanout_add(struct kafka_request *request, struct kafka_fanout_part *part,
                       struct arena *arena);

@@ -1,9 +1,9 @@
 // Fetch: which partitions (with sessions, KIP-227), what was found, and the answer.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/authorizer.h"
 #include "kafka/conn.h"
 #include "kafka/error.h"
 #include "kafka/fetch_state.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/leaders.h"
 #include "kafka/quota.h"
@@ -122,7 +122,7 @@ static void fetch_answer_later(struct kafka_request *request)
 /* Replicas copy what a member of a cluster leads; a single node has none. */
 static int16_t part_judge_replica(const struct fetch *fetch)
 {
-    if (!kafka_guard_allows_cluster(fetch->request, SECURITY_ACL_CLUSTER_ACTION))
+    if (!kafka_authorizer_allows_cluster(fetch->request, SECURITY_ACL_CLUSTER_ACTION))
         return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     return kafka_core(fetch->request->core)->kafka->cluster ? KAFKA_NONE
                                                             : KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -134,8 +134,8 @@ static int16_t part_judge(const struct fetch *fetch, const struct fetch_part *pa
     const struct kafka_request *request = fetch->request;
     if (fetch->replica)
         return part_judge_replica(fetch);
-    return by_id(request) ? kafka_guard_found(request, SECURITY_ACL_READ, topic)
-                          : kafka_guard_topic(request, SECURITY_ACL_READ, part->want.topic);
+    return by_id(request) ? kafka_authorizer_topic_by_id(request, SECURITY_ACL_READ, topic)
+                          : kafka_authorizer_topic(request, SECURITY_ACL_READ, part->want.topic);
 }
 
 /* ACLs have changed while the request waited: records that are no longer for the caller stay here.
@@ -190,10 +190,10 @@ static bool leaders_ask(struct fetch *fetch)
         const struct kafka_fetch_response_topic *topic = &fetch->response.responses[i];
         for (size_t j = 0; j < topic->partitions_count; j++) {
             struct kafka_fetch_response_partition *partition = &topic->partitions[j];
-            if (!kafka_leaders_concern(partition->error_code))
+            if (!kafka_leaders_changed(partition->error_code))
                 continue;
             fetch->moved[leaders->count] = partition;
-            leaders->places[leaders->count++] = (struct kafka_leaders_place){
+            leaders->places[leaders->count++] = (struct kafka_leaders_partition){
                 .topic_id = topic->topic_id, .partition = partition->partition_index};
         }
     }
@@ -220,7 +220,7 @@ static bool fetch_fill(struct fetch *fetch)
     for (size_t i = 0; i < fetch->part_count; i++) {
         struct fetch_part *part = &fetch->parts[i];
         part_answer(fetch, part, outs);
-        fetch->has_moved |= kafka_leaders_concern(outs->error_code);
+        fetch->has_moved |= kafka_leaders_changed(outs->error_code);
         if (!part_is_included(fetch, part, outs))
             continue;
         if (!last || !same_topic(last, &part->want)) {
@@ -240,9 +240,9 @@ static bool fetch_fill(struct fetch *fetch)
 static void fetch_answer(struct kafka_request *request)
 {
     struct fetch *fetch = request->state;
-    if (kafka_users_take_back(request))
+    if (kafka_users_drop_if_removed(request))
         return;
-    if (fetch->guard_generation != kafka_guard_generation(request))
+    if (fetch->guard_generation != kafka_authorizer_generation(request))
         fetch_ask_again(fetch);
     if (!fetch->replica && kafka_quota_fetch(request, fetch->size))
         fetch_answer_later(request);
@@ -362,7 +362,7 @@ static void part_resolve(struct fetch *fetch, struct fetch_part *part,
 static void fetch_resolve(struct fetch *fetch)
 {
     struct core *core = fetch->request->core;
-    fetch->guard_generation = kafka_guard_generation(fetch->request);
+    fetch->guard_generation = kafka_authorizer_generation(fetch->request);
     const struct broker_topic *topic = NULL;
     for (size_t i = 0; i < fetch->part_count; i++) {
         struct fetch_part *part = &fetch->parts[i];

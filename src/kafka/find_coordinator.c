@@ -1,8 +1,8 @@
 // FindCoordinator: this node coordinates every group and transaction. KIP-699.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_find_coordinator.h"
 
@@ -14,8 +14,9 @@ static int16_t coordinator_code(const struct kafka_request *request, int8_t type
     if (type != COORDINATOR_GROUP && type != COORDINATOR_TRANSACTION)
         return KAFKA_INVALID_REQUEST;
     bool is_group = type == COORDINATOR_GROUP;
-    if (kafka_guard_allows(request, is_group ? SECURITY_ACL_GROUP : SECURITY_ACL_TRANSACTIONAL_ID,
-                           SECURITY_ACL_DESCRIBE, key))
+    if (kafka_authorizer_allows(request,
+                                is_group ? SECURITY_ACL_GROUP : SECURITY_ACL_TRANSACTIONAL_ID,
+                                SECURITY_ACL_DESCRIBE, key))
         return KAFKA_NONE;
     return is_group ? KAFKA_GROUP_AUTHORIZATION_FAILED
                     : KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;

@@ -14,7 +14,7 @@
 struct gate_question {
     struct transaction_add add;
     struct transaction_place place;
-    struct cluster_join join; /* at a member of a cluster, where another broker coordinates */
+    struct cluster_txn_verify join; /* at a member of a cluster, where another broker coordinates */
     struct kafka_gate *gate;
 };
 
@@ -165,7 +165,7 @@ static void question_end(struct gate_question *question, enum err err)
     gate_answer(gate, err, epoch);
 }
 
-static void question_joined(struct cluster_join *join)
+static void question_joined(struct cluster_txn_verify *join)
 {
     question_end(CONTAINER_OF(join, struct gate_question, join), kafka_error_of_join(join->code));
 }
@@ -174,7 +174,7 @@ static void question_joined(struct cluster_join *join)
 static void question_hand_on(struct gate_question *question, struct cluster *cluster)
 {
     const struct transaction_call *of = &question->add.of;
-    question->join = (struct cluster_join){
+    question->join = (struct cluster_txn_verify){
         .done = question_joined,
         .transactional_id = of->id,
         .producer_id = of->producer_id,
@@ -183,7 +183,7 @@ static void question_hand_on(struct gate_question *question, struct cluster *clu
         .topic = question->place.topic,
         .partition = question->place.partition,
     };
-    cluster_coordinators_ask(cluster, question->gate->core, &question->join);
+    cluster_coordinators_verify(cluster, question->gate->core, &question->join);
 }
 
 static void question_done(struct broker_call *call)

@@ -1,8 +1,8 @@
 // Heartbeat: extends the session of a member of a classic group.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_heartbeat.h"
 
@@ -31,8 +31,8 @@ void kafka_heartbeat_handle(struct kafka_request *request)
     struct kafka_heartbeat_request asked;
     struct heartbeat_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_heartbeat_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_heartbeat_response_codec, &asked))
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_heartbeat_response_codec, &asked))
         return;
     state->request = request;
     state->heartbeat = (struct group_heartbeat){.call.done = heartbeat_done,

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "wire/kafka_init_producer_id.h"
 
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "transaction/transaction.h"
 
@@ -73,14 +73,14 @@ void kafka_init_producer_id_handle(struct kafka_request *request)
         return;
     }
     if (asked.transactional_id.data) {
-        if (!kafka_guard_refuses_transaction(request, asked.transactional_id,
-                                             &kafka_init_producer_id_response_codec, &asked))
+        if (!kafka_authorizer_refuses_transaction(request, asked.transactional_id,
+                                                  &kafka_init_producer_id_response_codec, &asked))
             claim_start(request, &asked);
         return;
     }
-    if (!kafka_guard_allows_cluster(request, SECURITY_ACL_IDEMPOTENT_WRITE) &&
-        !broker_guard_allows_any(request->core, &request->caller, SECURITY_ACL_TOPIC,
-                                 SECURITY_ACL_WRITE)) {
+    if (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_IDEMPOTENT_WRITE) &&
+        !broker_authorizer_allows_any(request->core, &request->caller, SECURITY_ACL_TOPIC,
+                                      SECURITY_ACL_WRITE)) {
         producer_id_answer(request, KAFKA_CLUSTER_AUTHORIZATION_FAILED, -1, -1);
         return;
     }

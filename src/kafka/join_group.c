@@ -1,9 +1,9 @@
 // JoinGroup: adds a member to a classic group and returns the new generation.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_join_group.h"
 
@@ -74,8 +74,8 @@ void kafka_join_group_handle(struct kafka_request *request)
     struct kafka_join_group_request asked;
     struct join_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_join_group_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_join_group_response_codec, &asked))
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_join_group_response_codec, &asked))
         return;
     struct group_protocol *protocols = join_protocols(request, &asked);
     if (!protocols)

@@ -70,7 +70,7 @@ void kafka_close(struct kafka *kafka)
     for (struct kafka_listener *next, *each = kafka->listeners; each; each = next) {
         next = each->next;
         security_tls_unref(each->tls);
-        kafka_keys_close(each->keys);
+        kafka_jwks_close(each->keys);
         kafka_users_close(each);
         free(each);
     }
@@ -120,7 +120,7 @@ enum err kafka_listen(struct kafka *kafka, const struct kafka_listener_options *
         return ERR_NO_MEMORY;
     }
     if (sasl && sasl->source) {
-        listener->keys = kafka_keys_open(kafka->options.reactor, sasl->source, sasl->bearer);
+        listener->keys = kafka_jwks_open(kafka->options.reactor, sasl->source, sasl->bearer);
         if (!listener->keys) {
             diag_set(diag, "%s", err_text(ERR_NO_MEMORY));
             return ERR_NO_MEMORY;

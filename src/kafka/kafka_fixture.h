@@ -87,7 +87,7 @@ static inline struct peer *peer_new(void)
     p->store.reactor = p->reactor;
     static const struct broker_module *const modules[] = {
         &quota_module, &telemetry_module,   &users_module, &users_token_module,
-        &group_module, &transaction_module, &queue_module, NULL};
+        &group_module, &transaction_module, &share_module, NULL};
     struct broker_options broker = {.reactor = p->reactor,
                                     .store = &p->store,
                                     .os = os_posix(),

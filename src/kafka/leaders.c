@@ -6,7 +6,7 @@
 #include "kafka/error.h"
 #include "kafka/state.h"
 
-bool kafka_leaders_concern(int16_t code)
+bool kafka_leaders_changed(int16_t code)
 {
     return code == KAFKA_NOT_LEADER_OR_FOLLOWER || code == KAFKA_FENCED_LEADER_EPOCH;
 }
@@ -31,7 +31,7 @@ static void found(struct cluster_call *call)
         leaders->nodes = arena_alloc_array(call->arena, response->brokers_count,
                                            sizeof(const struct kafka_metadata_response_broker *));
     for (size_t i = 0; leaders->nodes && i < leaders->count; i++) {
-        struct kafka_leaders_place *place = &leaders->places[i];
+        struct kafka_leaders_partition *place = &leaders->places[i];
         const struct kafka_metadata_response_topic *topic = &response->topics[place->at];
         if (place->partition < 0 || (size_t)place->partition >= topic->partitions_count)
             continue;
@@ -43,7 +43,8 @@ static void found(struct cluster_call *call)
 }
 
 /* Partitions of the same topic are adjacent. */
-static bool is_same_topic(const struct kafka_leaders_place *a, const struct kafka_leaders_place *b)
+static bool is_same_topic(const struct kafka_leaders_partition *a,
+                          const struct kafka_leaders_partition *b)
 {
     return uuid_equal(&a->topic_id, &b->topic_id) && slice_equal(a->topic, b->topic);
 }
@@ -55,7 +56,7 @@ static bool topics_fill(struct kafka_leaders *leaders, struct arena *arena)
     asked->allow_auto_topic_creation = false;
     asked->topics = arena_alloc_array(arena, leaders->count, sizeof(*asked->topics));
     for (size_t i = 0; asked->topics && i < leaders->count; i++) {
-        struct kafka_leaders_place *place = &leaders->places[i];
+        struct kafka_leaders_partition *place = &leaders->places[i];
         place->leader = place->epoch = -1;
         if (i == 0 || !is_same_topic(place, place - 1)) {
             struct kafka_metadata_request_topic *topic = &asked->topics[asked->topics_count++];
@@ -96,6 +97,6 @@ bool kafka_leaders_find(struct kafka_leaders *leaders, void (*done)(struct kafka
         .listener = kafka_conn_listener(request->conn)->name,
         .asked = &leaders->asked,
     };
-    cluster_call_answer(kafka_core(request->core)->kafka->cluster, request->core, &leaders->call);
+    cluster_call_describe(kafka_core(request->core)->kafka->cluster, request->core, &leaders->call);
     return true;
 }

@@ -6,7 +6,7 @@
 #include "kafka/request.h"
 #include "wire/kafka_metadata.h"
 
-struct kafka_leaders_place {
+struct kafka_leaders_partition {
     struct uuid topic_id; /* zero if the topic is identified by name */
     struct slice topic;
     int32_t partition;
@@ -17,7 +17,7 @@ struct kafka_leaders_place {
 };
 
 struct kafka_leaders {
-    struct kafka_leaders_place *places; /* the caller fills in the first count entries */
+    struct kafka_leaders_partition *places; /* the caller fills in the first count entries */
     size_t count;
     /* out: the endpoints of the leaders */
     const struct kafka_metadata_response_broker **nodes;
@@ -30,7 +30,7 @@ struct kafka_leaders {
 };
 
 /* Whether the error code means that the leader or its epoch has changed. */
-bool kafka_leaders_concern(int16_t code);
+bool kafka_leaders_changed(int16_t code);
 /* Allocates a lookup for count partitions in the request's arena. Returns NULL if this node is not
  * in a cluster, or if out of memory. */
 struct kafka_leaders *kafka_leaders_new(struct kafka_request *request, size_t count);

@@ -1,8 +1,8 @@
 // LeaveGroup: removes members from a classic group.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_leave_group.h"
 
@@ -41,8 +41,8 @@ void kafka_leave_group_handle(struct kafka_request *request)
     struct kafka_leave_group_request asked;
     struct leave_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_leave_group_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_leave_group_response_codec, &asked))
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_leave_group_response_codec, &asked))
         return;
     size_t count = request->version >= 3 ? asked.members_count : 1;
     struct group_leaver *leavers = kafka_request_alloc(request, count, sizeof(*leavers));

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
 #include "kafka/account.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_list_groups.h"
 
@@ -38,10 +38,10 @@ static bool equal_any_case(struct slice a, struct slice b)
 }
 
 /* An empty filter matches everything. */
-static bool filter_passes(const struct slice *filter, size_t count, struct slice word)
+static bool filter_matches(const struct slice *filter, size_t count, struct slice name)
 {
     for (size_t i = 0; i < count; i++)
-        if (equal_any_case(filter[i], word))
+        if (equal_any_case(filter[i], name))
             return true;
     return count == 0;
 }
@@ -49,38 +49,38 @@ static bool filter_passes(const struct slice *filter, size_t count, struct slice
 /* A filter with cached results: it may list very many names, but only a few distinct ones are
  * looked up. */
 struct filter {
-    const struct slice *words;
-    size_t word_count;
+    const struct slice *names;
+    size_t name_count;
     const char *known[FILTER_KNOWN_MAX]; /* static strings, compared by address */
-    bool passes[FILTER_KNOWN_MAX];
+    bool matches[FILTER_KNOWN_MAX];
     size_t known_count;
 };
 
-static bool filter_asks(struct filter *filter, const char *word)
+static bool filter_matches_cached(struct filter *filter, const char *name)
 {
     for (size_t i = 0; i < filter->known_count; i++)
-        if (filter->known[i] == word)
-            return filter->passes[i];
-    bool passes = filter_passes(filter->words, filter->word_count, slice_text(word));
+        if (filter->known[i] == name)
+            return filter->matches[i];
+    bool matches = filter_matches(filter->names, filter->name_count, slice_text(name));
     if (filter->known_count < FILTER_KNOWN_MAX) {
-        filter->known[filter->known_count] = word;
-        filter->passes[filter->known_count++] = passes;
+        filter->known[filter->known_count] = name;
+        filter->matches[filter->known_count++] = matches;
     }
-    return passes;
+    return matches;
 }
 
 static void list_done(struct broker_call *call)
 {
     struct list_state *state = CONTAINER_OF(call, struct list_state, list.call);
     const struct kafka_list_groups_request *asked = &state->asked;
-    struct filter states = {.words = asked->states_filter,
-                            .word_count = asked->states_filter_count};
-    struct filter types = {.words = asked->types_filter, .word_count = asked->types_filter_count};
+    struct filter states = {.names = asked->states_filter,
+                            .name_count = asked->states_filter_count};
+    struct filter types = {.names = asked->types_filter, .name_count = asked->types_filter_count};
     struct kafka_list_groups_response response;
     kafka_list_groups_response_init(&response);
     response.error_code = kafka_error_of_group(call->err);
     size_t count = call->err ? 0 : state->list.count;
-    bool sees_all = kafka_guard_allows_cluster(state->request, SECURITY_ACL_DESCRIBE);
+    bool sees_all = kafka_authorizer_allows_cluster(state->request, SECURITY_ACL_DESCRIBE);
     response.groups = arena_alloc_array(&state->list.arena, count, sizeof(*response.groups));
     if (!response.groups ||
         !kafka_request_charge(state->request, 2 * state->list.arena.size_total)) {
@@ -90,10 +90,11 @@ static void list_done(struct broker_call *call)
     for (size_t i = 0; i < count; i++) {
         const struct group_listed *group = &state->list.groups[i];
         if (!kafka_account_has(state->request, SECURITY_ACL_GROUP, group->group_id) ||
-            (!sees_all && !kafka_guard_allows(state->request, SECURITY_ACL_GROUP,
-                                              SECURITY_ACL_DESCRIBE, group->group_id)))
+            (!sees_all && !kafka_authorizer_allows(state->request, SECURITY_ACL_GROUP,
+                                                   SECURITY_ACL_DESCRIBE, group->group_id)))
             continue;
-        if (!filter_asks(&states, group->state) || !filter_asks(&types, group->type))
+        if (!filter_matches_cached(&states, group->state) ||
+            !filter_matches_cached(&types, group->type))
             continue;
         response.groups[response.groups_count++] =
             (struct kafka_list_groups_response_group){.group_id = group->group_id,

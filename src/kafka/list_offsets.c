@@ -3,8 +3,8 @@
 #include "wire/kafka_list_offsets.h"
 
 #include "base/map.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 
@@ -146,7 +146,7 @@ static void topic_start(struct kafka_request *request,
 {
     struct offsets *state = request->state;
     const struct broker_topic *topic = kafka_topic_find(request, asked->name);
-    int16_t refused = kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, asked->name);
+    int16_t refused = kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE, asked->name);
     for (size_t i = 0; i < asked->partitions_count; i++) {
         const struct kafka_list_offsets_request_partition *one = &asked->partitions[i];
         struct broker_partition *partition = NULL;

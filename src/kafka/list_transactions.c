@@ -4,8 +4,8 @@
 
 #include "base/regex.h"
 #include "kafka/account.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "transaction/transaction.h"
 #include "wire/kafka_list_transactions.h"
@@ -117,8 +117,8 @@ static bool list_fill(struct list_state *state, struct kafka_list_transactions_r
     for (size_t i = 0; i < state->list.count; i++) {
         const struct transaction_listed *listed = &state->list.transactions[i];
         if (list_passes(state, listed) &&
-            kafka_guard_allows(state->request, SECURITY_ACL_TRANSACTIONAL_ID, SECURITY_ACL_DESCRIBE,
-                               listed->id))
+            kafka_authorizer_allows(state->request, SECURITY_ACL_TRANSACTIONAL_ID,
+                                    SECURITY_ACL_DESCRIBE, listed->id))
             response->transaction_states[response->transaction_states_count++] =
                 (struct kafka_list_transactions_response_state){.transactional_id = listed->id,
                                                                 .producer_id = listed->producer_id,

@@ -3,9 +3,9 @@
 #include "wire/kafka_metadata.h"
 
 #include "base/map.h"
+#include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 
@@ -45,7 +45,7 @@ static bool topic_fill(struct kafka_request *request, const struct broker_topic 
     out->topic_id = topic->id;
     out->is_internal = topic->internal;
     if (state->asked.include_topic_authorized_operations)
-        out->topic_authorized_operations = kafka_guard_topic_operations(request, topic->name);
+        out->topic_authorized_operations = kafka_authorizer_topic_operations(request, topic->name);
     out->partitions =
         kafka_request_alloc(request, topic->partition_count, sizeof(*out->partitions));
     if (!out->partitions)
@@ -85,8 +85,8 @@ static int16_t metadata_code(const struct metadata *state, size_t index)
 
 static bool may_make(const struct kafka_request *request, struct slice name)
 {
-    return kafka_guard_allows_cluster(request, SECURITY_ACL_CREATE) ||
-           kafka_guard_topic(request, SECURITY_ACL_CREATE, name) == KAFKA_NONE;
+    return kafka_authorizer_allows_cluster(request, SECURITY_ACL_CREATE) ||
+           kafka_authorizer_topic(request, SECURITY_ACL_CREATE, name) == KAFKA_NONE;
 }
 
 static bool topic_answer(struct kafka_request *request, size_t index,
@@ -96,8 +96,9 @@ static bool topic_answer(struct kafka_request *request, size_t index,
     const struct kafka_metadata_request_topic *asked = &state->asked.topics[index];
     const struct broker_topic *topic = state->by_id ? kafka_topic_find_id(request, &asked->topic_id)
                                                     : kafka_topic_find(request, asked->name);
-    int16_t refused = state->by_id ? kafka_guard_found(request, SECURITY_ACL_DESCRIBE, topic)
-                                   : kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, asked->name);
+    int16_t refused = state->by_id
+                          ? kafka_authorizer_topic_by_id(request, SECURITY_ACL_DESCRIBE, topic)
+                          : kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE, asked->name);
     if (!refused && topic && !(state->made && state->made[index].is_back))
         return topic_fill(request, topic, out);
     out->error_code = refused ? refused : metadata_code(state, index);
@@ -121,7 +122,7 @@ static bool fill_all(struct kafka_request *request, struct kafka_metadata_respon
     const struct broker_topic *topic = broker_topic_after(request->core, SLICE_NULL);
     for (; topic && response->topics_count < count;
          topic = broker_topic_after(request->core, topic->name)) {
-        if (kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, topic->name))
+        if (kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE, topic->name))
             continue; /* hidden */
         struct kafka_metadata_response_topic *out = &response->topics[response->topics_count++];
         kafka_metadata_response_topic_init(out);
@@ -160,7 +161,7 @@ static void metadata_answer(struct kafka_request *request)
     response.controller_id = state->endpoint.node_id;
     response.cluster_id = slice_text(broker_cluster_id(broker_of(request->core)));
     if (state->asked.include_cluster_authorized_operations)
-        response.cluster_authorized_operations = kafka_guard_cluster_operations(request);
+        response.cluster_authorized_operations = kafka_authorizer_cluster_operations(request);
     if (state->all ? fill_all(request, &response) : fill_requested(request, &response))
         kafka_request_answer(request, &kafka_metadata_response_codec, &response);
 }
@@ -179,7 +180,7 @@ static bool may_create(struct kafka_request *request, struct slice name)
 {
     return !kafka_topic_find(request, name) && !kafka_topic_name_fault(name) &&
            !broker_topic_name_is_internal(name) && may_make(request, name) &&
-           !kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, name);
+           !kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE, name);
 }
 
 /* False: the request has been rejected. */

@@ -1,8 +1,8 @@
 // OffsetCommit: a group commits offsets.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 #include "wire/kafka_offset_commit.h"
@@ -49,8 +49,8 @@ static void commit_topic_fill(struct commit_state *state,
     const struct broker_topic *topic = commit_topic(request, in);
     struct slice name = topic ? arena_copy(&request->arena, topic->name) : SLICE_NULL;
     int16_t refused = request->version >= 10
-                          ? kafka_guard_found(request, SECURITY_ACL_READ, topic)
-                          : kafka_guard_topic(request, SECURITY_ACL_READ, in->name);
+                          ? kafka_authorizer_topic_by_id(request, SECURITY_ACL_READ, topic)
+                          : kafka_authorizer_topic(request, SECURITY_ACL_READ, in->name);
     for (size_t i = 0; i < in->partitions_count; i++) {
         const struct kafka_offset_commit_request_partition *part = &in->partitions[i];
         if (refused) {
@@ -100,8 +100,8 @@ void kafka_offset_commit_handle(struct kafka_request *request)
     struct kafka_offset_commit_request asked;
     struct commit_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_offset_commit_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_offset_commit_response_codec, &asked))
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_offset_commit_response_codec, &asked))
         return;
     state->request = request;
     struct group_offset_commit *commit = &state->commit;

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 #include "wire/kafka_offset_fetch.h"
@@ -109,7 +109,7 @@ static bool asked_topic(struct fetch_part *part,
         name = topic ? arena_copy(&request->arena, topic->name) : slice_text("");
     }
     if (!code)
-        code = kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, name);
+        code = kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE, name);
     out->name = in->name;
     out->topic_id = in->topic_id;
     out->partitions =
@@ -178,7 +178,7 @@ static bool all_topic(struct fetch_part *part, size_t first, size_t next)
     const struct group_offset *offsets = part->fetch.offsets;
     struct kafka_offset_fetch_response_group_topic *out =
         &part->out->topics[part->out->topics_count];
-    if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, offsets[first].topic))
+    if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, offsets[first].topic))
         return true; /* hidden */
     if (part->base.request->version >= 10) {
         const struct broker_topic *topic =
@@ -258,8 +258,8 @@ static bool fetch_part_prepare(struct kafka_request *request, struct fetch_part 
                                        .member_epoch = asked->member_epoch,
                                        .require_stable = state->asked.require_stable,
                                        .all = asked->topics == NULL};
-    bool is_allowed =
-        kafka_guard_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE, asked->group_id);
+    bool is_allowed = kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
+                                              asked->group_id);
     if (is_allowed)
         kafka_fanout_add(request, &part->base, &part->fetch.arena);
     else if (request->version >= 2)

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "wire/kafka_offset_for_leader_epoch.h"
 
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 
@@ -69,9 +69,10 @@ void kafka_offset_for_leader_epoch_handle(struct kafka_request *request)
     for (size_t i = 0; i < state->asked.topics_count; i++) {
         const struct kafka_offset_for_leader_epoch_request_topic *asked = &state->asked.topics[i];
         const struct broker_topic *topic = kafka_topic_find(request, asked->topic);
-        int16_t refused = kafka_guard_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION)
-                              ? KAFKA_NONE
-                              : kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, asked->topic);
+        int16_t refused =
+            kafka_authorizer_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION)
+                ? KAFKA_NONE
+                : kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE, asked->topic);
         for (size_t j = 0; j < asked->partitions_count; j++, part++) {
             part->out = &state->response.topics[i].partitions[j];
             part->out->error_code = refused;

@@ -7,9 +7,9 @@
 #include "wire/kafka_list_partition_reassignments.h"
 
 static void
-reassign_judge(struct kafka_request *request, struct slice topic,
-               const struct kafka_alter_partition_reassignments_request_partition *asked,
-               struct kafka_alter_partition_reassignments_response_partition *out)
+reassign_validate(struct kafka_request *request, struct slice topic,
+                  const struct kafka_alter_partition_reassignments_request_partition *asked,
+                  struct kafka_alter_partition_reassignments_response_partition *out)
 {
     struct diag diag = {""};
     int32_t node = broker_node_id(broker_of(request->core));
@@ -44,8 +44,8 @@ void kafka_alter_partition_reassignments_handle(struct kafka_request *request)
     for (size_t i = 0; i < asked.topics_count; i++) {
         const struct kafka_alter_partition_reassignments_request_topic *topic = &asked.topics[i];
         for (size_t j = 0; j < topic->partitions_count; j++)
-            reassign_judge(request, topic->name, &topic->partitions[j],
-                           &response.responses[i].partitions[j]);
+            reassign_validate(request, topic->name, &topic->partitions[j],
+                              &response.responses[i].partitions[j]);
     }
     kafka_request_answer(request, &kafka_alter_partition_reassignments_response_codec, &response);
 }

@@ -4,9 +4,9 @@
 
 #include <stdlib.h>
 
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/gate.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/leaders.h"
 #include "kafka/topic.h"
@@ -80,10 +80,10 @@ static bool leaders_ask(struct kafka_request *request)
         const struct kafka_produce_response_topic *topic = &state->response.responses[i];
         for (size_t j = 0; j < topic->partition_responses_count; j++) {
             struct kafka_produce_response_partition *partition = &topic->partition_responses[j];
-            if (!kafka_leaders_concern(partition->error_code))
+            if (!kafka_leaders_changed(partition->error_code))
                 continue;
             state->moved[leaders->count] = partition;
-            leaders->places[leaders->count++] = (struct kafka_leaders_place){
+            leaders->places[leaders->count++] = (struct kafka_leaders_partition){
                 .topic_id = topic->topic_id, .topic = topic->name, .partition = partition->index};
         }
     }
@@ -136,7 +136,7 @@ static int16_t produce_code(const struct kafka_request *request, const struct pr
 }
 
 /* Names each record that is refused: clients send the others again. */
-static void part_name_faults(struct produce_part *part, const struct broker_record_faults *faults)
+static void part_name_faults(struct produce_part *part, const struct broker_record_errors *faults)
 {
     struct kafka_request *request = part->request;
     struct kafka_produce_response_record_error *errors =
@@ -146,7 +146,7 @@ static void part_name_faults(struct produce_part *part, const struct broker_reco
     for (size_t i = 0; i < faults->count; i++) {
         struct diag words = {.text = ""};
         if (i < PRODUCE_FAULT_WORDS_MAX)
-            broker_append_fault_text(&faults->list[i], &words);
+            broker_append_error_text(&faults->list[i], &words);
         errors[i].batch_index = faults->list[i].index;
         errors[i].batch_index_error_message = kafka_request_words(request, &words);
     }
@@ -300,7 +300,7 @@ static void part_start(struct kafka_request *request, const struct broker_topic 
     part->request = request;
     struct broker_append *append = &part->gated.append;
     append->call.done = part_done;
-    append->wants_all = state->asked.acks == -1;
+    append->acks_all = state->asked.acks == -1;
     append->wait_ns = (uint64_t)MAX(state->asked.timeout_ms, 0) * 1000000;
     kafka_usage_add_records(request, header.record_count, 0);
     append->batch = input_range(request, slice_make(asked->records.data, header.size));
@@ -322,8 +322,8 @@ void kafka_produce_handle(struct kafka_request *request)
                             &count))
         return;
     if (state->asked.transactional_id.data &&
-        kafka_guard_refuses_transaction(request, state->asked.transactional_id,
-                                        &kafka_produce_response_codec, &state->asked))
+        kafka_authorizer_refuses_transaction(request, state->asked.transactional_id,
+                                             &kafka_produce_response_codec, &state->asked))
         return;
     state->part_count = count;
     CHECK(count <= SIZE_MAX / sizeof(struct produce_part)); /* decoded from fewer bytes than that */
@@ -338,8 +338,8 @@ void kafka_produce_handle(struct kafka_request *request)
                                                ? kafka_topic_find_id(request, &asked->topic_id)
                                                : kafka_topic_named(request->core, asked->name);
         int16_t refused = request->version >= 13
-                              ? kafka_guard_found(request, SECURITY_ACL_WRITE, topic)
-                              : kafka_guard_topic(request, SECURITY_ACL_WRITE, asked->name);
+                              ? kafka_authorizer_topic_by_id(request, SECURITY_ACL_WRITE, topic)
+                              : kafka_authorizer_topic(request, SECURITY_ACL_WRITE, asked->name);
         for (size_t j = 0; j < asked->partition_data_count; j++, part++) {
             part_init(part);
             part->out = &state->response.responses[i].partition_responses[j];

@@ -7,7 +7,7 @@
 
 /* A request with another cluster's id gets INCONSISTENT_CLUSTER_ID. */
 static int16_t voters_refuse(struct kafka_request *request, struct slice cluster_id,
-                             struct slice *out_words)
+                             struct slice *out_message)
 {
     const char *here = broker_cluster_id(broker_of(request->core));
     struct diag diag = {"The set of voters cannot be changed."};
@@ -15,7 +15,7 @@ static int16_t voters_refuse(struct kafka_request *request, struct slice cluster
     if (is_other)
         diag_set(&diag, "The given id \"%.*s\" doesn't match the cluster id \"%s\"",
                  (int)MIN(cluster_id.size, (size_t)64), (const char *)cluster_id.data, here);
-    *out_words = kafka_request_words(request, &diag);
+    *out_message = kafka_request_words(request, &diag);
     return is_other ? KAFKA_INCONSISTENT_CLUSTER_ID : KAFKA_UNSUPPORTED_VERSION;
 }
 

@@ -6,9 +6,9 @@
 
 #include "kafka/account.h"
 #include "kafka/audit.h"
+#include "kafka/authorizer.h"
 #include "kafka/conn.h"
 #include "kafka/endpoint.h"
-#include "kafka/guard.h"
 #include "kafka/quota.h"
 #include "kafka/state.h"
 
@@ -72,7 +72,7 @@ void kafka_request_free(struct kafka_request *request)
 {
     if (request->release)
         request->release(request);
-    kafka_guard_release(request);
+    kafka_authorizer_release(request);
     buf_unref(request->input.buf);
     if (request->charged)
         budget_release(reactor_budget(core_reactor(request->core)), request->charged);
@@ -217,7 +217,7 @@ void kafka_request_answer_version(struct kafka_request *request, const struct ka
     struct wire_writer w;
     if (request->audit)
         kafka_audit_changes(request, response);
-    if (request->account && !(response = kafka_account_give(request, codec, response))) {
+    if (request->account && !(response = kafka_account_to_plain(request, codec, response))) {
         kafka_request_reject_memory(request);
         return;
     }
@@ -374,7 +374,7 @@ bool kafka_request_decode(struct kafka_request *request, const struct kafka_code
     arena_bound(request);
     enum err err =
         wire_kafka_codec_decode(codec, request->frame.body, request->version, &request->arena, out);
-    if (!err && request->account && !kafka_account_take(request, codec, out))
+    if (!err && request->account && !kafka_account_to_stored(request, codec, out))
         err = ERR_NO_MEMORY;
     if (!arena_charge(request) && !err)
         err = ERR_NO_MEMORY;

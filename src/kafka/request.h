@@ -3,8 +3,8 @@
 #pragma once
 
 #include "base/arena.h"
+#include "broker/authorizer.h"
 #include "broker/broker.h"
-#include "broker/guard.h"
 #include "reactor/conn.h"
 #include "wire/kafka_codec.h"
 #include "wire/kafka_frame.h"

@@ -21,7 +21,7 @@ enum stage {
     STAGE_BEGIN,     /* expects ApiVersions or SaslHandshake */
     STAGE_HANDSHAKE, /* expects SaslHandshake */
     STAGE_TOKENS,    /* expects SaslAuthenticate */
-    STAGE_BARE,      /* expects raw tokens, after SaslHandshake v0 */
+    STAGE_RAW,       /* expects raw tokens, after SaslHandshake v0 */
     STAGE_DONE,      /* any request; SaslHandshake re-authenticates if sessions expire */
     STAGE_FAILED,
 };
@@ -29,7 +29,7 @@ enum stage {
 /* The contents of the response to the current request. */
 struct outcome {
     int16_t code;
-    struct slice words;
+    struct slice message;
     struct slice bytes;
     int64_t session_ms;
 };
@@ -43,9 +43,9 @@ struct kafka_sasl {
     const struct kafka_sasl_rules *rules;
     enum stage stage;
     enum security_sasl_mechanism mechanism;
-    bool is_again; /* re-authentication: this login replaces a session */
-    bool is_other; /* the re-authentication uses a different mechanism */
-    bool is_bare;
+    bool is_reauth;        /* re-authentication: this login replaces a session */
+    bool is_new_mechanism; /* the re-authentication uses a different mechanism */
+    bool is_raw;
     bool is_configured;  /* the user is defined in the configuration */
     uint64_t generation; /* of the configured users at login; below: at the last check */
     uint64_t generation_seen;
@@ -53,8 +53,8 @@ struct kafka_sasl {
     uint64_t ends_ns;  /* session expiry; 0: never */
     uint64_t began_ns; /* time of the last login */
     struct security_sasl *exchange;
-    struct kafka_keys_set *set;  /* last key set used for the token, or NULL */
-    struct kafka_keys_wait wait; /* wait for a newer key set */
+    struct kafka_jwks_set *set;  /* last key set used for the token, or NULL */
+    struct kafka_jwks_wait wait; /* wait for a newer key set */
     bool has_waited;
     struct kafka_request *request; /* pending while a worker or the timer holds it */
     struct outcome outcome;
@@ -107,7 +107,7 @@ static void exchange_free(struct kafka_sasl *sasl)
         security_sasl_deinit(sasl->exchange);
     free(sasl->exchange);
     sasl->exchange = NULL;
-    kafka_keys_set_unref(sasl->set);
+    kafka_jwks_set_unref(sasl->set);
     sasl->set = NULL;
     sasl->has_waited = false;
 }
@@ -134,7 +134,7 @@ static void sasl_free(struct kafka_sasl *sasl)
     free(sasl);
 }
 
-void kafka_sasl_gone(struct kafka_sasl *sasl)
+void kafka_sasl_release(struct kafka_sasl *sasl)
 {
     if (!sasl)
         return;
@@ -156,18 +156,18 @@ int32_t kafka_sasl_frame_size_max(const struct kafka_sasl *sasl, int32_t otherwi
     return kafka_sasl_is_open(sasl) ? MIN(sasl->rules->frame_size_max, otherwise) : otherwise;
 }
 
-bool kafka_sasl_is_bare(const struct kafka_sasl *sasl)
+bool kafka_sasl_is_raw(const struct kafka_sasl *sasl)
 {
-    return sasl && sasl->stage == STAGE_BARE;
+    return sasl && sasl->stage == STAGE_RAW;
 }
 
 /* A handshake re-authenticates only if the session expires and the last login is not too recent.
  * Otherwise the handler refuses it. */
-static bool begins_again(const struct kafka_sasl *sasl)
+static bool may_reauth(const struct kafka_sasl *sasl)
 {
     uint64_t now_ns = core_now_ns(conn_core(kafka_conn_conn(sasl->conn)));
     return sasl->ends_ns > 0 &&
-           now_ns - sasl->began_ns >= (uint64_t)KAFKA_SASL_AGAIN_MIN_MS * 1000000;
+           now_ns - sasl->began_ns >= (uint64_t)KAFKA_SASL_REAUTH_MIN_MS * 1000000;
 }
 
 bool kafka_sasl_is_known(struct kafka_sasl *sasl)
@@ -212,7 +212,7 @@ bool kafka_sasl_admits(struct kafka_sasl *sasl, const struct wire_kafka_frame *f
     *out_why = "the session expired and the client did not re-authenticate";
     return !sasl || sasl->ends_ns == 0 ||
            core_now_ns(conn_core(kafka_conn_conn(sasl->conn))) < sasl->ends_ns ||
-           (key == KAFKA_API_SASL_HANDSHAKE && begins_again(sasl));
+           (key == KAFKA_API_SASL_HANDSHAKE && may_reauth(sasl));
 }
 
 /* --- responses -------------------------------------------------------------------------------- */
@@ -223,7 +223,7 @@ static struct kafka_sasl *sasl_of(const struct kafka_request *request)
 }
 
 /* Sends a raw token with a length prefix. A failure sends nothing. */
-static void answer_bare(struct kafka_request *request, const struct outcome *outcome)
+static void answer_raw(struct kafka_request *request, const struct outcome *outcome)
 {
     uint8_t length[4];
     be32_put(length, (uint32_t)outcome->bytes.size);
@@ -236,16 +236,16 @@ static void answer_bare(struct kafka_request *request, const struct outcome *out
     kafka_request_answer_none(request);
 }
 
-static void answer(struct kafka_request *request, const struct outcome *outcome, bool is_bare)
+static void reply(struct kafka_request *request, const struct outcome *outcome, bool is_raw)
 {
     struct kafka_sasl_authenticate_response response;
-    if (is_bare) {
-        answer_bare(request, outcome);
+    if (is_raw) {
+        answer_raw(request, outcome);
         return;
     }
     kafka_sasl_authenticate_response_init(&response);
     response.error_code = outcome->code;
-    response.error_message = outcome->words;
+    response.error_message = outcome->message;
     response.auth_bytes = outcome->bytes.data ? outcome->bytes : SLICE_LITERAL("");
     response.session_lifetime_ms = outcome->session_ms;
     kafka_request_answer(request, &kafka_sasl_authenticate_response_codec, &response);
@@ -278,7 +278,7 @@ static void fail_now(struct kafka_sasl *sasl)
     if (request->frame.api->key == KAFKA_API_SASL_HANDSHAKE)
         mechanisms_answer(request, sasl->rules, sasl->outcome.code);
     else
-        answer(request, &sasl->outcome, sasl->is_bare);
+        reply(request, &sasl->outcome, sasl->is_raw);
 }
 
 static void fail_later(struct core *core, struct core_timer *timer)
@@ -297,15 +297,15 @@ static void fail_cancelled(struct kafka_request *request)
 }
 
 static void log_failure(const struct kafka_request *request, const struct kafka_sasl *sasl,
-                        struct slice words)
+                        struct slice message)
 {
     char peer[KAFKA_ENDPOINT_PEER_SIZE];
     struct slice name = sasl->exchange ? sasl->exchange->name : SLICE_NULL;
     const char *why = sasl->exchange ? sasl->exchange->why : NULL;
     kafka_endpoint_of_peer(kafka_conn_conn(request->conn), peer);
     log_info(core_logger(request->core), "kafka",
-             "login failed: %.*s%s%s user=%.*s mechanism=%s peer=%s listener=%s", (int)words.size,
-             (const char *)words.data, why ? ": " : "", why ? why : "",
+             "login failed: %.*s%s%s user=%.*s mechanism=%s peer=%s listener=%s", (int)message.size,
+             (const char *)message.data, why ? ": " : "", why ? why : "",
              (int)MIN(name.size, (size_t)256), name.data ? (const char *)name.data : "",
              sasl->exchange ? security_sasl_name(sasl->exchange->mechanism) : "unknown", peer,
              kafka_conn_listener(request->conn)->name);
@@ -314,7 +314,7 @@ static void log_failure(const struct kafka_request *request, const struct kafka_
             request, &(struct kafka_audit_login){
                          .user = name,
                          .mechanism = sasl->exchange ? security_sasl_name(sasl->mechanism) : NULL,
-                         .words = words,
+                         .message = message,
                          .why = why});
 }
 
@@ -324,7 +324,7 @@ static void fail(struct kafka_request *request, struct kafka_sasl *sasl, struct 
 {
     uint64_t until_ns = request->arrived_ns + (uint64_t)sasl->rules->failure_delay_ms * 1000000;
     metric_add(&logins_of(request->core)->failed, 1);
-    log_failure(request, sasl, outcome.words);
+    log_failure(request, sasl, outcome.message);
     sasl->stage = STAGE_FAILED;
     sasl->outcome = outcome;
     sasl->request = request;
@@ -376,25 +376,25 @@ void kafka_sasl_handshake_handle(struct kafka_request *request)
     enum security_sasl_mechanism mechanism;
     if (!kafka_request_decode(request, &kafka_sasl_handshake_request_codec, &asked))
         return;
-    if (!sasl || (sasl->stage == STAGE_DONE && !begins_again(sasl))) {
+    if (!sasl || (sasl->stage == STAGE_DONE && !may_reauth(sasl))) {
         mechanisms_answer(request, NULL, KAFKA_ILLEGAL_SASL_STATE);
         return;
     }
     if (!find_mechanism(sasl->rules, asked.mechanism, &mechanism)) {
         fail(request, sasl,
              (struct outcome){.code = KAFKA_UNSUPPORTED_SASL_MECHANISM,
-                              .words = SLICE_LITERAL("mechanism is not enabled")});
+                              .message = SLICE_LITERAL("mechanism is not enabled")});
         return;
     }
     if (!exchange_begin(sasl, request, mechanism)) {
         kafka_request_reject(request, ERR_NO_MEMORY, "cannot authenticate the client");
         return;
     }
-    sasl->is_again = sasl->stage == STAGE_DONE;
-    sasl->is_other = sasl->is_again && mechanism != sasl->mechanism;
+    sasl->is_reauth = sasl->stage == STAGE_DONE;
+    sasl->is_new_mechanism = sasl->is_reauth && mechanism != sasl->mechanism;
     sasl->mechanism = mechanism;
-    sasl->is_bare = request->version == 0;
-    sasl->stage = sasl->is_bare ? STAGE_BARE : STAGE_TOKENS;
+    sasl->is_raw = request->version == 0;
+    sasl->stage = sasl->is_raw ? STAGE_RAW : STAGE_TOKENS;
     login_open(sasl);
     mechanisms_answer(request, sasl->rules, KAFKA_NONE);
 }
@@ -419,24 +419,24 @@ static void finish(struct kafka_request *request, struct kafka_sasl *sasl)
                                                  .name = exchange->name,
                                                  .expires_ms = exchange->expires_ms};
     const struct security_principal *principal = security_principal_new(&options);
-    struct outcome outcome = {.bytes = exchange->answer};
+    struct outcome outcome = {.bytes = exchange->reply};
     if (!principal) {
         kafka_request_reject(request, ERR_NO_MEMORY, "cannot authenticate the client");
         return;
     }
-    if (sasl->is_again && !security_principal_is_same(before, principal)) {
-        char *words = kafka_request_alloc(request, 1, 128 + 2 * SECURITY_NAME_SIZE_MAX);
-        int size = words ? snprintf(words, 128 + 2 * SECURITY_NAME_SIZE_MAX,
-                                    "Cannot change principals during re-authentication from "
-                                    "User.%.*s: User.%.*s",
-                                    (int)before->name.size, (const char *)before->name.data,
-                                    (int)principal->name.size, (const char *)principal->name.data)
-                         : 0;
+    if (sasl->is_reauth && !security_principal_is_same(before, principal)) {
+        char *message = kafka_request_alloc(request, 1, 128 + 2 * SECURITY_NAME_SIZE_MAX);
+        int size = message ? snprintf(message, 128 + 2 * SECURITY_NAME_SIZE_MAX,
+                                      "Cannot change principals during re-authentication from "
+                                      "User.%.*s: User.%.*s",
+                                      (int)before->name.size, (const char *)before->name.data,
+                                      (int)principal->name.size, (const char *)principal->name.data)
+                           : 0;
         security_principal_unref(principal);
-        if (words)
+        if (message)
             fail(request, sasl,
                  (struct outcome){.code = KAFKA_SASL_AUTHENTICATION_FAILED,
-                                  .words = slice_make(words, (size_t)size)});
+                                  .message = slice_make(message, (size_t)size)});
         return;
     }
     outcome.session_ms = session_of(sasl, core_wall_ms(request->core));
@@ -448,7 +448,7 @@ static void finish(struct kafka_request *request, struct kafka_sasl *sasl)
     metric_add(&logins_of(request->core)->done, 1);
     kafka_conn_set_principal(request->conn, principal);
     login_close(sasl);
-    answer(request, &outcome, sasl->is_bare);
+    reply(request, &outcome, sasl->is_raw);
     exchange_free(sasl);
 }
 
@@ -495,7 +495,7 @@ static void look_up_token(const struct core *core, struct slice id, struct token
     out->expires_ms = token->expires_ms;
 }
 
-static enum security_sasl_next know(struct kafka_sasl *sasl, const struct core *core)
+static enum security_sasl_next supply_credential(struct kafka_sasl *sasl, const struct core *core)
 {
     const struct kafka *kafka = kafka_core(core)->kafka;
     struct slice secret = users_scram_secret(core);
@@ -506,7 +506,7 @@ static enum security_sasl_next know(struct kafka_sasl *sasl, const struct core *
         look_up_token(core, sasl->exchange->name, &memory, &credential);
     else
         look_up(sasl, core, &credential);
-    return security_sasl_know(sasl->exchange, &credential);
+    return security_sasl_set_credential(sasl->exchange, &credential);
 }
 
 bool kafka_sasl_is_configured(const struct core *core, struct slice name)
@@ -535,18 +535,18 @@ void kafka_password_find(const struct core *core, struct slice name,
         out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_512);
 }
 
-static struct kafka_keys *keys_of(const struct kafka_sasl *sasl)
+static struct kafka_jwks *keys_of(const struct kafka_sasl *sasl)
 {
     return kafka_conn_listener(sasl->conn)->keys;
 }
 
 static void keys_find(struct kafka_sasl *sasl, struct kafka_request *request);
 
-static void go_on(struct kafka_sasl *sasl, struct kafka_request *request,
-                  enum security_sasl_next next)
+static void advance(struct kafka_sasl *sasl, struct kafka_request *request,
+                    enum security_sasl_next next)
 {
-    if (next == SECURITY_SASL_ASK)
-        next = know(sasl, request->core);
+    if (next == SECURITY_SASL_LOOKUP)
+        next = supply_credential(sasl, request->core);
     switch (next) {
     case SECURITY_SASL_WORK:
         if (sasl->mechanism == SECURITY_SASL_OAUTHBEARER && keys_of(sasl))
@@ -554,8 +554,8 @@ static void go_on(struct kafka_sasl *sasl, struct kafka_request *request,
         else
             work_start(sasl, request);
         break;
-    case SECURITY_SASL_ANSWER:
-        answer(request, &(struct outcome){.bytes = sasl->exchange->answer}, sasl->is_bare);
+    case SECURITY_SASL_RESPOND:
+        reply(request, &(struct outcome){.bytes = sasl->exchange->reply}, sasl->is_raw);
         break;
     case SECURITY_SASL_DONE:
         finish(request, sasl);
@@ -563,7 +563,7 @@ static void go_on(struct kafka_sasl *sasl, struct kafka_request *request,
     default:
         fail(request, sasl,
              (struct outcome){.code = KAFKA_SASL_AUTHENTICATION_FAILED,
-                              .words = sasl->exchange->answer});
+                              .message = sasl->exchange->reply});
     }
 }
 
@@ -571,25 +571,25 @@ void kafka_sasl_authenticate_handle(struct kafka_request *request)
 {
     struct kafka_sasl_authenticate_request asked;
     struct kafka_sasl *sasl = sasl_of(request);
-    if (kafka_sasl_is_bare(sasl))
+    if (kafka_sasl_is_raw(sasl))
         asked.auth_bytes = request->bytes;
     else if (!kafka_request_decode(request, &kafka_sasl_authenticate_request_codec, &asked))
         return;
     if (!sasl || sasl->stage == STAGE_DONE) {
-        answer(request,
-               &(struct outcome){
-                   .code = KAFKA_ILLEGAL_SASL_STATE,
-                   .words = SLICE_LITERAL(
-                       "SaslAuthenticate request received after successful authentication")},
-               false);
+        reply(request,
+              &(struct outcome){
+                  .code = KAFKA_ILLEGAL_SASL_STATE,
+                  .message = SLICE_LITERAL(
+                      "SaslAuthenticate request received after successful authentication")},
+              false);
         return;
     }
-    if (sasl->is_other) {
+    if (sasl->is_new_mechanism) {
         kafka_request_reject(request, ERR_INVALID,
                              "the SASL mechanism changed during re-authentication");
         return;
     }
-    go_on(sasl, request, security_sasl_take(sasl->exchange, asked.auth_bytes));
+    advance(sasl, request, security_sasl_step(sasl->exchange, asked.auth_bytes));
 }
 
 /* --- JWKS keys -------------------------------------------------------------------------------- */
@@ -597,25 +597,25 @@ void kafka_sasl_authenticate_handle(struct kafka_request *request)
 /* Switches to the newest key set. Returns false if none is newer than the one already tried. */
 static bool keys_take(struct kafka_sasl *sasl, const struct core *core)
 {
-    struct kafka_keys_set *set = kafka_keys_now(keys_of(sasl), core);
+    struct kafka_jwks_set *set = kafka_jwks_current(keys_of(sasl), core);
     if (!set || set == sasl->set) {
-        kafka_keys_set_unref(set);
+        kafka_jwks_set_unref(set);
         return false;
     }
-    kafka_keys_set_unref(sasl->set);
+    kafka_jwks_set_unref(sasl->set);
     sasl->set = set;
     sasl->exchange->bearer = &set->bearer;
     return true;
 }
 
-static void keys_came(struct kafka_keys_wait *wait)
+static void on_keys(struct kafka_jwks_wait *wait)
 {
     struct kafka_sasl *sasl = CONTAINER_OF(wait, struct kafka_sasl, wait);
     struct kafka_request *request = sasl->request;
     sasl->request = NULL;
     request->cancel = NULL;
     if (sasl->set && !keys_take(sasl, request->core))
-        go_on(sasl, request, sasl->next);
+        advance(sasl, request, sasl->next);
     else
         keys_find(sasl, request);
 }
@@ -623,7 +623,7 @@ static void keys_came(struct kafka_keys_wait *wait)
 static void keys_cancelled(struct kafka_request *request)
 {
     struct kafka_sasl *sasl = request->state;
-    kafka_keys_forget(&sasl->wait);
+    kafka_jwks_cancel(&sasl->wait);
     sasl->request = NULL;
     request->cancel = NULL;
     kafka_request_answer_none(request);
@@ -632,9 +632,9 @@ static void keys_cancelled(struct kafka_request *request)
 /* Waits for a newer key set, at most once per login. Returns false if it does not wait. */
 static bool keys_wait(struct kafka_sasl *sasl, struct kafka_request *request)
 {
-    struct kafka_keys *keys = keys_of(sasl);
-    sasl->wait.done = keys_came;
-    if (!keys || sasl->has_waited || !kafka_keys_wait(keys, request->core, &sasl->wait))
+    struct kafka_jwks *keys = keys_of(sasl);
+    sasl->wait.done = on_keys;
+    if (!keys || sasl->has_waited || !kafka_jwks_wait(keys, request->core, &sasl->wait))
         return false;
     sasl->has_waited = true;
     sasl->request = request;
@@ -651,8 +651,8 @@ static void keys_find(struct kafka_sasl *sasl, struct kafka_request *request)
     else if (!keys_wait(sasl, request))
         fail(request, sasl,
              (struct outcome){.code = KAFKA_SASL_AUTHENTICATION_FAILED,
-                              .words = SLICE_LITERAL("Authentication failed: the server has not "
-                                                     "fetched the token signing keys yet")});
+                              .message = SLICE_LITERAL("Authentication failed: the server has not "
+                                                       "fetched the token signing keys yet")});
 }
 
 /* --- work on a worker thread ------------------------------------------------------------------ */
@@ -674,7 +674,7 @@ static void work_done(struct core *core, struct core_work *work)
     logins_of(core)->is_working = false;
     if (sasl->conn) {
         if (sasl->exchange->why != security_bearer_lacks_key || !keys_wait(sasl, request))
-            go_on(sasl, request, sasl->next);
+            advance(sasl, request, sasl->next);
     } else {
         kafka_request_answer_none(request);
         sasl_free(sasl);

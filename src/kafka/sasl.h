@@ -3,13 +3,13 @@
 #pragma once
 
 #include "base/map.h"
-#include "kafka/keys.h"
+#include "kafka/jwks.h"
 #include "kafka/request.h"
 #include "security/sasl.h"
 
 enum kafka_sasl_limit {
-    KAFKA_SASL_OPEN_MAX = 1024,     /* logins in progress per core; a new one evicts the oldest */
-    KAFKA_SASL_AGAIN_MIN_MS = 1000, /* minimum interval between logins of a connection */
+    KAFKA_SASL_OPEN_MAX = 1024,      /* logins in progress per core; a new one evicts the oldest */
+    KAFKA_SASL_REAUTH_MIN_MS = 1000, /* minimum interval between logins of a connection */
 };
 
 /* A user defined in the configuration. */
@@ -28,7 +28,7 @@ struct kafka_sasl_rules {
     int64_t session_max_ms[SECURITY_SASL_COUNT]; /* by mechanism; 0: until the credentials expire */
     const struct map *users;                     /* struct kafka_sasl_user by name */
     const struct security_bearer *bearer;        /* NULL: no OAUTHBEARER */
-    const struct kafka_keys_source *source;      /* JWKS endpoint; NULL: bearer has the keys */
+    const struct kafka_jwks_source *source;      /* JWKS endpoint; NULL: bearer has the keys */
     const struct security_gssapi *gssapi;        /* NULL: no GSSAPI */
     int32_t frame_size_max;                      /* applies until the login completes */
     int32_t failure_delay_ms;                    /* from the request to the failure response */
@@ -55,7 +55,7 @@ void kafka_sasl_core_init(struct kafka_sasl_core *logins);
 /* Creates the state for a new connection on a SASL listener. Returns NULL if out of memory. */
 struct kafka_sasl *kafka_sasl_new(struct kafka_conn *conn, const struct kafka_sasl_rules *rules);
 /* Call after the connection has closed and its requests have been cancelled. NULL is allowed. */
-void kafka_sasl_gone(struct kafka_sasl *sasl);
+void kafka_sasl_release(struct kafka_sasl *sasl);
 
 /* The following functions accept NULL for a listener without SASL. */
 /* Whether a login is in progress. Frames are then limited to a small size, and each must be
@@ -63,7 +63,7 @@ void kafka_sasl_gone(struct kafka_sasl *sasl);
 bool kafka_sasl_is_open(const struct kafka_sasl *sasl);
 int32_t kafka_sasl_frame_size_max(const struct kafka_sasl *sasl, int32_t otherwise);
 /* Whether the next frame is a raw SASL token without a request header. */
-bool kafka_sasl_is_bare(const struct kafka_sasl *sasl);
+bool kafka_sasl_is_raw(const struct kafka_sasl *sasl);
 /* Whether the request is allowed in the current stage; if not, the caller closes the connection and
  * logs *out_why. All earlier requests must have been answered. */
 bool kafka_sasl_admits(struct kafka_sasl *sasl, const struct wire_kafka_frame *frame,

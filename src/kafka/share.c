@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
 #include "kafka/topic.h"
@@ -57,7 +57,7 @@ static void gone_done(struct broker_call *call)
 void kafka_share_gone(struct core *core, struct share_gone *take_gone)
 {
     take_gone->call.done = gone_done;
-    queue_share_gone(core, take_gone);
+    share_client_gone(core, take_gone);
 }
 
 static void share_cancel(struct kafka_request *request)
@@ -73,7 +73,7 @@ static void share_cancel(struct kafka_request *request)
 static void share_release(struct kafka_request *request)
 {
     struct share_state *state = request->state;
-    queue_share_release(&state->call);
+    share_call_release(&state->call);
     arena_deinit(&state->call.arena);
 }
 
@@ -130,7 +130,7 @@ static bool part_is_refused(const struct share_state *state, struct share_call_p
     const struct kafka_request *request = state->request;
     const struct broker_topic *topic = kafka_topic_find_id(request, &part->topic_id);
     bool is_foreign = !topic && broker_topic_find_id(request->core, &part->topic_id);
-    if (!is_foreign && !kafka_guard_found(request, SECURITY_ACL_READ, topic))
+    if (!is_foreign && !kafka_authorizer_topic_by_id(request, SECURITY_ACL_READ, topic))
         return false;
     part->err = is_foreign ? ERR_NOT_FOUND : ERR_ACCESS;
     part->ack_err = is_foreign && has_acks ? ERR_NOT_FOUND : ERR_OK;
@@ -158,8 +158,8 @@ static void fetch_part_answer(const struct share_state *state, size_t index,
     if (!part->is_read)
         return;
     /* It may be one of the session, which ACLs no longer allow. */
-    out->error_code = kafka_guard_found(state->request, SECURITY_ACL_READ,
-                                        kafka_topic_find_id(state->request, &part->topic_id));
+    out->error_code = kafka_authorizer_topic_by_id(
+        state->request, SECURITY_ACL_READ, kafka_topic_find_id(state->request, &part->topic_id));
     if (out->error_code)
         return;
     out->acquired_records =
@@ -189,7 +189,7 @@ static void fetch_done(struct broker_call *call)
     struct share_state *state = CONTAINER_OF(call, struct share_state, call.call);
     struct kafka_request *request = state->request;
     struct kafka_share_fetch_response response;
-    if (kafka_users_take_back(request))
+    if (kafka_users_drop_if_removed(request))
         return;
     kafka_share_fetch_response_init(&response);
     response.error_code = share_code(call->err);
@@ -275,8 +275,8 @@ void kafka_share_fetch_handle(struct kafka_request *request)
     struct kafka_share_fetch_request asked;
     struct share_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_share_fetch_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, slice_or_empty(asked.group_id),
-                                  &kafka_share_fetch_response_codec, &asked) ||
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, slice_or_empty(asked.group_id),
+                                       &kafka_share_fetch_response_codec, &asked) ||
         !share_begin(state, request, fetch_count(&asked)) || !fetch_parts(state, &asked))
         return;
     struct share_call *call = &state->call;
@@ -302,7 +302,7 @@ void kafka_share_fetch_handle(struct kafka_request *request)
         kafka_request_answer(request, &kafka_share_fetch_response_codec, &response);
         return;
     }
-    queue_share_call(request->core, call);
+    share_serve(request->core, call);
 }
 
 /* --- ShareAcknowledge --- */
@@ -367,8 +367,8 @@ void kafka_share_acknowledge_handle(struct kafka_request *request)
     struct kafka_share_acknowledge_request asked;
     struct share_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_share_acknowledge_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, slice_or_empty(asked.group_id),
-                                  &kafka_share_acknowledge_response_codec, &asked))
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, slice_or_empty(asked.group_id),
+                                       &kafka_share_acknowledge_response_codec, &asked))
         return;
     size_t count = 0;
     for (size_t i = 0; i < asked.topics_count; i++)
@@ -380,5 +380,5 @@ void kafka_share_acknowledge_handle(struct kafka_request *request)
     state->call.member_id = slice_or_empty(asked.member_id);
     state->call.epoch = asked.share_session_epoch;
     state->call.is_renewing = asked.is_renew_ack;
-    queue_share_call(request->core, &state->call);
+    share_serve(request->core, &state->call);
 }

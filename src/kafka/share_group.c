@@ -1,9 +1,9 @@
 // ShareGroupHeartbeat and ShareGroupDescribe. KIP-932.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 #include "queue/share.h"
@@ -84,10 +84,11 @@ static bool topics_are_refused(struct kafka_request *request,
 {
     int16_t refused = KAFKA_NONE;
     for (size_t i = 0; i < asked->subscribed_topic_names_count && !refused; i++)
-        refused =
-            kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, asked->subscribed_topic_names[i]);
+        refused = kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE,
+                                         asked->subscribed_topic_names[i]);
     if (refused)
-        kafka_guard_refuse(request, refused, &kafka_share_group_heartbeat_response_codec, asked);
+        kafka_authorizer_refuse(request, refused, &kafka_share_group_heartbeat_response_codec,
+                                asked);
     return refused;
 }
 
@@ -97,8 +98,8 @@ void kafka_share_group_heartbeat_handle(struct kafka_request *request)
     struct share_beat_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state ||
         !kafka_request_decode(request, &kafka_share_group_heartbeat_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_share_group_heartbeat_response_codec, &asked) ||
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_share_group_heartbeat_response_codec, &asked) ||
         topics_are_refused(request, &asked))
         return;
     state->request = request;
@@ -155,7 +156,7 @@ static enum err describe_assignment(struct share_describe_part *part,
             indexes[i] = parts->items[i].index;
         if (!topic)
             continue;
-        if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, topic->name))
+        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, topic->name))
             return ERR_ACCESS;
         to->topic_name = arena_copy(arena, topic->name);
         if (!to->topic_name.data)
@@ -185,7 +186,8 @@ static enum err describe_members(struct share_describe_part *part)
         to->subscribed_topic_names = member->topics;
         to->subscribed_topic_names_count = member->topic_count;
         for (size_t j = 0; j < member->topic_count && !err; j++)
-            if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, member->topics[j]))
+            if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE,
+                                       member->topics[j]))
                 err = ERR_ACCESS;
         if (!err)
             err = describe_assignment(part, &member->assignment, &to->assignment);
@@ -219,7 +221,7 @@ static void describe_done(struct broker_call *call)
         out->assignor_name = slice_text("simple");
         if (state->asked.include_authorized_operations)
             out->authorized_operations =
-                kafka_guard_group_operations(part->base.request, part->describe.group_id);
+                kafka_authorizer_group_operations(part->base.request, part->describe.group_id);
     }
     kafka_fanout_end(&part->base);
 }
@@ -242,8 +244,8 @@ void kafka_share_group_describe_handle(struct kafka_request *request)
         parts[i].out = &state->response.groups[i];
         parts[i].describe.call.done = describe_done;
         parts[i].describe.group_id = state->asked.group_ids[i];
-        if (!kafka_guard_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
-                                state->asked.group_ids[i])) {
+        if (!kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
+                                     state->asked.group_ids[i])) {
             parts[i].out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
             continue;
         }

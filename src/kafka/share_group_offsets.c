@@ -1,8 +1,8 @@
 // DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets. KIP-932, KIP-1226.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 #include "queue/share.h"
@@ -63,7 +63,8 @@ static enum err describe_found(struct offsets_describe_part *part)
     for (size_t i = 0; i < call->part_count; i++) {
         const struct broker_topic *there =
             kafka_topic_find_id(part->base.request, &call->parts[i].topic_id);
-        if (!there || kafka_guard_found(part->base.request, SECURITY_ACL_DESCRIBE, there))
+        if (!there ||
+            kafka_authorizer_topic_by_id(part->base.request, SECURITY_ACL_DESCRIBE, there))
             continue; /* it has just been deleted, or is hidden */
         if (!topic || !uuid_equal(&topic->topic_id, &there->id)) {
             topic = &part->out->topics[part->out->topics_count++];
@@ -88,7 +89,7 @@ static enum err describe_missing(struct offsets_describe_part *part)
         const struct kafka_describe_share_group_offsets_request_topic *from =
             &part->asked->topics[i];
         int16_t refused =
-            kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->topic_name);
+            kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->topic_name);
         if (!refused && kafka_topic_find(part->base.request, from->topic_name))
             continue;
         outs = arena_alloc_array(&part->call.arena, from->partitions_count, sizeof(*outs));
@@ -127,7 +128,7 @@ static enum err describe_prepare(struct offsets_describe_part *part)
         const struct kafka_describe_share_group_offsets_request_topic *from =
             &part->asked->topics[i];
         const struct broker_topic *topic = kafka_topic_find(part->base.request, from->topic_name);
-        if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->topic_name))
+        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->topic_name))
             continue;
         for (size_t j = 0; topic && j < from->partitions_count; j++)
             call->parts[call->part_count++] =
@@ -139,7 +140,7 @@ static enum err describe_prepare(struct offsets_describe_part *part)
 static void describe_ask(struct kafka_fanout_part *base)
 {
     struct offsets_describe_part *part = CONTAINER_OF(base, struct offsets_describe_part, base);
-    queue_share_starts(base->request->core, &part->call);
+    share_describe_offsets(base->request->core, &part->call);
 }
 
 static void describe_done(struct broker_call *call)
@@ -182,8 +183,8 @@ void kafka_describe_share_group_offsets_handle(struct kafka_request *request)
         part->out = &state->response.groups[i];
         part->call.call.done = describe_done;
         part->call.group_id = part->asked->group_id;
-        if (!kafka_guard_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
-                                part->asked->group_id)) {
+        if (!kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
+                                     part->asked->group_id)) {
             part->out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
             continue;
         }
@@ -214,7 +215,7 @@ static bool alter_answer_topic(const struct offsets_alter_state *state, size_t i
 {
     const struct kafka_alter_share_group_offsets_request_topic *asked = &state->asked.topics[index];
     const struct broker_topic *topic = kafka_topic_find(state->request, asked->topic_name);
-    int16_t refused = kafka_guard_topic(state->request, SECURITY_ACL_READ, asked->topic_name);
+    int16_t refused = kafka_authorizer_topic(state->request, SECURITY_ACL_READ, asked->topic_name);
     kafka_alter_share_group_offsets_response_topic_init(out);
     out->topic_name = asked->topic_name;
     if (topic && !refused)
@@ -264,8 +265,9 @@ void kafka_alter_share_group_offsets_handle(struct kafka_request *request)
     if (!state ||
         !kafka_request_decode(request, &kafka_alter_share_group_offsets_request_codec,
                               &state->asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, state->asked.group_id,
-                                  &kafka_alter_share_group_offsets_response_codec, &state->asked))
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, state->asked.group_id,
+                                       &kafka_alter_share_group_offsets_response_codec,
+                                       &state->asked))
         return;
     size_t count = 0, place = 0;
     for (size_t i = 0; i < state->asked.topics_count; i++)
@@ -282,7 +284,7 @@ void kafka_alter_share_group_offsets_handle(struct kafka_request *request)
     for (size_t i = 0; i < state->asked.topics_count; i++) {
         const struct kafka_alter_share_group_offsets_request_topic *from = &state->asked.topics[i];
         const struct broker_topic *topic = kafka_topic_find(request, from->topic_name);
-        if (kafka_guard_topic(request, SECURITY_ACL_READ, from->topic_name))
+        if (kafka_authorizer_topic(request, SECURITY_ACL_READ, from->topic_name))
             topic = NULL;
         for (size_t j = 0; j < from->partitions_count; j++) {
             state->places[place++] = topic ? (int32_t)state->call.part_count : -1;
@@ -293,7 +295,7 @@ void kafka_alter_share_group_offsets_handle(struct kafka_request *request)
                                          .start = from->partitions[j].start_offset};
         }
     }
-    queue_share_starts_set(request->core, &state->call);
+    share_alter_offsets(request->core, &state->call);
 }
 
 /* --- DeleteShareGroupOffsets --- */
@@ -337,7 +339,7 @@ static void delete_done(struct broker_call *call)
                             &response.responses[i]);
     for (size_t i = 0; i < count; i++) {
         int16_t refused =
-            kafka_guard_topic(request, SECURITY_ACL_READ, response.responses[i].topic_name);
+            kafka_authorizer_topic(request, SECURITY_ACL_READ, response.responses[i].topic_name);
         if (refused)
             response.responses[i].error_code = refused;
     }
@@ -351,8 +353,9 @@ void kafka_delete_share_group_offsets_handle(struct kafka_request *request)
     if (!state ||
         !kafka_request_decode(request, &kafka_delete_share_group_offsets_request_codec,
                               &state->asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_DELETE, state->asked.group_id,
-                                  &kafka_delete_share_group_offsets_response_codec, &state->asked))
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_DELETE, state->asked.group_id,
+                                       &kafka_delete_share_group_offsets_response_codec,
+                                       &state->asked))
         return;
     size_t count = state->asked.topics_count;
     state->request = request;
@@ -367,12 +370,12 @@ void kafka_delete_share_group_offsets_handle(struct kafka_request *request)
     for (size_t i = 0; i < count; i++) {
         const struct broker_topic *topic =
             kafka_topic_find(request, state->asked.topics[i].topic_name);
-        if (kafka_guard_topic(request, SECURITY_ACL_READ, state->asked.topics[i].topic_name))
+        if (kafka_authorizer_topic(request, SECURITY_ACL_READ, state->asked.topics[i].topic_name))
             topic = NULL;
         state->places[i] = topic ? (int32_t)state->call.topic_count : -1;
         if (topic)
             state->call.topics[state->call.topic_count++] =
                 (struct share_forget_topic){.id = topic->id};
     }
-    queue_share_forget(request->core, &state->call);
+    share_delete_offsets(request->core, &state->call);
 }

@@ -13,7 +13,7 @@
 
 struct state_part {
     struct kafka_fanout_part base;
-    struct share_keep keep;
+    struct share_state_call op;
     struct cluster_share share;
     void *out; /* the partition's entry in the response */
 };
@@ -40,10 +40,10 @@ static int16_t state_code(enum err err)
     }
 }
 
-static void state_ask(struct kafka_fanout_part *base)
+static void state_start(struct kafka_fanout_part *base)
 {
     struct state_part *part = CONTAINER_OF(base, struct state_part, base);
-    queue_keeper_ask(base->request->core, &part->keep);
+    share_state_coordinator_serve(base->request->core, &part->op);
 }
 
 /* --- conversions for each API ----------------------------------------------------------------- */
@@ -140,7 +140,7 @@ static void summary_out(struct state_part *part,
 #define HANDLER(verb, api)                                                                         \
     static void verb##_done(struct broker_call *call)                                              \
     {                                                                                              \
-        struct state_part *part = CONTAINER_OF(call, struct state_part, keep.call);                \
+        struct state_part *part = CONTAINER_OF(call, struct state_part, op.call);                  \
         struct kafka_##api##_response_partition *out = part->out;                                  \
         out->error_code = state_code(call->err);                                                   \
         if (!call->err)                                                                            \
@@ -161,17 +161,17 @@ static void summary_out(struct state_part *part,
         struct state_part *part = kafka_request_alloc(request, count, sizeof(*part));              \
         if (!part)                                                                                 \
             return;                                                                                \
-        kafka_fanout_init(fanout, request, state_ask);                                             \
+        kafka_fanout_init(fanout, request, state_start);                                           \
         for (size_t i = 0; i < asked->topics_count; i++)                                           \
             for (size_t j = 0; j < asked->topics[i].partitions_count; j++, part++) {               \
                 part->out = &response->results[i].partitions[j];                                   \
                 part->share.group_id = asked->group_id;                                            \
                 part->share.topic_id = asked->topics[i].topic_id;                                  \
                 part->share.partition = asked->topics[i].partitions[j].partition;                  \
-                part->keep.call.done = verb##_done;                                                \
-                part->keep.share = &part->share;                                                   \
+                part->op.call.done = verb##_done;                                                  \
+                part->op.share = &part->share;                                                     \
                 verb##_in(request, &part->share, &asked->topics[i].partitions[j]);                 \
-                kafka_fanout_add(request, &part->base, &part->keep.arena);                         \
+                kafka_fanout_add(request, &part->base, &part->op.arena);                           \
             }                                                                                      \
         kafka_fanout_start(request);                                                               \
         kafka_request_answer_after_calls(request, &kafka_##api##_response_codec, response);        \

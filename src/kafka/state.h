@@ -35,7 +35,7 @@ struct kafka_listener {
     uint16_t port;                          /* that it listens on */
     char address[KAFKA_ENDPOINT_PEER_SIZE]; /* the same with the host */
     const struct kafka_sasl_rules *sasl;    /* NULL: clients are not asked who they are */
-    struct kafka_keys *keys;                /* NULL: all are in sasl */
+    struct kafka_jwks *keys;                /* NULL: all are in sasl */
     struct kafka_users **users;             /* by core; NULL: those of sasl, as at the start */
 };
 

@@ -1,31 +1,31 @@
 // StreamsGroupHeartbeat and StreamsGroupDescribe. KIP-1071.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/streams.h"
+#include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_streams_group_describe.h"
 #include "wire/kafka_streams_group_heartbeat.h"
 
 /* --- StreamsGroupHeartbeat --- */
 
-struct streams_beat_state {
-    struct streams_beat beat;
+struct heartbeat_state {
+    struct streams_heartbeat beat;
     struct streams_topology topology;
     struct kafka_request *request;
 };
 
-static void beat_release(struct kafka_request *request)
+static void heartbeat_release(struct kafka_request *request)
 {
-    struct streams_beat_state *state = request->state;
+    struct heartbeat_state *state = request->state;
     arena_deinit(&state->beat.arena);
 }
 
 /* Returns NULL if out of memory. */
 static struct kafka_streams_group_heartbeat_response_task_ids *
-beat_tasks(struct arena *arena, const struct streams_parts_list *from, size_t *out_count)
+heartbeat_tasks(struct arena *arena, const struct streams_parts_list *from, size_t *out_count)
 {
     struct kafka_streams_group_heartbeat_response_task_ids *out =
         arena_alloc_array(arena, from->count, sizeof(*out));
@@ -39,7 +39,7 @@ beat_tasks(struct arena *arena, const struct streams_parts_list *from, size_t *o
 }
 
 static struct kafka_streams_group_heartbeat_response_topic *
-beat_topics(struct arena *arena, const struct streams_parts_list *from, size_t *out_count)
+heartbeat_topics(struct arena *arena, const struct streams_parts_list *from, size_t *out_count)
 {
     struct kafka_streams_group_heartbeat_response_topic *out =
         arena_alloc_array(arena, from->count, sizeof(*out));
@@ -52,8 +52,8 @@ beat_topics(struct arena *arena, const struct streams_parts_list *from, size_t *
     return out;
 }
 
-static bool beat_endpoints(struct streams_beat *beat,
-                           struct kafka_streams_group_heartbeat_response *response)
+static bool heartbeat_endpoints(struct streams_heartbeat *beat,
+                                struct kafka_streams_group_heartbeat_response *response)
 {
     struct kafka_streams_group_heartbeat_response_endpoint_partitions *out =
         arena_alloc_array(&beat->arena, beat->endpoint_count, sizeof(*out));
@@ -63,9 +63,9 @@ static bool beat_endpoints(struct streams_beat *beat,
         out[i].user_endpoint.host = from->endpoint.host;
         out[i].user_endpoint.port = from->endpoint.port;
         out[i].active_partitions =
-            beat_topics(&beat->arena, &from->active, &out[i].active_partitions_count);
+            heartbeat_topics(&beat->arena, &from->active, &out[i].active_partitions_count);
         out[i].standby_partitions =
-            beat_topics(&beat->arena, &from->standby, &out[i].standby_partitions_count);
+            heartbeat_topics(&beat->arena, &from->standby, &out[i].standby_partitions_count);
         is_good = out[i].active_partitions && out[i].standby_partitions;
     }
     response->partitions_by_user_endpoint = out;
@@ -73,8 +73,8 @@ static bool beat_endpoints(struct streams_beat *beat,
     return is_good;
 }
 
-static bool beat_fill(struct streams_beat *beat,
-                      struct kafka_streams_group_heartbeat_response *response)
+static bool heartbeat_fill(struct streams_heartbeat *beat,
+                           struct kafka_streams_group_heartbeat_response *response)
 {
     struct arena *arena = &beat->arena;
     response->member_id = beat->member_id;
@@ -85,23 +85,23 @@ static bool beat_fill(struct streams_beat *beat,
         response->status[response->status_count++] =
             (struct kafka_streams_group_heartbeat_response_status){
                 .status_code = (int8_t)beat->statuses[i].code,
-                .status_detail = beat->statuses[i].words};
+                .status_detail = beat->statuses[i].message};
     if (beat->has_tasks) {
         response->active_tasks =
-            beat_tasks(arena, &beat->tasks[STREAMS_ACTIVE], &response->active_tasks_count);
+            heartbeat_tasks(arena, &beat->tasks[STREAMS_ACTIVE], &response->active_tasks_count);
         response->standby_tasks =
-            beat_tasks(arena, &beat->tasks[STREAMS_STANDBY], &response->standby_tasks_count);
+            heartbeat_tasks(arena, &beat->tasks[STREAMS_STANDBY], &response->standby_tasks_count);
         response->warmup_tasks =
-            beat_tasks(arena, &beat->tasks[STREAMS_WARMUP], &response->warmup_tasks_count);
+            heartbeat_tasks(arena, &beat->tasks[STREAMS_WARMUP], &response->warmup_tasks_count);
         if (!response->active_tasks || !response->standby_tasks || !response->warmup_tasks)
             return false;
     }
-    return !beat->has_endpoints || beat_endpoints(beat, response);
+    return !beat->has_endpoints || heartbeat_endpoints(beat, response);
 }
 
-static void beat_done(struct broker_call *call)
+static void heartbeat_done(struct broker_call *call)
 {
-    struct streams_beat_state *state = CONTAINER_OF(call, struct streams_beat_state, beat.call);
+    struct heartbeat_state *state = CONTAINER_OF(call, struct heartbeat_state, beat.call);
     struct kafka_streams_group_heartbeat_response response;
     struct kafka_streams_group_heartbeat_response_status statuses[STREAMS_STATUSES_MAX];
     kafka_streams_group_heartbeat_response_init(&response);
@@ -110,7 +110,7 @@ static void beat_done(struct broker_call *call)
     if (call->err)
         response.error_message =
             slice_text(call->diag.text[0] ? call->diag.text : err_text(call->err));
-    else if (!beat_fill(&state->beat, &response) ||
+    else if (!heartbeat_fill(&state->beat, &response) ||
              !kafka_request_charge(state->request, 2 * state->beat.arena.size_total)) {
         kafka_request_reject_memory(state->request);
         return;
@@ -122,8 +122,8 @@ static void beat_done(struct broker_call *call)
 
 /* These functions return NULL or false if the request was rejected. */
 static struct streams_topic *
-ask_topics(struct kafka_request *request,
-           const struct kafka_streams_group_heartbeat_request_topic_info *from, size_t count)
+decode_topics(struct kafka_request *request,
+              const struct kafka_streams_group_heartbeat_request_topic_info *from, size_t count)
 {
     struct streams_topic *out = kafka_request_alloc(request, count, sizeof(*out));
     for (size_t i = 0; i < count && out; i++) {
@@ -143,9 +143,9 @@ ask_topics(struct kafka_request *request,
 }
 
 static struct streams_copartition *
-ask_copartitions(struct kafka_request *request,
-                 const struct kafka_streams_group_heartbeat_request_subtopology *from,
-                 bool *has_regex)
+decode_copartitions(struct kafka_request *request,
+                    const struct kafka_streams_group_heartbeat_request_subtopology *from,
+                    bool *has_regex)
 {
     size_t count = from->copartition_groups_count;
     struct streams_copartition *out = kafka_request_alloc(request, count, sizeof(*out));
@@ -162,8 +162,8 @@ ask_copartitions(struct kafka_request *request,
     return out;
 }
 
-static bool ask_topology(struct kafka_request *request, struct streams_beat_state *state,
-                         const struct kafka_streams_group_heartbeat_request_topology *from)
+static bool decode_topology(struct kafka_request *request, struct heartbeat_state *state,
+                            const struct kafka_streams_group_heartbeat_request_topology *from)
 {
     struct streams_topology *out = &state->topology;
     if (!from)
@@ -184,18 +184,18 @@ static bool ask_topology(struct kafka_request *request, struct streams_beat_stat
             .source_count = sub->source_topics_count,
             .sinks = sub->repartition_sink_topics,
             .sink_count = sub->repartition_sink_topics_count,
-            .repartitions = ask_topics(request, sub->repartition_source_topics,
-                                       sub->repartition_source_topics_count),
+            .repartitions = decode_topics(request, sub->repartition_source_topics,
+                                          sub->repartition_source_topics_count),
             .repartition_count = sub->repartition_source_topics_count,
             .changelog_count = sub->state_changelog_topics_count,
             .copartition_count = sub->copartition_groups_count};
         if (!to->repartitions)
             return false;
         to->changelogs =
-            ask_topics(request, sub->state_changelog_topics, sub->state_changelog_topics_count);
+            decode_topics(request, sub->state_changelog_topics, sub->state_changelog_topics_count);
         if (!to->changelogs)
             return false;
-        to->copartitions = ask_copartitions(request, sub, has_regex);
+        to->copartitions = decode_copartitions(request, sub, has_regex);
         if (!to->copartitions)
             return false;
     }
@@ -203,9 +203,9 @@ static bool ask_topology(struct kafka_request *request, struct streams_beat_stat
     return true;
 }
 
-static bool ask_tasks(struct kafka_request *request, struct streams_parts_list *out,
-                      const struct kafka_streams_group_heartbeat_request_task_ids *from,
-                      size_t count)
+static bool decode_tasks(struct kafka_request *request, struct streams_parts_list *out,
+                         const struct kafka_streams_group_heartbeat_request_task_ids *from,
+                         size_t count)
 {
     if (!from)
         return true;
@@ -220,8 +220,8 @@ static bool ask_tasks(struct kafka_request *request, struct streams_parts_list *
     return true;
 }
 
-static bool ask_tags(struct kafka_request *request, struct streams_beat *beat,
-                     const struct kafka_streams_group_heartbeat_request *asked)
+static bool decode_tags(struct kafka_request *request, struct streams_heartbeat *beat,
+                        const struct kafka_streams_group_heartbeat_request *asked)
 {
     if (!asked->client_tags)
         return true;
@@ -243,65 +243,66 @@ static bool topology_is_refused(struct kafka_request *request,
         const struct kafka_streams_group_heartbeat_request_subtopology *sub =
             &asked->topology->subtopologies[s];
         for (size_t i = 0; i < sub->source_topics_count && !refused; i++)
-            refused = kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, sub->source_topics[i]);
+            refused = kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE, sub->source_topics[i]);
         for (size_t i = 0; i < sub->repartition_sink_topics_count && !refused; i++)
-            refused =
-                kafka_guard_topic(request, SECURITY_ACL_DESCRIBE, sub->repartition_sink_topics[i]);
+            refused = kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE,
+                                             sub->repartition_sink_topics[i]);
         for (size_t i = 0; i < sub->repartition_source_topics_count && !refused; i++)
-            refused = kafka_guard_topic(request, SECURITY_ACL_DESCRIBE,
-                                        sub->repartition_source_topics[i].name);
+            refused = kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE,
+                                             sub->repartition_source_topics[i].name);
         for (size_t i = 0; i < sub->state_changelog_topics_count && !refused; i++)
-            refused = kafka_guard_topic(request, SECURITY_ACL_DESCRIBE,
-                                        sub->state_changelog_topics[i].name);
+            refused = kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE,
+                                             sub->state_changelog_topics[i].name);
     }
     if (refused)
-        kafka_guard_refuse(request, refused, &kafka_streams_group_heartbeat_response_codec, asked);
+        kafka_authorizer_refuse(request, refused, &kafka_streams_group_heartbeat_response_codec,
+                                asked);
     return refused;
 }
 
 void kafka_streams_group_heartbeat_handle(struct kafka_request *request)
 {
     struct kafka_streams_group_heartbeat_request asked;
-    struct streams_beat_state *state = kafka_request_alloc(request, 1, sizeof(*state));
+    struct heartbeat_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state ||
         !kafka_request_decode(request, &kafka_streams_group_heartbeat_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_streams_group_heartbeat_response_codec, &asked) ||
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_streams_group_heartbeat_response_codec, &asked) ||
         topology_is_refused(request, &asked))
         return;
     state->request = request;
-    struct streams_beat *beat = &state->beat;
-    *beat = (struct streams_beat){.call.done = beat_done,
-                                  .group_id = asked.group_id,
-                                  .member_id = asked.member_id,
-                                  .instance_id = asked.instance_id,
-                                  .rack_id = asked.rack_id,
-                                  .process_id = asked.process_id,
-                                  .client_id = slice_or_empty(request->frame.header.client_id),
-                                  .client_host = kafka_endpoint_of_client(request),
-                                  .member_epoch = asked.member_epoch,
-                                  .endpoint_epoch = asked.endpoint_information_epoch,
-                                  .rebalance_timeout_ms = asked.rebalance_timeout_ms,
-                                  .has_offsets = asked.task_offsets != NULL,
-                                  .has_end_offsets = asked.task_end_offsets != NULL,
-                                  .shuts_down = asked.shutdown_application,
-                                  .caller = &request->caller};
+    struct streams_heartbeat *beat = &state->beat;
+    *beat = (struct streams_heartbeat){.call.done = heartbeat_done,
+                                       .group_id = asked.group_id,
+                                       .member_id = asked.member_id,
+                                       .instance_id = asked.instance_id,
+                                       .rack_id = asked.rack_id,
+                                       .process_id = asked.process_id,
+                                       .client_id = slice_or_empty(request->frame.header.client_id),
+                                       .client_host = kafka_endpoint_of_client(request),
+                                       .member_epoch = asked.member_epoch,
+                                       .endpoint_epoch = asked.endpoint_information_epoch,
+                                       .rebalance_timeout_ms = asked.rebalance_timeout_ms,
+                                       .has_offsets = asked.task_offsets != NULL,
+                                       .has_end_offsets = asked.task_end_offsets != NULL,
+                                       .shuts_down = asked.shutdown_application,
+                                       .caller = &request->caller};
     if (asked.user_endpoint)
         beat->endpoint = (struct streams_endpoint){.host = asked.user_endpoint->host,
                                                    .port = asked.user_endpoint->port};
-    if (!ask_topology(request, state, asked.topology) ||
-        !ask_tasks(request, &beat->owned[STREAMS_ACTIVE], asked.active_tasks,
-                   asked.active_tasks_count) ||
-        !ask_tasks(request, &beat->owned[STREAMS_STANDBY], asked.standby_tasks,
-                   asked.standby_tasks_count) ||
-        !ask_tasks(request, &beat->owned[STREAMS_WARMUP], asked.warmup_tasks,
-                   asked.warmup_tasks_count) ||
-        !ask_tags(request, beat, &asked))
+    if (!decode_topology(request, state, asked.topology) ||
+        !decode_tasks(request, &beat->owned[STREAMS_ACTIVE], asked.active_tasks,
+                      asked.active_tasks_count) ||
+        !decode_tasks(request, &beat->owned[STREAMS_STANDBY], asked.standby_tasks,
+                      asked.standby_tasks_count) ||
+        !decode_tasks(request, &beat->owned[STREAMS_WARMUP], asked.warmup_tasks,
+                      asked.warmup_tasks_count) ||
+        !decode_tags(request, beat, &asked))
         return;
     arena_init(&beat->arena, KAFKA_RESULT_SIZE_MAX);
     request->state = state;
-    request->release = beat_release;
-    group_streams_beat(request->core, beat);
+    request->release = heartbeat_release;
+    group_streams_heartbeat(request->core, beat);
 }
 
 /* --- StreamsGroupDescribe --- */
@@ -384,7 +385,7 @@ static enum err describe_topics(struct streams_describe_part *part,
     struct arena *arena = &part->describe.arena;
     *out = arena_alloc_array(arena, count, sizeof(**out));
     for (size_t i = 0; i < count && *out; i++) {
-        if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, from[i].name))
+        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, from[i].name))
             return ERR_ACCESS;
         (*out)[i] = (struct kafka_streams_group_describe_response_topic_info){
             .name = from[i].name,
@@ -403,10 +404,10 @@ static enum err describe_subtopology(struct streams_describe_part *part,
                                      struct kafka_streams_group_describe_response_subtopology *out)
 {
     for (size_t i = 0; i < from->source_count; i++)
-        if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->sources[i]))
+        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->sources[i]))
             return ERR_ACCESS;
     for (size_t i = 0; i < from->sink_count; i++)
-        if (kafka_guard_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->sinks[i]))
+        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->sinks[i]))
             return ERR_ACCESS;
     *out = (struct kafka_streams_group_describe_response_subtopology){
         .subtopology_id = from->id,
@@ -454,7 +455,7 @@ static enum err describe_fill(struct streams_describe_part *part)
     return err;
 }
 
-static void describe_ask(struct kafka_fanout_part *base)
+static void describe_start(struct kafka_fanout_part *base)
 {
     struct streams_describe_part *part = CONTAINER_OF(base, struct streams_describe_part, base);
     group_streams_describe(base->request->core, &part->describe);
@@ -480,7 +481,7 @@ static void describe_done(struct broker_call *call)
         out->assignment_epoch = part->describe.assignment_epoch;
         if (state->asked.include_authorized_operations)
             out->authorized_operations =
-                kafka_guard_group_operations(part->base.request, part->describe.group_id);
+                kafka_authorizer_group_operations(part->base.request, part->describe.group_id);
     }
     kafka_fanout_end(&part->base);
 }
@@ -499,13 +500,13 @@ void kafka_streams_group_describe_handle(struct kafka_request *request)
     if (!parts)
         return;
     request->state = state;
-    kafka_fanout_init(&state->fanout, request, describe_ask);
+    kafka_fanout_init(&state->fanout, request, describe_start);
     for (size_t i = 0; i < count; i++) {
         parts[i].out = &state->response.groups[i];
         parts[i].describe.call.done = describe_done;
         parts[i].describe.group_id = state->asked.group_ids[i];
-        if (!kafka_guard_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
-                                state->asked.group_ids[i])) {
+        if (!kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
+                                     state->asked.group_ids[i])) {
             parts[i].out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
             continue;
         }

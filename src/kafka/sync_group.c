@@ -1,8 +1,8 @@
 // SyncGroup: distributes the assignments to the members of a classic group.
 // SPDX-License-Identifier: Apache-2.0
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "wire/kafka_sync_group.h"
 
@@ -42,8 +42,8 @@ void kafka_sync_group_handle(struct kafka_request *request)
     struct kafka_sync_group_request asked;
     struct sync_state *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_sync_group_request_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_sync_group_response_codec, &asked))
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_sync_group_response_codec, &asked))
         return;
     struct group_assignment *assignments =
         kafka_request_alloc(request, asked.assignments_count, sizeof(*assignments));

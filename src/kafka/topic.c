@@ -8,7 +8,7 @@
 
 const char *kafka_topic_name_fault(struct slice name)
 {
-    switch (broker_topic_name_judge(name)) {
+    switch (broker_topic_name_validate(name)) {
     case BROKER_TOPIC_NAME_EMPTY:
         return "Topic name is invalid: the empty string is not allowed";
     case BROKER_TOPIC_NAME_DOTS:

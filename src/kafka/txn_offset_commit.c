@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/coordinators.h"
 #include "group/group.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/state.h"
 #include "kafka/topic.h"
@@ -18,7 +18,8 @@
 struct txn_commit {
     struct transaction_add add;
     struct transaction_place place;
-    struct cluster_join join; /* at a member of a cluster, where another node coordinates it */
+    struct cluster_txn_verify
+        join; /* at a member of a cluster, where another node coordinates it */
     struct broker_partition_state log;
     struct group_offset_commit commit;
     struct kafka_request *request;
@@ -73,7 +74,7 @@ static void committed(struct broker_call *call)
 
 /* --- another node coordinates the transaction --- */
 
-static void joined(struct cluster_join *join)
+static void joined(struct cluster_txn_verify *join)
 {
     struct txn_commit *state = CONTAINER_OF(join, struct txn_commit, join);
     enum err err = kafka_error_of_join(join->code);
@@ -94,7 +95,7 @@ static void log_seen(struct broker_call *call)
         return;
     }
     state->commit.verify_end = state->log.end;
-    state->join = (struct cluster_join){
+    state->join = (struct cluster_txn_verify){
         .done = joined,
         .transactional_id = state->add.of.id,
         .producer_id = state->add.of.producer_id,
@@ -103,7 +104,7 @@ static void log_seen(struct broker_call *call)
         .topic = state->place.topic,
         .partition = state->place.partition,
     };
-    cluster_coordinators_ask(kafka_core(core)->kafka->cluster, core, &state->join);
+    cluster_coordinators_verify(kafka_core(core)->kafka->cluster, core, &state->join);
 }
 
 static void hand_on(struct txn_commit *state)
@@ -138,7 +139,7 @@ static void topic_fill(struct txn_commit *state,
                        const struct kafka_txn_offset_commit_response_topic *out)
 {
     const struct broker_topic *topic = kafka_topic_find(state->request, in->name);
-    int16_t refused = kafka_guard_topic(state->request, SECURITY_ACL_READ, in->name);
+    int16_t refused = kafka_authorizer_topic(state->request, SECURITY_ACL_READ, in->name);
     for (size_t i = 0; i < in->partitions_count; i++) {
         const struct kafka_txn_offset_commit_request_partition *part = &in->partitions[i];
         if (refused) {
@@ -187,10 +188,10 @@ void kafka_txn_offset_commit_handle(struct kafka_request *request)
     struct kafka_txn_offset_commit_request asked;
     struct txn_commit *state = kafka_request_alloc(request, 1, sizeof(*state));
     if (!state || !kafka_request_decode(request, &kafka_txn_offset_commit_request_codec, &asked) ||
-        kafka_guard_refuses_transaction(request, asked.transactional_id,
-                                        &kafka_txn_offset_commit_response_codec, &asked) ||
-        kafka_guard_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                  &kafka_txn_offset_commit_response_codec, &asked))
+        kafka_authorizer_refuses_transaction(request, asked.transactional_id,
+                                             &kafka_txn_offset_commit_response_codec, &asked) ||
+        kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
+                                       &kafka_txn_offset_commit_response_codec, &asked))
         return;
     state->request = request;
     transaction_place_of_group(request->core, asked.group_id, &state->place);

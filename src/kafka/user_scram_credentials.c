@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/map.h"
 #include "kafka/account.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
-#include "kafka/guard.h"
 #include "kafka/handlers.h"
 #include "kafka/sasl.h"
 #include "users/scram.h"
@@ -146,17 +146,17 @@ static struct alter_user *user_of(struct alter_state *state, struct slice name)
     return user;
 }
 
-static void refuse(struct alter_user *user, int16_t code, const char *words)
+static void refuse(struct alter_user *user, int16_t code, const char *message)
 {
     if (user->result->error_code)
         return;
     user->err = ERR_INVALID;
     user->result->error_code = code;
-    user->result->error_message = slice_text(words);
+    user->result->error_message = slice_text(message);
 }
 
 /* The checks that Kafka applies to a change before it looks up the user. */
-static void judge(struct alter_user *user, int8_t mechanism, int32_t iterations)
+static void validate(struct alter_user *user, int8_t mechanism, int32_t iterations)
 {
     if (user->result->user.size == 0)
         refuse(user, KAFKA_UNACCEPTABLE_CREDENTIAL, "Username must not be empty");
@@ -190,7 +190,7 @@ static void upsert(struct alter_state *state, struct alter_user *user,
                    const struct kafka_alter_user_scram_credentials_request_upsertion *asked,
                    struct security_scram_keys *keys)
 {
-    judge(user, asked->mechanism, asked->iterations);
+    validate(user, asked->mechanism, asked->iterations);
     if (!user->err && !security_principal_name_is_valid(user->result->user))
         refuse(user, KAFKA_UNACCEPTABLE_CREDENTIAL, "The username is invalid");
     if (!user->err && kafka_sasl_is_configured(state->request->core, user->result->user))
@@ -238,7 +238,7 @@ static bool alter_read(struct alter_state *state,
         struct alter_user *user = user_of(state, asked->deletions[i].name);
         if (!user)
             return false;
-        judge(user, asked->deletions[i].mechanism, SECURITY_SCRAM_ITERATIONS_MIN);
+        validate(user, asked->deletions[i].mechanism, SECURITY_SCRAM_ITERATIONS_MIN);
         add_change(state, user, asked->deletions[i].mechanism, NULL);
     }
     for (size_t i = 0; i < asked->upsertions_count; i++) {
@@ -277,7 +277,7 @@ void kafka_alter_user_scram_credentials_handle(struct kafka_request *request)
         kafka_request_reject_memory(request);
         return;
     }
-    if (!kafka_guard_allows_cluster(request, SECURITY_ACL_ALTER)) {
+    if (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_ALTER)) {
         request->refusal = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
         kafka_request_answer(request, &kafka_alter_user_scram_credentials_response_codec,
                              &state->response);

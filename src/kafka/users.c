@@ -10,7 +10,7 @@
 #include "kafka/state.h"
 
 /* Carries a user set from core 0 to another core. */
-struct letter {
+struct users_message {
     struct core_message message;
     struct kafka_listener *listener;
     struct kafka_users *users;
@@ -81,13 +81,13 @@ static bool add_user(const struct kafka_listener *listener, struct core *core,
            map_put(&users->map, copy->name, copy, NULL);
 }
 
-static void users_arrive(struct core *core, struct core_message *message)
+static void on_new_users(struct core *core, struct core_message *message)
 {
-    struct letter *letter = CONTAINER_OF(message, struct letter, message);
-    struct kafka_users **now = &letter->listener->users[core_id(core)];
+    struct users_message *users_message = CONTAINER_OF(message, struct users_message, message);
+    struct kafka_users **now = &users_message->listener->users[core_id(core)];
     users_unref(*now);
-    *now = letter->users;
-    free(letter);
+    *now = users_message->users;
+    free(users_message);
 }
 
 /* Sends the set to all cores or, if out of memory, to none. */
@@ -95,21 +95,21 @@ static bool users_send(struct kafka_listener *listener, struct core *core,
                        struct kafka_users *users)
 {
     unsigned count = reactor_core_count(core_reactor(core));
-    struct letter **letters = calloc(count, sizeof(*letters));
-    bool is_ready = letters != NULL;
+    struct users_message **messages = calloc(count, sizeof(*messages));
+    bool is_ready = messages != NULL;
     for (unsigned i = 0; is_ready && i < count; i++)
-        is_ready = (letters[i] = malloc(sizeof(**letters))) != NULL;
-    for (unsigned i = 0; letters && i < count; i++) {
+        is_ready = (messages[i] = malloc(sizeof(**messages))) != NULL;
+    for (unsigned i = 0; messages && i < count; i++) {
         if (!is_ready) {
-            free(letters[i]);
+            free(messages[i]);
             continue;
         }
         atomic_fetch_add_explicit(&users->refs, 1, memory_order_relaxed);
-        *letters[i] =
-            (struct letter){.message.run = users_arrive, .listener = listener, .users = users};
-        core_send(core, i, &letters[i]->message);
+        *messages[i] = (struct users_message){
+            .message.run = on_new_users, .listener = listener, .users = users};
+        core_send(core, i, &messages[i]->message);
     }
-    free(letters);
+    free(messages);
     return is_ready;
 }
 
@@ -144,7 +144,7 @@ enum err kafka_users_change(struct kafka *kafka, const struct listener *listener
     return is_made ? ERR_OK : ERR_NO_MEMORY;
 }
 
-bool kafka_users_take_back(struct kafka_request *request)
+bool kafka_users_drop_if_removed(struct kafka_request *request)
 {
     struct kafka_sasl *sasl = request->conn ? kafka_conn_sasl(request->conn) : NULL;
     if (!sasl || kafka_sasl_is_known(sasl))

@@ -23,7 +23,7 @@ const struct kafka_sasl_user *kafka_users_find(const struct kafka_listener *list
 uint64_t kafka_users_generation(const struct kafka_listener *listener, const struct core *core);
 /* Call before sending records for a request that has waited. Returns true if the user was removed
  * from the configuration meanwhile; the connection is then closed instead. */
-bool kafka_users_take_back(struct kafka_request *request);
+bool kafka_users_drop_if_removed(struct kafka_request *request);
 /* Calls fn once for each user of any listener, except for users of accounts, which come from the
  * NATS configuration. */
 void kafka_users_each(const struct kafka *kafka, const struct core *core,

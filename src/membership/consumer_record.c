@@ -21,7 +21,7 @@
 #include "base/endian.h"
 #include "base/varint.h"
 #include "membership/consumer.h"
-#include "membership/parts_form.h"
+#include "membership/parts_codec.h"
 
 #define VALUE_VERSION 0
 
@@ -76,7 +76,7 @@ void membership_consumer_record_member(struct group_consumer *group,
     form_put_text(&w, member->rack_id);
     form_put_text_not_null(&w, member->client_id);
     form_put_text_not_null(&w, member->client_host);
-    membership_parts_form_put_names(&w, &member->topics->names);
+    membership_parts_codec_put_names(&w, &member->topics->names);
     form_put_text_not_null(&w, member->regex);
     form_put_i32(&w, member->rebalance_timeout_ms);
     form_put_text(&w, member->assignor);
@@ -97,7 +97,7 @@ void membership_consumer_record_target(struct group_consumer *group,
                                        const struct consumer_member *member)
 {
     struct form_out w = value_begin(group);
-    membership_parts_form_put_parts(&w, &member->target);
+    membership_parts_codec_put_parts(&w, &member->target);
     form_put_count(&w, 0);
     value_send(group, &w, CONSUMER_FACT_TARGET, member->id);
 }
@@ -107,13 +107,13 @@ static void put_held(struct form_out *w, const struct group_consumer *group,
                      const struct group_parts *parts)
 {
     size_t topics = 0;
-    for (size_t i = 0; i < parts->count; i = membership_parts_form_topic_end(parts, i))
+    for (size_t i = 0; i < parts->count; i = membership_parts_codec_topic_end(parts, i))
         topics++;
     form_put_count(w, topics + 1);
     for (size_t i = 0; i < parts->count;) {
-        size_t end = membership_parts_form_topic_end(parts, i);
+        size_t end = membership_parts_codec_topic_end(parts, i);
         form_put(w, parts->items[i].topic.bytes, sizeof(parts->items[i].topic.bytes));
-        membership_parts_form_put_indexes(w, parts, i, end);
+        membership_parts_codec_put_indexes(w, parts, i, end);
         form_put_count(w, 1);
         form_put_count(w, 0);
         form_put_count(w, varint_u32_size((uint32_t)(end - i + 1)) + 4 * (end - i));
@@ -141,7 +141,7 @@ void membership_consumer_record_regex(struct group_consumer *group,
                                       const struct consumer_regex *regex)
 {
     struct form_out w = value_begin(group);
-    membership_parts_form_put_names(&w, &regex->topics);
+    membership_parts_codec_put_names(&w, &regex->topics);
     form_put_i64(&w, (int64_t)(regex->generation & INT64_MAX));
     form_put_i64(&w, group->env->wall_ms);
     form_put_count(&w, 0);
@@ -265,7 +265,7 @@ static enum err member_read(struct group_consumer *group, struct consumer_member
     struct slice client_host = form_take_text(r, false);
     struct group_names names = {NULL, 0, 0};
     bool changed;
-    enum err err = membership_parts_form_take_names(r, budget, &names);
+    enum err err = membership_parts_codec_take_names(r, budget, &names);
     if (!err)
         err = membership_topics_set(&group->lists, &member->topics, &names, &changed);
     struct slice regex = form_take_text(r, true);
@@ -347,9 +347,9 @@ static enum err current_read(struct group_consumer *group, struct consumer_membe
     if (state && *state > CONSUMER_UNRELEASED)
         r->err = ERR_CORRUPT;
     struct form_in again = *r;
-    enum err err = membership_parts_form_take_parts(r, budget, &assigned);
+    enum err err = membership_parts_codec_take_parts(r, budget, &assigned);
     if (!err)
-        err = membership_parts_form_take_parts(r, budget, &revoking);
+        err = membership_parts_codec_take_parts(r, budget, &revoking);
     for (unsigned i = 0; i < 2 && !err; i++) {
         const struct group_parts *parts = i == 0 ? &assigned : &revoking;
         for (size_t p = 0; p < parts->count && !err; p++)
@@ -379,7 +379,7 @@ static enum err regex_read(struct group_consumer *group, struct slice text, stru
     if (!regex)
         return ERR_NO_MEMORY;
     regex->version = ++group->regex_version;
-    return membership_parts_form_take_names(r, group->env->budget, &regex->topics);
+    return membership_parts_codec_take_names(r, group->env->budget, &regex->topics);
 }
 
 /* The hash, from the tags. */
@@ -417,7 +417,7 @@ enum err membership_consumer_record_restore(struct group_consumer *group, enum c
         err = member_read(group, member, &r);
         break;
     case CONSUMER_FACT_TARGET:
-        err = membership_parts_form_take_parts(&r, group->env->budget, &member->target);
+        err = membership_parts_codec_take_parts(&r, group->env->budget, &member->target);
         member->has_target = true;
         break;
     case CONSUMER_FACT_CURRENT:

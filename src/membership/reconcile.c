@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "membership/reconcile.h"
 
-static enum err next_make(struct reconcile *step)
+static enum err next_split(struct reconcile *step)
 {
     step->assigned_room = step->assigned->count + step->target->count;
     step->revoking_room = step->assigned->count;
@@ -76,7 +76,7 @@ enum err membership_reconcile_begin(struct reconcile *step, bool *out_moves)
             return ERR_OK;
         break;
     }
-    enum err err = next_make(step);
+    enum err err = next_split(step);
     if (err)
         return err;
     *out_moves = true;

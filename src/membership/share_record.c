@@ -12,7 +12,7 @@
 //                           begun: the same, ending []{topic uuid, name string}
 // Here nothing is ever beginning or ending: what a group forgets goes before this record says so.
 #include "base/endian.h"
-#include "membership/parts_form.h"
+#include "membership/parts_codec.h"
 #include "membership/share.h"
 
 #define VALUE_VERSION 0
@@ -45,7 +45,7 @@ void membership_share_record_member(struct group_share *group,
     form_put_text(&w, member->rack_id);
     form_put_text_not_null(&w, member->client_id);
     form_put_text_not_null(&w, member->client_host);
-    membership_parts_form_put_names(&w, &member->topics->names);
+    membership_parts_codec_put_names(&w, &member->topics->names);
     form_put_count(&w, 0);
     value_send(group, &w, SHARE_FACT_MEMBER, member->id);
 }
@@ -74,7 +74,7 @@ void membership_share_record_target(struct group_share *group,
                                     const struct group_share_member *member)
 {
     struct form_out w = value_begin(group);
-    membership_parts_form_put_parts(&w, &member->target);
+    membership_parts_codec_put_parts(&w, &member->target);
     form_put_count(&w, 0);
     value_send(group, &w, SHARE_FACT_TARGET, member->id);
 }
@@ -86,7 +86,7 @@ void membership_share_record_current(struct group_share *group,
     form_put_i32(&w, member->epoch);
     form_put_i32(&w, member->previous_epoch);
     form_put_i8(&w, CONSUMER_STABLE);
-    membership_parts_form_put_parts(&w, &member->assigned);
+    membership_parts_codec_put_parts(&w, &member->assigned);
     form_put_count(&w, 0);
     value_send(group, &w, SHARE_FACT_CURRENT, member->id);
 }
@@ -95,18 +95,18 @@ static void put_begun(struct group_share *group, struct form_out *w)
 {
     const struct group_parts *parts = &group->parts;
     size_t topics = 0;
-    for (size_t i = 0; i < parts->count; i = membership_parts_form_topic_end(parts, i))
+    for (size_t i = 0; i < parts->count; i = membership_parts_codec_topic_end(parts, i))
         topics++;
     form_put_count(w, topics + 1);
     for (size_t i = 0; i < parts->count;) {
-        size_t end = membership_parts_form_topic_end(parts, i);
+        size_t end = membership_parts_codec_topic_end(parts, i);
         const struct uuid *id = &parts->items[i].topic;
         struct consumer_topic topic = {.name = SLICE_LITERAL("<UNKNOWN>")};
         if (!group->env->topic_with_id(group->env, id, &topic))
             topic.name = SLICE_LITERAL("<UNKNOWN>");
         form_put(w, id->bytes, sizeof(id->bytes));
         form_put_text(w, topic.name);
-        membership_parts_form_put_indexes(w, parts, i, end);
+        membership_parts_codec_put_indexes(w, parts, i, end);
         form_put_count(w, 0);
         i = end;
     }
@@ -155,7 +155,7 @@ static enum err member_read(struct group_share *group, struct group_share_member
     struct slice client_host = form_take_text(r, false);
     struct group_names names = {NULL, 0, 0};
     bool changed;
-    enum err err = membership_parts_form_take_names(r, budget, &names);
+    enum err err = membership_parts_codec_take_names(r, budget, &names);
     if (!err)
         err = membership_topics_set(&group->lists, &member->topics, &names, &changed);
     if (!err)
@@ -173,7 +173,7 @@ static enum err current_read(struct group_share *group, struct group_share_membe
     member->epoch = form_take_i32(r);
     member->previous_epoch = form_take_i32(r);
     form_take_i8(r);
-    return membership_parts_form_take_parts(r, group->env->budget, &member->assigned);
+    return membership_parts_codec_take_parts(r, group->env->budget, &member->assigned);
 }
 
 /* Partitions of one topic: how many, then into out. */
@@ -260,7 +260,7 @@ enum err membership_share_record_restore(struct group_share *group, enum consume
         group->assignment_epoch = form_take_i32(&r);
         break;
     case SHARE_FACT_TARGET:
-        err = membership_parts_form_take_parts(&r, group->env->budget, &member->target);
+        err = membership_parts_codec_take_parts(&r, group->env->budget, &member->target);
         member->has_target = true;
         break;
     case SHARE_FACT_CURRENT:

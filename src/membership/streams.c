@@ -25,7 +25,7 @@ void membership_streams_init(struct group_streams *group, struct consumer_env *e
     codec_output_init(&group->scratch, (size_t)INT32_MAX);
 }
 
-static void topology_forget(struct group_streams *group)
+static void topology_clear(struct group_streams *group)
 {
     struct budget *budget = group->env->budget;
     membership_streams_topology_plan_free(budget, &group->plan);
@@ -43,7 +43,7 @@ void membership_streams_deinit(struct group_streams *group)
 {
     list_for_each_safe (node, following, &group->order)
         membership_streams_member_free(group, LIST_ENTRY(node, struct group_streams_member, node));
-    topology_forget(group);
+    topology_clear(group);
     membership_parts_text_free(group->env->budget, &group->shutdown_by);
     map_deinit(&group->members);
     map_deinit(&group->processes);
@@ -54,9 +54,9 @@ void membership_streams_deinit(struct group_streams *group)
 
 /* --- request validation --- */
 
-static const char *join_fault(const struct streams_beat *beat)
+static const char *join_error(const struct streams_heartbeat *beat)
 {
-    static const char *const faults[STREAMS_ROLES] = {
+    static const char *const errors[STREAMS_ROLES] = {
         "ActiveTasks must be empty when (re-)joining.",
         "StandbyTasks must be empty when (re-)joining.",
         "WarmupTasks must be empty when (re-)joining."};
@@ -64,13 +64,13 @@ static const char *join_fault(const struct streams_beat *beat)
         return "RebalanceTimeoutMs must be provided in first request.";
     for (unsigned role = 0; role < STREAMS_ROLES; role++)
         if (!beat->owned[role].items || beat->owned[role].count > 0)
-            return faults[role];
+            return errors[role];
     if (!beat->topology)
         return "Topology must be non-null when (re-)joining.";
     return beat->process_id.data ? NULL : "ProcessId must be provided in first request.";
 }
 
-static const char *beat_fault(const struct streams_beat *beat)
+static const char *heartbeat_error(const struct streams_heartbeat *beat)
 {
     const struct streams_parts_list *owned = beat->owned;
     if (beat->instance_id.data)
@@ -95,18 +95,18 @@ static const char *beat_fault(const struct streams_beat *beat)
         return "If one task-type is non-null, all must be non-null.";
     if (beat->member_epoch != 0 && beat->topology)
         return "Topology can only be provided when (re-)joining.";
-    return beat->member_epoch == 0 ? join_fault(beat) : NULL;
+    return beat->member_epoch == 0 ? join_error(beat) : NULL;
 }
 
-enum err membership_streams_check(struct streams_beat *beat)
+enum err membership_streams_check(struct streams_heartbeat *beat)
 {
     struct diag *diag = &beat->call.diag;
-    const char *fault = beat_fault(beat);
-    if (fault || beat->member_epoch < STREAMS_EPOCH_LEAVE) {
+    const char *error = heartbeat_error(beat);
+    if (error || beat->member_epoch < STREAMS_EPOCH_LEAVE) {
         diag_set(diag, "MemberEpoch is %d, but must be greater than or equal to -2.",
                  beat->member_epoch);
-        if (fault)
-            diag_set(diag, "%s", fault);
+        if (error)
+            diag_set(diag, "%s", error);
         return ERR_INVALID;
     }
     for (size_t s = 0; beat->topology && s < beat->topology->count; s++) {
@@ -126,7 +126,7 @@ enum err membership_streams_check(struct streams_beat *beat)
     return ERR_OK;
 }
 
-static enum err member_unknown(const struct group_streams *group, struct streams_beat *beat)
+static enum err member_unknown(const struct group_streams *group, struct streams_heartbeat *beat)
 {
     diag_set(&beat->call.diag, "Member %.*s is not a member of group %.*s.",
              (int)MIN(beat->member_id.size, (size_t)100), (const char *)beat->member_id.data,
@@ -153,7 +153,7 @@ enum err membership_streams_refresh(struct group_streams *group, struct diag *di
 }
 
 /* The group keeps its first topology. A member with an older one gets the STALE_TOPOLOGY status. */
-static enum err topology_admit(struct group_streams *group, struct streams_beat *beat)
+static enum err topology_admit(struct group_streams *group, struct streams_heartbeat *beat)
 {
     group->scratch.size = 0;
     enum err err =
@@ -182,11 +182,11 @@ static void group_bump(struct group_streams *group, bool is_bumped)
         hash = plan->hash;
     }
     if (!is_bumped && hash == group->hash && validated_epoch == group->validated_epoch &&
-        group->terms.standby_count == group->standby_count)
+        group->config.standby_count == group->standby_count)
         return;
     group->hash = hash;
     group->validated_epoch = validated_epoch;
-    group->standby_count = group->terms.standby_count;
+    group->standby_count = group->config.standby_count;
     group->epoch++;
     membership_streams_record_epoch(group);
 }
@@ -203,7 +203,7 @@ static void member_drop(struct group_streams *group, struct group_streams_member
     membership_parts_text_free(group->env->budget, &group->shutdown_by);
 }
 
-static enum err leave(struct group_streams *group, struct streams_beat *beat)
+static enum err leave(struct group_streams *group, struct streams_heartbeat *beat)
 {
     struct group_streams_member *member = membership_streams_member_find(group, beat->member_id);
     if (!member)
@@ -223,7 +223,7 @@ static int32_t target_wait_ms(const struct group_streams *group)
     if (group->delay_ms != CONSUMER_NEVER_MS)
         due_ms = group->delay_ms;
     if (group->target_ms != CONSUMER_NEVER_MS)
-        due_ms = MAX(due_ms, group->target_ms + group->terms.interval_ms);
+        due_ms = MAX(due_ms, group->target_ms + group->config.interval_ms);
     return (int32_t)MAX(due_ms - now_ms, (int64_t)0);
 }
 
@@ -233,7 +233,7 @@ static enum err group_advance(struct group_streams *group, bool is_bumped)
     if (group->epoch == group->assignment_epoch || target_wait_ms(group) > 0)
         return ERR_OK;
     group->delay_ms = CONSUMER_NEVER_MS;
-    return membership_streams_target_make(group);
+    return membership_streams_target_compute(group);
 }
 
 /* Computes the first target for all members that joined during the initial delay, without waiting
@@ -273,7 +273,7 @@ void membership_streams_expire(struct group_streams *group)
 /* --- member metadata --- */
 
 static enum err tags_update(struct group_streams *group, struct group_streams_member *member,
-                            const struct streams_beat *beat, bool *changed)
+                            const struct streams_heartbeat *beat, bool *changed)
 {
     struct form_out w = {.out = &group->scratch};
     if (!beat->tags && member->tags.data)
@@ -306,7 +306,7 @@ static enum err endpoint_update(struct group_streams *group, struct group_stream
 
 /* Sets *out_bump if the change may affect the target assignment. */
 static enum err member_update(struct group_streams *group, struct group_streams_member *member,
-                              const struct streams_beat *beat, bool *out_bump)
+                              const struct streams_heartbeat *beat, bool *out_bump)
 {
     struct budget *budget = group->env->budget;
     bool is_bumped = !member->client_id.data, changed = false;
@@ -359,7 +359,7 @@ static bool is_own(const struct group_streams_member *member, const struct group
                       membership_parts_has(&member->revoking, task));
 }
 
-static enum err owned_add(const struct group_streams *group, struct streams_beat *beat,
+static enum err owned_add(const struct group_streams *group, struct streams_heartbeat *beat,
                           enum streams_role role, struct owned *owned)
 {
     for (size_t i = 0; i < beat->owned[role].count; i++) {
@@ -391,7 +391,7 @@ static enum err owned_add(const struct group_streams *group, struct streams_beat
     return ERR_OK;
 }
 
-static enum err owned_take(const struct group_streams *group, struct streams_beat *beat,
+static enum err owned_take(const struct group_streams *group, struct streams_heartbeat *beat,
                            struct owned *owned)
 {
     owned->room = 0;
@@ -409,8 +409,8 @@ static enum err owned_take(const struct group_streams *group, struct streams_bea
 
 /* --- heartbeats --- */
 
-static enum err epoch_check(const struct group_streams_member *member, struct streams_beat *beat,
-                            const struct group_parts *owned)
+static enum err epoch_check(const struct group_streams_member *member,
+                            struct streams_heartbeat *beat, const struct group_parts *owned)
 {
     if (beat->member_epoch == 0 || beat->member_epoch == member->epoch)
         return ERR_OK;
@@ -426,21 +426,23 @@ static enum err epoch_check(const struct group_streams_member *member, struct st
     return ERR_EPOCH_FENCED;
 }
 
-static void status_add(struct streams_beat *beat, enum streams_status_code code, const char *words)
+static void status_add(struct streams_heartbeat *beat, enum streams_status_code code,
+                       const char *message)
 {
-    struct slice copy = arena_copy(&beat->arena, slice_text(words));
+    struct slice copy = arena_copy(&beat->arena, slice_text(message));
     beat->statuses[beat->status_count++] =
-        (struct streams_status){.code = code, .words = slice_or_empty(copy)};
+        (struct streams_status){.code = code, .message = slice_or_empty(copy)};
 }
 
-static void statuses_tell(const struct group_streams *group,
-                          const struct group_streams_member *member, struct streams_beat *beat)
+static void statuses_add(const struct group_streams *group,
+                         const struct group_streams_member *member, struct streams_heartbeat *beat)
 {
-    struct diag words;
+    struct diag message;
     if (member->topology_epoch < group->topology.epoch) {
-        diag_set(&words, "The member's topology epoch %d is behind the group's topology epoch %d.",
+        diag_set(&message,
+                 "The member's topology epoch %d is behind the group's topology epoch %d.",
                  member->topology_epoch, group->topology.epoch);
-        status_add(beat, STREAMS_STATUS_STALE_TOPOLOGY, words.text);
+        status_add(beat, STREAMS_STATUS_STALE_TOPOLOGY, message.text);
     }
     if (group->epoch > group->assignment_epoch)
         status_add(beat, STREAMS_STATUS_DELAYED,
@@ -448,27 +450,28 @@ static void statuses_tell(const struct group_streams *group,
                        ? "Assignment delayed due to the configured initial rebalance delay."
                        : "Assignment delayed due to the configured assignment interval.");
     if (group->plan.status != STREAMS_STATUS_NONE)
-        status_add(beat, group->plan.status, group->plan.words.text);
+        status_add(beat, group->plan.status, group->plan.message.text);
     if (group->shutdown_by.data) {
-        diag_set(&words,
+        diag_set(&message,
                  "Streams group member %.*s encountered a fatal error and requested a shutdown for "
                  "the entire application.",
                  (int)MIN(group->shutdown_by.size, (size_t)100),
                  (const char *)group->shutdown_by.data);
-        status_add(beat, STREAMS_STATUS_SHUTDOWN, words.text);
+        status_add(beat, STREAMS_STATUS_SHUTDOWN, message.text);
     }
 }
 
-static enum err answer(struct group_streams *group, const struct group_streams_member *member,
-                       struct streams_beat *beat)
+static enum err fill_response(struct group_streams *group,
+                              const struct group_streams_member *member,
+                              struct streams_heartbeat *beat)
 {
     for (unsigned role = 0; role < STREAMS_ROLES && beat->has_tasks; role++)
         if (!membership_streams_view_tasks(group, &member->assigned, (enum streams_role)role,
                                            &beat->arena, &beat->tasks[role]))
             return ERR_NO_MEMORY;
-    statuses_tell(group, member, beat);
+    statuses_add(group, member, beat);
     beat->member_epoch_out = member->epoch;
-    beat->heartbeat_ms = group->terms.heartbeat_ms;
+    beat->heartbeat_ms = group->config.heartbeat_ms;
     if (group->epoch > group->assignment_epoch) /* return when the next target is due */
         beat->heartbeat_ms = MIN(beat->heartbeat_ms, MAX(target_wait_ms(group), 1));
     beat->endpoint_epoch_out = group->endpoint_epoch;
@@ -478,7 +481,7 @@ static enum err answer(struct group_streams *group, const struct group_streams_m
 }
 
 static enum err member_serve(struct group_streams *group, struct group_streams_member *member,
-                             struct streams_beat *beat, const struct group_parts *owned,
+                             struct streams_heartbeat *beat, const struct group_parts *owned,
                              bool is_first)
 {
     struct group_parts before = {NULL, 0};
@@ -492,7 +495,7 @@ static enum err member_serve(struct group_streams *group, struct group_streams_m
     if (!err)
         err = group_advance(group, is_bumped);
     if (!err)
-        err = membership_streams_member_move(group, member, owned);
+        err = membership_streams_member_reconcile(group, member, owned);
     if (!err && beat->shuts_down && !group->shutdown_by.data)
         err = membership_parts_text(budget, &group->shutdown_by, member->id);
     /* A member that reports other tasks may have missed a response. */
@@ -500,7 +503,7 @@ static enum err member_serve(struct group_streams *group, struct group_streams_m
                       !membership_parts_equal(&before, &member->assigned) ||
                       (owned && !membership_parts_equal(owned, &member->assigned));
     if (!err)
-        err = answer(group, member, beat);
+        err = fill_response(group, member, beat);
     membership_parts_free(budget, &before, before.count);
     if (err)
         group->is_broken = true;
@@ -512,15 +515,15 @@ static enum err member_serve(struct group_streams *group, struct group_streams_m
 /* Validates the reported tasks and epoch, and adds a new member. The group's plan must be up to
  * date. */
 static enum err member_enter(struct group_streams *group, struct group_streams_member *member,
-                             struct streams_beat *beat, bool is_first)
+                             struct streams_heartbeat *beat, bool is_first)
 {
     struct owned owned = {.member = member};
     enum err err = owned_take(group, beat, &owned);
     if (!err && member)
         err = epoch_check(member, beat, &owned.tasks);
     if (!err && !member) {
-        if (group->members.count == 0 && group->terms.initial_delay_ms > 0) {
-            group->delay_ms = group->env->now_ms + group->terms.initial_delay_ms;
+        if (group->members.count == 0 && group->config.initial_delay_ms > 0) {
+            group->delay_ms = group->env->now_ms + group->config.initial_delay_ms;
             group->deadline_ms = MIN(group->deadline_ms, group->delay_ms);
         }
         member = membership_streams_member_new(group, beat->member_id);
@@ -533,21 +536,21 @@ static enum err member_enter(struct group_streams *group, struct group_streams_m
     return err;
 }
 
-enum err membership_streams_beat(struct group_streams *group, struct streams_beat *beat,
-                                 const struct group_streams_terms *terms)
+enum err membership_streams_heartbeat(struct group_streams *group, struct streams_heartbeat *beat,
+                                      const struct group_streams_config *config)
 {
     if (beat->member_epoch == STREAMS_EPOCH_LEAVE)
         return leave(group, beat);
     struct group_streams_member *member = membership_streams_member_find(group, beat->member_id);
     if (!member && beat->member_epoch != 0)
         return member_unknown(group, beat);
-    if (!member && group->members.count >= (size_t)terms->size_max) {
+    if (!member && group->members.count >= (size_t)config->size_max) {
         diag_set(&beat->call.diag,
                  "The streams group has reached its maximum capacity of %d members.",
-                 terms->size_max);
+                 config->size_max);
         return ERR_GROUP_FULL;
     }
-    group->terms = *terms;
+    group->config = *config;
     bool is_first = !group->record.data;
     enum err err = beat->topology ? topology_admit(group, beat) : ERR_OK;
     if (!err)
@@ -555,7 +558,7 @@ enum err membership_streams_beat(struct group_streams *group, struct streams_bea
     if (!err)
         err = member_enter(group, member, beat, is_first);
     if (err && is_first && !group->is_broken)
-        topology_forget(group);
+        topology_clear(group);
     return err;
 }
 

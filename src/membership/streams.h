@@ -19,7 +19,7 @@
 #define STREAMS_EPOCH_LEAVE_STATIC (-2)
 
 /* The group's effective settings. */
-struct group_streams_terms {
+struct group_streams_config {
     int32_t session_ms;
     int32_t heartbeat_ms;
     int32_t interval_ms;      /* minimum between two targets */
@@ -78,14 +78,14 @@ struct group_streams {
     struct map processes;
     uint32_t process_last; /* last process number issued */
     struct list order;
-    struct owners active;             /* owners of active tasks: struct group_streams_member */
-    struct owners held;               /* owners of tasks in any role, per process */
-    struct slice shutdown_by;         /* member that requested a shutdown, or null */
-    int32_t endpoint_epoch;           /* grows when an endpoint or its tasks change */
-    struct group_streams_terms terms; /* settings at the last heartbeat */
-    int64_t target_ms;                /* time of the last target; CONSUMER_NEVER_MS: unknown */
-    int64_t delay_ms;                 /* end of the initial delay; CONSUMER_NEVER_MS: none */
-    int64_t deadline_ms;              /* nothing is due earlier */
+    struct owners active;               /* owners of active tasks: struct group_streams_member */
+    struct owners held;                 /* owners of tasks in any role, per process */
+    struct slice shutdown_by;           /* member that requested a shutdown, or null */
+    int32_t endpoint_epoch;             /* grows when an endpoint or its tasks change */
+    struct group_streams_config config; /* settings at the last heartbeat */
+    int64_t target_ms;                  /* time of the last target; CONSUMER_NEVER_MS: unknown */
+    int64_t delay_ms;                   /* end of the initial delay; CONSUMER_NEVER_MS: none */
+    int64_t deadline_ms;                /* nothing is due earlier */
     bool is_broken;
     struct codec_output scratch;
 };
@@ -95,10 +95,11 @@ void membership_streams_init(struct group_streams *group, struct consumer_env *e
                              void *owner);
 void membership_streams_deinit(struct group_streams *group);
 /* Checks the fields against each other; ERR_INVALID or ERR_TOPOLOGY with a message. */
-NODISCARD enum err membership_streams_check(struct streams_beat *beat);
+NODISCARD enum err membership_streams_check(struct streams_heartbeat *beat);
 /* INVALID, TOPOLOGY, MEMBER_UNKNOWN, EPOCH_FENCED, GROUP_FULL, each with a message; NO_MEMORY. */
-NODISCARD enum err membership_streams_beat(struct group_streams *group, struct streams_beat *beat,
-                                           const struct group_streams_terms *terms);
+NODISCARD enum err membership_streams_heartbeat(struct group_streams *group,
+                                                struct streams_heartbeat *beat,
+                                                const struct group_streams_config *config);
 /* Call at or after deadline_ms. */
 void membership_streams_expire(struct group_streams *group);
 /* Kafka's name of the state. */
@@ -129,13 +130,13 @@ NODISCARD enum err membership_streams_member_hold(struct group_streams *group,
                                                   const struct group_parts *assigned,
                                                   const struct group_parts *revoking);
 /* Whether the member could get the task now. */
-bool membership_streams_member_may_have(const struct group_streams *group,
-                                        const struct group_streams_member *member,
-                                        const struct group_part *task);
+bool membership_streams_member_can_own(const struct group_streams *group,
+                                       const struct group_streams_member *member,
+                                       const struct group_part *task);
 /* Moves the member towards its target. owned NULL: not reported. */
-NODISCARD enum err membership_streams_member_move(struct group_streams *group,
-                                                  struct group_streams_member *member,
-                                                  const struct group_parts *owned);
+NODISCARD enum err membership_streams_member_reconcile(struct group_streams *group,
+                                                       struct group_streams_member *member,
+                                                       const struct group_parts *owned);
 /* Extends the member's session from now. */
 void membership_streams_member_touch(struct group_streams *group,
                                      struct group_streams_member *member);
@@ -148,7 +149,7 @@ NODISCARD bool membership_streams_view_tasks(const struct group_streams *group,
                                              struct streams_parts_list *out);
 /* Lists the partitions assigned to the members at each endpoint. */
 NODISCARD bool membership_streams_view_endpoints(const struct group_streams *group,
-                                                 struct streams_beat *beat);
+                                                 struct streams_heartbeat *beat);
 /* ERR_NO_MEMORY. */
 NODISCARD enum err membership_streams_view_all(const struct group_streams *group,
                                                struct streams_describe *out);
@@ -167,7 +168,7 @@ bool membership_streams_view_reads(const struct group_streams *group, struct sli
 /* --- streams_target.c --- */
 /* Computes the target for the group's epoch. It is empty while topics are missing or have wrong
  * partition counts. */
-NODISCARD enum err membership_streams_target_make(struct group_streams *group);
+NODISCARD enum err membership_streams_target_compute(struct group_streams *group);
 
 /* --- streams_record.c: records in Kafka's format --- */
 /* Each writes through env->record; an error sets is_broken. */
@@ -193,7 +194,7 @@ NODISCARD enum err membership_streams_record_restore(struct group_streams *group
                                                      struct slice value);
 /* Restarts sessions. */
 void membership_streams_record_restored(struct group_streams *group,
-                                        const struct group_streams_terms *terms);
+                                        const struct group_streams_config *config);
 /* Decodes the record and installs it as the group's topology. */
 NODISCARD enum err membership_streams_record_take_topology(struct group_streams *group,
                                                            struct slice record);

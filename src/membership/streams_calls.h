@@ -84,7 +84,7 @@ enum streams_status_code {
 
 struct streams_status {
     enum streams_status_code code;
-    struct slice words;
+    struct slice message;
 };
 
 /* The partitions assigned to the members at an endpoint. */
@@ -94,7 +94,7 @@ struct streams_endpoint_view {
     struct streams_parts_list standby;
 };
 
-struct streams_beat {
+struct streams_heartbeat {
     struct broker_call call; /* err: INVALID, TOPOLOGY, NOT_FOUND, MEMBER_UNKNOWN, EPOCH_FENCED,
                                 GROUP_FULL (all with diag), GROUP_ID, LOADING */
     struct slice group_id;

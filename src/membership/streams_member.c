@@ -200,9 +200,9 @@ static bool is_free_for(const struct group_streams_member *member, const struct 
     return !owner || (owner->holder == member && member->state == CONSUMER_UNREVOKED);
 }
 
-bool membership_streams_member_may_have(const struct group_streams *group,
-                                        const struct group_streams_member *member,
-                                        const struct group_part *task)
+bool membership_streams_member_can_own(const struct group_streams *group,
+                                       const struct group_streams_member *member,
+                                       const struct group_part *task)
 {
     const struct group_part key = process_key(member->process, task);
     return is_free_for(member, membership_owners_get(&group->held, &key)) &&
@@ -220,7 +220,7 @@ struct mover {
 static bool is_free(void *arg, const struct group_part *task)
 {
     const struct mover *mover = arg;
-    return membership_streams_member_may_have(mover->group, mover->member, task);
+    return membership_streams_member_can_own(mover->group, mover->member, task);
 }
 
 static enum err step_apply(struct group_streams *group, struct group_streams_member *member,
@@ -245,9 +245,9 @@ static enum err step_apply(struct group_streams *group, struct group_streams_mem
     return ERR_OK;
 }
 
-enum err membership_streams_member_move(struct group_streams *group,
-                                        struct group_streams_member *member,
-                                        const struct group_parts *owned)
+enum err membership_streams_member_reconcile(struct group_streams *group,
+                                             struct group_streams_member *member,
+                                             const struct group_parts *owned)
 {
     struct mover mover = {.group = group, .member = member};
     struct reconcile step = {.budget = group->env->budget,
@@ -271,6 +271,6 @@ enum err membership_streams_member_move(struct group_streams *group,
 void membership_streams_member_touch(struct group_streams *group,
                                      struct group_streams_member *member)
 {
-    member->session_deadline_ms = group->env->now_ms + group->terms.session_ms;
+    member->session_deadline_ms = group->env->now_ms + group->config.session_ms;
     group->deadline_ms = MIN(group->deadline_ms, member->session_deadline_ms);
 }

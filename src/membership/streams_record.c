@@ -23,7 +23,7 @@
 #include "base/endian.h"
 #include "base/text.h"
 #include "base/varint.h"
-#include "membership/parts_form.h"
+#include "membership/parts_codec.h"
 #include "membership/streams.h"
 
 #define VALUE_VERSION   0
@@ -138,14 +138,14 @@ static void put_tasks(struct form_out *w, const struct group_streams *group,
     for (unsigned role = 0; role < STREAMS_ROLES; role++) {
         size_t count = 0, first = at;
         for (; at < tasks->count && membership_streams_task_role(&tasks->items[at]) == role;
-             at = membership_parts_form_topic_end(tasks, at))
+             at = membership_parts_codec_topic_end(tasks, at))
             count++;
         form_put_count(w, count + 1);
         for (size_t i = first; i < at;) {
-            size_t end = membership_parts_form_topic_end(tasks, i);
+            size_t end = membership_parts_codec_topic_end(tasks, i);
             size_t subtopology = membership_streams_task_subtopology(&tasks->items[i]);
             form_put_text(w, group->topology.items[subtopology].id);
-            membership_parts_form_put_indexes(w, tasks, i, end);
+            membership_parts_codec_put_indexes(w, tasks, i, end);
             if (has_epochs && role == STREAMS_ACTIVE)
                 put_epochs(w, group, &tasks->items[i], end - i);
             else
@@ -392,7 +392,7 @@ static bool are_free(const struct group_streams *group, const struct group_strea
                      const struct group_parts *tasks)
 {
     for (size_t i = 0; i < tasks->count; i++)
-        if (!membership_streams_member_may_have(group, member, &tasks->items[i]))
+        if (!membership_streams_member_can_own(group, member, &tasks->items[i]))
             return false;
     return true;
 }
@@ -494,9 +494,9 @@ enum err membership_streams_record_restore(struct group_streams *group, enum con
 }
 
 void membership_streams_record_restored(struct group_streams *group,
-                                        const struct group_streams_terms *terms)
+                                        const struct group_streams_config *config)
 {
-    group->terms = *terms;
+    group->config = *config;
     list_for_each (node, &group->order) {
         struct group_streams_member *member = LIST_ENTRY(node, struct group_streams_member, node);
         membership_streams_member_touch(group, member);

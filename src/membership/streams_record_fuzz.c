@@ -35,7 +35,7 @@ static enum err world_record(struct consumer_env *env, void *owner, enum consume
     return owner ? membership_streams_record_restore(owner, fact, name, value) : ERR_OK;
 }
 
-static const struct group_streams_terms terms = {
+static const struct group_streams_config config = {
     .session_ms = 1000, .heartbeat_ms = 100, .standby_count = 1, .size_max = 100};
 
 static void write_all(struct group_streams *group, struct world *world)
@@ -86,11 +86,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         data += HEAD_SIZE + length;
         size -= HEAD_SIZE + length;
     }
-    membership_streams_record_restored(&group, &terms);
+    membership_streams_record_restored(&group, &config);
     if (is_good && !group.is_broken) {
         write_all(&group, &world);
         if (group.record.data)
-            CHECK(membership_streams_target_make(&group) != ERR_CORRUPT);
+            CHECK(membership_streams_target_compute(&group) != ERR_CORRUPT);
     }
     membership_streams_deinit(&group);
     CHECK(budget_used(&world.budget) == 0);

@@ -9,19 +9,19 @@
 
 #include "membership/streams.h"
 
-#define NOBODY UINT32_MAX
+#define NO_MEMBER UINT32_MAX
 
 /* A member during the assignment. */
-struct taker {
+struct assignee {
     struct group_streams_member *member;
-    size_t order;  /* position in the join order */
-    uint32_t crew; /* index of its process */
+    size_t order;     /* position in the join order */
+    uint32_t process; /* index of its process */
     size_t active;
     size_t load; /* active and standby tasks */
 };
 
 /* The members of a process. */
-struct crew {
+struct process {
     size_t first; /* index of its first member */
     size_t count;
     size_t before; /* active tasks in the previous target */
@@ -38,39 +38,40 @@ struct assign {
     struct group_streams *group;
     size_t *firsts; /* first task number of each subtopology, then the total */
     size_t task_count;
-    size_t row_count;          /* 1 (active) plus the number of standby replicas */
-    struct taker *takers;      /* sorted by process, then by join order */
-    struct crew *crews;        /* capacity: one per member */
-    struct assign_task *tasks; /* sorted by partition, to spread each subtopology */
-    uint32_t *before;          /* by task: previous active owner, or NOBODY */
-    uint32_t *rows;            /* by row and task: new owner, or NOBODY */
-    size_t taker_count;
-    size_t crew_count;
+    size_t row_count;           /* 1 (active) plus the number of standby replicas */
+    struct assignee *assignees; /* sorted by process, then by join order */
+    struct process *processes;  /* capacity: one per member */
+    struct assign_task *tasks;  /* sorted by partition, to spread each subtopology */
+    uint32_t *before;           /* by task: previous active owner, or NOBODY */
+    uint32_t *rows;             /* by row and task: new owner, or NOBODY */
+    size_t assignee_count;
+    size_t process_count;
     size_t turn; /* next process in the round-robin */
 };
 
 /* --- members and tasks --- */
 
-static int taker_order(const void *a, const void *b)
+static int assignee_order(const void *a, const void *b)
 {
-    const struct taker *x = a, *y = b;
+    const struct assignee *x = a, *y = b;
     uint32_t p = x->member->process->number, q = y->member->process->number;
     return p != q ? (p > q) - (p < q) : (x->order > y->order) - (x->order < y->order);
 }
 
-static void takers_make(struct assign *a)
+static void assignees_init(struct assign *a)
 {
     list_for_each (node, &a->group->order) {
-        a->takers[a->taker_count] = (struct taker){
-            .member = LIST_ENTRY(node, struct group_streams_member, node), .order = a->taker_count};
-        a->taker_count++;
+        a->assignees[a->assignee_count] =
+            (struct assignee){.member = LIST_ENTRY(node, struct group_streams_member, node),
+                              .order = a->assignee_count};
+        a->assignee_count++;
     }
-    qsort(a->takers, a->taker_count, sizeof(*a->takers), taker_order);
-    for (size_t i = 0; i < a->taker_count; i++) {
-        if (i == 0 || a->takers[i].member->process != a->takers[i - 1].member->process)
-            a->crews[a->crew_count++] = (struct crew){.first = i};
-        a->takers[i].crew = (uint32_t)a->crew_count - 1;
-        a->crews[a->crew_count - 1].count++;
+    qsort(a->assignees, a->assignee_count, sizeof(*a->assignees), assignee_order);
+    for (size_t i = 0; i < a->assignee_count; i++) {
+        if (i == 0 || a->assignees[i].member->process != a->assignees[i - 1].member->process)
+            a->processes[a->process_count++] = (struct process){.first = i};
+        a->assignees[i].process = (uint32_t)a->process_count - 1;
+        a->processes[a->process_count - 1].count++;
     }
 }
 
@@ -81,7 +82,7 @@ static int task_order(const void *a, const void *b)
     return order ? order : (x->number > y->number) - (x->number < y->number);
 }
 
-static void tasks_make(struct assign *a)
+static void tasks_init(struct assign *a)
 {
     size_t subtopologies = a->group->topology.count;
     for (size_t s = 0; s < subtopologies; s++)
@@ -90,9 +91,9 @@ static void tasks_make(struct assign *a)
     if (a->task_count > 1)
         qsort(a->tasks, a->task_count, sizeof(*a->tasks), task_order);
     for (size_t t = 0; t < a->task_count; t++)
-        a->before[t] = NOBODY;
+        a->before[t] = NO_MEMBER;
     for (size_t t = 0; t < a->task_count * a->row_count; t++)
-        a->rows[t] = NOBODY;
+        a->rows[t] = NO_MEMBER;
 }
 
 /* Returns the number of a task of the previous target, or NOBODY if the task no longer exists. */
@@ -102,20 +103,20 @@ static uint32_t task_number(const struct assign *a, const struct group_part *tas
     size_t count = a->firsts[s + 1] - a->firsts[s];
     return task->index >= 0 && (size_t)task->index < count
                ? (uint32_t)(a->firsts[s] + (size_t)task->index)
-               : NOBODY;
+               : NO_MEMBER;
 }
 
 static void before_find(struct assign *a)
 {
-    for (size_t i = 0; i < a->taker_count; i++) {
-        const struct group_parts *target = &a->takers[i].member->target;
+    for (size_t i = 0; i < a->assignee_count; i++) {
+        const struct group_parts *target = &a->assignees[i].member->target;
         for (size_t j = 0; j < target->count; j++) {
             uint32_t number = task_number(a, &target->items[j]);
             if (membership_streams_task_role(&target->items[j]) != STREAMS_ACTIVE ||
-                number == NOBODY)
+                number == NO_MEMBER)
                 continue;
             a->before[number] = (uint32_t)i;
-            a->crews[a->takers[i].crew].before++;
+            a->processes[a->assignees[i].process].before++;
         }
     }
 }
@@ -125,17 +126,17 @@ static void before_find(struct assign *a)
 static void quotas_set(struct assign *a)
 {
     size_t rest = a->task_count;
-    for (size_t c = 0; c < a->crew_count; c++) {
-        a->crews[c].quota = a->task_count * a->crews[c].count / a->taker_count;
-        rest -= a->crews[c].quota;
+    for (size_t c = 0; c < a->process_count; c++) {
+        a->processes[c].quota = a->task_count * a->processes[c].count / a->assignee_count;
+        rest -= a->processes[c].quota;
     }
     for (unsigned round = 0; round < 2; round++)
-        for (size_t c = 0; c < a->crew_count && rest > 0; c++) {
-            struct crew *crew = &a->crews[c];
-            bool has_one = crew->quota > a->task_count * crew->count / a->taker_count;
-            if (has_one || (round == 0 && crew->before <= crew->quota))
+        for (size_t c = 0; c < a->process_count && rest > 0; c++) {
+            struct process *process = &a->processes[c];
+            bool has_one = process->quota > a->task_count * process->count / a->assignee_count;
+            if (has_one || (round == 0 && process->before <= process->quota))
                 continue;
-            crew->quota++;
+            process->quota++;
             rest--;
         }
 }
@@ -143,69 +144,70 @@ static void quotas_set(struct assign *a)
 /* --- active tasks --- */
 
 /* Whether the member may take one more task. The members of a process differ by at most one. */
-static bool has_room(const struct assign *a, const struct taker *taker)
+static bool has_room(const struct assign *a, const struct assignee *assignee)
 {
-    const struct crew *crew = &a->crews[taker->crew];
-    size_t base = crew->quota / crew->count, above = 0;
-    if (crew->active == crew->quota || taker->active < base)
-        return crew->active < crew->quota;
-    for (size_t i = crew->first; i < crew->first + crew->count; i++)
-        above += a->takers[i].active > base;
-    return taker->active == base && above < crew->quota % crew->count;
+    const struct process *process = &a->processes[assignee->process];
+    size_t base = process->quota / process->count, above = 0;
+    if (process->active == process->quota || assignee->active < base)
+        return process->active < process->quota;
+    for (size_t i = process->first; i < process->first + process->count; i++)
+        above += a->assignees[i].active > base;
+    return assignee->active == base && above < process->quota % process->count;
 }
 
 /* Returns the least loaded member of the process, or NOBODY if its quota is full. */
-static uint32_t crew_pick(const struct assign *a, uint32_t crew)
+static uint32_t process_pick(const struct assign *a, uint32_t process)
 {
-    const struct crew *of = &a->crews[crew];
+    const struct process *of = &a->processes[process];
     size_t least = of->first;
     if (of->active == of->quota)
-        return NOBODY;
+        return NO_MEMBER;
     for (size_t i = of->first; i < of->first + of->count; i++)
-        if (a->takers[i].active < a->takers[least].active)
+        if (a->assignees[i].active < a->assignees[least].active)
             least = i;
     return (uint32_t)least;
 }
 
-static void active_give(struct assign *a, uint32_t number, uint32_t taker)
+static void active_give(struct assign *a, uint32_t number, uint32_t assignee)
 {
-    a->rows[number] = taker;
-    a->takers[taker].active++;
-    a->takers[taker].load++;
-    a->crews[a->takers[taker].crew].active++;
+    a->rows[number] = assignee;
+    a->assignees[assignee].active++;
+    a->assignees[assignee].load++;
+    a->processes[a->assignees[assignee].process].active++;
 }
 
 static void active_keep(struct assign *a)
 {
     for (size_t t = 0; t < a->task_count; t++) {
         uint32_t number = a->tasks[t].number, before = a->before[number];
-        if (before != NOBODY && has_room(a, &a->takers[before]))
+        if (before != NO_MEMBER && has_room(a, &a->assignees[before]))
             active_give(a, number, before);
     }
     for (size_t t = 0; t < a->task_count; t++) {
         uint32_t number = a->tasks[t].number, before = a->before[number];
-        if (before == NOBODY || a->rows[number] != NOBODY)
+        if (before == NO_MEMBER || a->rows[number] != NO_MEMBER)
             continue;
-        uint32_t taker = crew_pick(a, a->takers[before].crew);
-        if (taker != NOBODY)
-            active_give(a, number, taker);
+        uint32_t assignee = process_pick(a, a->assignees[before].process);
+        if (assignee != NO_MEMBER)
+            active_give(a, number, assignee);
     }
 }
 
 /* Assigns active tasks to the members that had them as standby tasks. */
 static void active_follow(struct assign *a)
 {
-    for (size_t i = 0; i < a->taker_count; i++) {
-        const struct group_parts *target = &a->takers[i].member->target;
+    for (size_t i = 0; i < a->assignee_count; i++) {
+        const struct group_parts *target = &a->assignees[i].member->target;
         for (size_t j = 0; j < target->count; j++) {
             uint32_t number = task_number(a, &target->items[j]);
             if (membership_streams_task_role(&target->items[j]) == STREAMS_ACTIVE ||
-                number == NOBODY || a->rows[number] != NOBODY)
+                number == NO_MEMBER || a->rows[number] != NO_MEMBER)
                 continue;
-            uint32_t taker =
-                has_room(a, &a->takers[i]) ? (uint32_t)i : crew_pick(a, a->takers[i].crew);
-            if (taker != NOBODY)
-                active_give(a, number, taker);
+            uint32_t assignee = has_room(a, &a->assignees[i])
+                                    ? (uint32_t)i
+                                    : process_pick(a, a->assignees[i].process);
+            if (assignee != NO_MEMBER)
+                active_give(a, number, assignee);
         }
     }
 }
@@ -213,13 +215,14 @@ static void active_follow(struct assign *a)
 static void active_spread(struct assign *a)
 {
     for (size_t t = 0; t < a->task_count; t++) {
-        uint32_t number = a->tasks[t].number, taker = NOBODY;
-        for (size_t i = 0; i < a->crew_count && a->rows[number] == NOBODY && taker == NOBODY; i++) {
-            taker = crew_pick(a, (uint32_t)a->turn);
-            a->turn = (a->turn + 1) % a->crew_count;
+        uint32_t number = a->tasks[t].number, assignee = NO_MEMBER;
+        for (size_t i = 0;
+             i < a->process_count && a->rows[number] == NO_MEMBER && assignee == NO_MEMBER; i++) {
+            assignee = process_pick(a, (uint32_t)a->turn);
+            a->turn = (a->turn + 1) % a->process_count;
         }
-        if (taker != NOBODY)
-            active_give(a, number, taker);
+        if (assignee != NO_MEMBER)
+            active_give(a, number, assignee);
     }
 }
 
@@ -227,82 +230,82 @@ static void active_spread(struct assign *a)
 
 /* Returns the row for one more standby task in the process, or 0 if the process already has the
  * task or there are enough replicas. */
-static size_t copy_row(const struct assign *a, uint32_t number, uint32_t crew)
+static size_t standby_row(const struct assign *a, uint32_t number, uint32_t process)
 {
     for (size_t row = 0; row < a->row_count; row++) {
-        uint32_t taker = a->rows[row * a->task_count + number];
-        if (taker == NOBODY)
+        uint32_t assignee = a->rows[row * a->task_count + number];
+        if (assignee == NO_MEMBER)
             return row;
-        if (a->takers[taker].crew == crew)
+        if (a->assignees[assignee].process == process)
             return 0;
     }
     return 0;
 }
 
-static void copy_give(struct assign *a, uint32_t number, uint32_t taker)
+static void standby_give(struct assign *a, uint32_t number, uint32_t assignee)
 {
-    size_t row = copy_row(a, number, a->takers[taker].crew);
+    size_t row = standby_row(a, number, a->assignees[assignee].process);
     if (row == 0)
         return;
-    a->rows[row * a->task_count + number] = taker;
-    a->takers[taker].load++;
+    a->rows[row * a->task_count + number] = assignee;
+    a->assignees[assignee].load++;
 }
 
 /* Prefers members that had the task in any role, because they have its state. */
-static void copies_keep(struct assign *a, size_t load_max)
+static void standbys_keep(struct assign *a, size_t load_max)
 {
     for (unsigned role = 0; role < STREAMS_ROLES; role++)
-        for (size_t i = 0; i < a->taker_count; i++) {
-            const struct group_parts *target = &a->takers[i].member->target;
-            for (size_t j = 0; j < target->count && a->takers[i].load < load_max; j++) {
+        for (size_t i = 0; i < a->assignee_count; i++) {
+            const struct group_parts *target = &a->assignees[i].member->target;
+            for (size_t j = 0; j < target->count && a->assignees[i].load < load_max; j++) {
                 const struct group_part *task = &target->items[j];
                 size_t s = membership_streams_task_subtopology(task);
                 uint32_t number = task_number(a, task);
-                if (membership_streams_task_role(task) == role && number != NOBODY &&
+                if (membership_streams_task_role(task) == role && number != NO_MEMBER &&
                     a->group->topology.items[s].changelog_count > 0)
-                    copy_give(a, number, (uint32_t)i);
+                    standby_give(a, number, (uint32_t)i);
             }
         }
 }
 
 /* Picks the next process with spare capacity, round-robin, or else the least loaded member. */
-static uint32_t copy_pick(struct assign *a, uint32_t number, size_t load_max)
+static uint32_t standby_pick(struct assign *a, uint32_t number, size_t load_max)
 {
-    uint32_t best = NOBODY;
-    for (size_t c = 0; c < a->crew_count; c++) {
-        uint32_t index = (uint32_t)((a->turn + c) % a->crew_count);
-        const struct crew *crew = &a->crews[index];
-        if (copy_row(a, number, index) == 0)
+    uint32_t best = NO_MEMBER;
+    for (size_t c = 0; c < a->process_count; c++) {
+        uint32_t index = (uint32_t)((a->turn + c) % a->process_count);
+        const struct process *process = &a->processes[index];
+        if (standby_row(a, number, index) == 0)
             continue;
-        for (size_t i = crew->first; i < crew->first + crew->count; i++)
-            if (best == NOBODY || a->takers[i].load < a->takers[best].load)
+        for (size_t i = process->first; i < process->first + process->count; i++)
+            if (best == NO_MEMBER || a->assignees[i].load < a->assignees[best].load)
                 best = (uint32_t)i;
-        if (a->takers[best].load >= load_max)
+        if (a->assignees[best].load >= load_max)
             continue;
-        a->turn = (index + 1) % a->crew_count;
+        a->turn = (index + 1) % a->process_count;
         break;
     }
     return best;
 }
 
-static void copies_make(struct assign *a)
+static void standbys_assign(struct assign *a)
 {
     const struct streams_topology *topology = &a->group->topology;
     size_t total = a->task_count;
     for (size_t s = 0; s < topology->count; s++)
         if (topology->items[s].changelog_count > 0)
             total += (a->row_count - 1) * (a->firsts[s + 1] - a->firsts[s]);
-    size_t load_max = (total + a->taker_count - 1) / a->taker_count;
-    copies_keep(a, load_max);
+    size_t load_max = (total + a->assignee_count - 1) / a->assignee_count;
+    standbys_keep(a, load_max);
     for (size_t s = 0; s < topology->count; s++)
         for (size_t t = a->firsts[s]; t < a->firsts[s + 1]; t++)
             for (size_t row = 1; row < a->row_count && topology->items[s].changelog_count > 0;
                  row++) {
-                if (a->rows[row * a->task_count + t] != NOBODY)
+                if (a->rows[row * a->task_count + t] != NO_MEMBER)
                     continue;
-                uint32_t taker = copy_pick(a, (uint32_t)t, load_max);
-                if (taker != NOBODY)
-                    copy_give(a, (uint32_t)t, taker);
+                uint32_t assignee = standby_pick(a, (uint32_t)t, load_max);
+                if (assignee != NO_MEMBER)
+                    standby_give(a, (uint32_t)t, assignee);
             }
 }
 
@@ -325,28 +328,28 @@ static enum err targets_set(struct assign *a)
 {
     struct budget *budget = a->group->env->budget;
     size_t room = 0, used = 0;
-    for (size_t i = 0; i < a->taker_count; i++)
-        room += a->takers[i].load;
+    for (size_t i = 0; i < a->assignee_count; i++)
+        room += a->assignees[i].load;
     struct group_parts all = {NULL, 0};
-    struct group_parts *parts = membership_parts_take(budget, a->taker_count * sizeof(*parts));
+    struct group_parts *parts = membership_parts_take(budget, a->assignee_count * sizeof(*parts));
     enum err err = parts ? membership_parts_room(budget, room, &all) : ERR_NO_MEMORY;
-    for (size_t i = 0; i < a->taker_count && !err; i++) {
+    for (size_t i = 0; i < a->assignee_count && !err; i++) {
         parts[i] = (struct group_parts){.items = all.items ? all.items + used : NULL};
-        used += a->takers[i].load;
+        used += a->assignees[i].load;
     }
     for (size_t s = 0; s < a->group->topology.count && !err; s++)
         for (size_t t = a->firsts[s]; t < a->firsts[s + 1]; t++)
             for (size_t row = 0; row < a->row_count; row++) {
-                uint32_t taker = a->rows[row * a->task_count + t];
-                if (taker != NOBODY)
-                    parts[taker].items[parts[taker].count++] =
+                uint32_t assignee = a->rows[row * a->task_count + t];
+                if (assignee != NO_MEMBER)
+                    parts[assignee].items[parts[assignee].count++] =
                         membership_streams_task(row == 0 ? STREAMS_ACTIVE : STREAMS_STANDBY, s,
                                                 (int32_t)(t - a->firsts[s]));
             }
-    for (size_t i = 0; i < a->taker_count && !err; i++)
-        err = member_take(a->group, a->takers[i].member, &parts[i]);
+    for (size_t i = 0; i < a->assignee_count && !err; i++)
+        err = member_take(a->group, a->assignees[i].member, &parts[i]);
     membership_parts_free(budget, &all, room);
-    membership_parts_give(budget, parts, a->taker_count * sizeof(*parts));
+    membership_parts_give(budget, parts, a->assignee_count * sizeof(*parts));
     return err;
 }
 
@@ -363,34 +366,34 @@ static enum err tasks_assign(struct assign *a, size_t members)
 {
     struct budget *budget = a->group->env->budget;
     size_t size = 0, tasks = a->task_count;
-    size_t takers = place(&size, members, sizeof(*a->takers));
-    size_t crews = place(&size, members, sizeof(*a->crews));
+    size_t assignees = place(&size, members, sizeof(*a->assignees));
+    size_t processes = place(&size, members, sizeof(*a->processes));
     size_t order = place(&size, tasks, sizeof(*a->tasks));
     size_t before = place(&size, tasks, sizeof(*a->before));
     size_t rows = place(&size, tasks * a->row_count, sizeof(*a->rows));
     uint8_t *block = membership_parts_take(budget, size);
     if (!block)
         return ERR_NO_MEMORY;
-    a->takers = (void *)(block + takers);
-    a->crews = (void *)(block + crews);
+    a->assignees = (void *)(block + assignees);
+    a->processes = (void *)(block + processes);
     a->tasks = (void *)(block + order);
     a->before = (void *)(block + before);
     a->rows = (void *)(block + rows);
-    takers_make(a);
-    tasks_make(a);
+    assignees_init(a);
+    tasks_init(a);
     before_find(a);
     quotas_set(a);
     active_keep(a);
     active_follow(a);
     active_spread(a);
     if (a->row_count > 1)
-        copies_make(a);
+        standbys_assign(a);
     enum err err = targets_set(a);
     membership_parts_give(budget, block, size);
     return err;
 }
 
-enum err membership_streams_target_make(struct group_streams *group)
+enum err membership_streams_target_compute(struct group_streams *group)
 {
     struct budget *budget = group->env->budget;
     size_t subtopologies = group->topology.count, members = group->members.count;
@@ -405,7 +408,7 @@ enum err membership_streams_target_make(struct group_streams *group)
         a.firsts[s + 1] = a.firsts[s] + (is_ready ? group->plan.task_counts[s] : 0);
     a.task_count = a.firsts[subtopologies];
     /* A process runs a task at most once, which limits the number of replicas. */
-    a.row_count = 1 + MIN((size_t)MAX(group->terms.standby_count, 0),
+    a.row_count = 1 + MIN((size_t)MAX(group->config.standby_count, 0),
                           group->processes.count > 0 ? group->processes.count - 1 : 0);
     enum err err = members > 0 ? tasks_assign(&a, members) : ERR_OK;
     membership_parts_give(budget, a.firsts, (subtopologies + 1) * sizeof(size_t));

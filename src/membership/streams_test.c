@@ -14,7 +14,7 @@
 /* The topics of the test. */
 enum { LINES, RATES, WORDS, COUNTS, SUMS };
 
-static const struct group_streams_terms terms = {
+static const struct group_streams_config config = {
     .session_ms = SESSION_MS, .heartbeat_ms = 5000, .size_max = CLIENTS - 1};
 
 struct client {
@@ -24,13 +24,13 @@ struct client {
     int32_t endpoint_epoch;
     struct group_part held[HELD_MAX];
     size_t held_count;
-    bool tells; /* reports its tasks with the next heartbeat */
+    bool reports; /* reports its tasks with the next heartbeat */
 };
 
 struct model {
     struct world world;
     struct group_streams streams;
-    struct group_streams_terms terms;
+    struct group_streams_config config;
     struct client clients[CLIENTS];
     size_t statuses; /* bit set from the last response */
     int32_t heartbeat_ms;
@@ -105,7 +105,7 @@ static void model_init(struct model *model, uint64_t seed)
     memset(model, 0, sizeof(*model));
     world_init(&model->world, seed);
     model->world.env.record = checked_record;
-    model->terms = terms;
+    model->config = config;
     membership_streams_init(&model->streams, &model->world.env, SLICE_LITERAL("group"),
                             &model->world);
     for (size_t i = 0; i < CLIENTS; i++) {
@@ -134,7 +134,7 @@ static void facts_restore(struct model *model)
                                                                    world->facts[i - 1].name,
                                                                    world->facts[i - 1].value),
                                  ERR_OK);
-    membership_streams_record_restored(&model->streams, &model->terms);
+    membership_streams_record_restored(&model->streams, &model->config);
 }
 
 static void model_restart(struct model *model)
@@ -155,10 +155,10 @@ static void model_restart(struct model *model)
 
 /* --- a client --- */
 
-static void client_take(struct client *client, const struct streams_beat *beat)
+static void client_take(struct client *client, const struct streams_heartbeat *beat)
 {
     client->held_count = 0;
-    client->tells = true;
+    client->reports = true;
     for (unsigned role = 0; role < STREAMS_ROLES; role++)
         for (size_t i = 0; i < beat->tasks[role].count; i++) {
             const struct streams_parts *parts = &beat->tasks[role].items[i];
@@ -170,8 +170,8 @@ static void client_take(struct client *client, const struct streams_beat *beat)
 }
 
 /* Reports one item per task, unsorted and not grouped by subtopology. */
-static void client_tell(const struct client *client, struct streams_beat *beat,
-                        struct streams_parts *items, int32_t *indexes)
+static void client_report(const struct client *client, struct streams_heartbeat *beat,
+                          struct streams_parts *items, int32_t *indexes)
 {
     static const struct slice names[SUBS] = {SLICE_LITERAL("0"), SLICE_LITERAL("1"),
                                              SLICE_LITERAL("2")};
@@ -196,13 +196,13 @@ static enum err speak(struct model *model, struct client *client, int32_t epoch,
     struct application app;
     struct streams_parts items[HELD_MAX + 1];
     int32_t indexes[HELD_MAX + 1];
-    struct streams_beat beat = {.group_id = SLICE_LITERAL("group"),
-                                .member_id = slice_text(client->id),
-                                .client_id = SLICE_LITERAL("client"),
-                                .client_host = SLICE_LITERAL("/host"),
-                                .member_epoch = epoch,
-                                .endpoint_epoch = client->endpoint_epoch,
-                                .rebalance_timeout_ms = -1};
+    struct streams_heartbeat beat = {.group_id = SLICE_LITERAL("group"),
+                                     .member_id = slice_text(client->id),
+                                     .client_id = SLICE_LITERAL("client"),
+                                     .client_host = SLICE_LITERAL("/host"),
+                                     .member_epoch = epoch,
+                                     .endpoint_epoch = client->endpoint_epoch,
+                                     .rebalance_timeout_ms = -1};
     application_init(&app, &model->world);
     if (epoch == 0) {
         client->held_count = 0;
@@ -211,12 +211,12 @@ static enum err speak(struct model *model, struct client *client, int32_t epoch,
         beat.rebalance_timeout_ms = 60000;
         beat.endpoint = (struct streams_endpoint){slice_text(client->process), 80};
     }
-    if (epoch == 0 || client->tells)
-        client_tell(client, &beat, items, indexes);
-    client->tells = is_lost;
+    if (epoch == 0 || client->reports)
+        client_report(client, &beat, items, indexes);
+    client->reports = is_lost;
     arena_init(&beat.arena, (size_t)1 << 20);
     assert_int_equal(membership_streams_check(&beat), ERR_OK);
-    enum err err = membership_streams_beat(&model->streams, &beat, &model->terms);
+    enum err err = membership_streams_heartbeat(&model->streams, &beat, &model->config);
     assert_false(model->streams.is_broken);
     if (!err && !is_lost) {
         client->epoch = MAX(beat.member_epoch_out, 0);
@@ -235,7 +235,7 @@ static enum err speak(struct model *model, struct client *client, int32_t epoch,
 
 /* Creates missing topics as the group coordinator does, and deletes topics with wrong partition
  * counts. */
-static void topics_make(struct model *model)
+static void topics_create(struct model *model)
 {
     const struct streams_plan *plan = &model->streams.plan;
     for (size_t i = 0; i < plan->internal_count; i++) {
@@ -342,7 +342,7 @@ static void step(struct model *model)
         model_restart(model);
         return;
     case 2:
-        model->terms.standby_count = (int32_t)world_pick(world, 3);
+        model->config.standby_count = (int32_t)world_pick(world, 3);
         return;
     case 3:
         if (client->epoch > 0 && speak(model, client, STREAMS_EPOCH_LEAVE, false) == ERR_OK)
@@ -355,7 +355,7 @@ static void step(struct model *model)
         break;
     }
     client_step(model, client, world_pick(world, 10) == 0);
-    topics_make(model);
+    topics_create(model);
 }
 
 /* Without further changes, every member reaches its target. */
@@ -369,7 +369,7 @@ static void all_settle(struct model *model)
             if (model->streams.deadline_ms <= model->world.env.now_ms)
                 membership_streams_expire(&model->streams);
             client_step(model, &model->clients[i], false);
-            topics_make(model);
+            topics_create(model);
             tasks_are_alone(model);
         }
     assert_string_equal(membership_streams_state(&model->streams), "Stable");
@@ -405,7 +405,7 @@ static void two_instances(void **state)
     struct model model;
     model_init(&model, 1);
     struct client *one = &model.clients[0], *two = &model.clients[1];
-    model.terms.initial_delay_ms = 3000;
+    model.config.initial_delay_ms = 3000;
     world_topic_set(&model.world, LINES, 4);
     world_topic_set(&model.world, RATES, 4);
     assert_int_equal(speak(&model, one, 0, false), ERR_OK);
@@ -415,7 +415,7 @@ static void two_instances(void **state)
                      1 << STREAMS_STATUS_DELAYED | 1 << STREAMS_STATUS_MISSING_INTERNALS);
     assert_int_equal(model.heartbeat_ms, 3000);
     assert_string_equal(membership_streams_state(&model.streams), "NotReady");
-    topics_make(&model);
+    topics_create(&model);
     model.world.env.now_ms += 3000;
     membership_streams_expire(&model.streams);
     assert_int_equal(speak(&model, one, 1, false), ERR_OK);
@@ -521,7 +521,7 @@ static void bytes_of_kafka(void **state)
                                                            slice_text(golden[i].name),
                                                            hex_read(golden[i].hex, bytes)),
                          ERR_OK);
-    membership_streams_record_restored(streams, &terms);
+    membership_streams_record_restored(streams, &config);
     golden_write(streams);
     assert_int_equal(model.world.fact_count, COUNT_OF(golden));
     for (size_t i = 0; i < COUNT_OF(golden); i++) {
@@ -568,7 +568,7 @@ static void plans_follow_the_topics(void **state)
     application_init(&app, &model.world);
     assert_int_equal(plan_of(&model, &app, &plan, &diag), ERR_OK);
     assert_int_equal(plan.status, STREAMS_STATUS_MISSING_SOURCES);
-    assert_string_equal(plan.words.text, "Source topics topic-0, topic-1 are missing.");
+    assert_string_equal(plan.message.text, "Source topics topic-0, topic-1 are missing.");
     membership_streams_topology_plan_free(budget, &plan);
 
     world_topic_set(&model.world, LINES, 4);
@@ -576,8 +576,8 @@ static void plans_follow_the_topics(void **state)
     world_topic_set(&model.world, COUNTS, 3);
     assert_int_equal(plan_of(&model, &app, &plan, &diag), ERR_OK);
     assert_int_equal(plan.status, STREAMS_STATUS_PARTITIONS);
-    assert_string_equal(plan.words.text, "Existing topic topic-3 has different number of "
-                                         "partitions: expected 4, found 3");
+    assert_string_equal(plan.message.text, "Existing topic topic-3 has different number of "
+                                           "partitions: expected 4, found 3");
     membership_streams_topology_plan_free(budget, &plan);
 
     int16_t first = 0;
@@ -619,11 +619,11 @@ static void tasks_stay(void **state)
 {
     struct model model;
     model_init(&model, 1);
-    model.terms.standby_count = 1;
+    model.config.standby_count = 1;
     world_topic_set(&model.world, LINES, 4);
     world_topic_set(&model.world, RATES, 4);
     assert_int_equal(speak(&model, &model.clients[0], 0, false), ERR_OK);
-    topics_make(&model);
+    topics_create(&model);
     all_speak(&model, 2);
     const struct client before = model.clients[0], *now = &model.clients[0];
     const struct group_parts had = {.items = (struct group_part *)(uintptr_t)before.held,

@@ -34,7 +34,7 @@ struct streams_plan {
     size_t internal_count;
     uint64_t hash;                   /* hash of the existing topics */
     enum streams_status_code status; /* NONE: tasks can be assigned */
-    struct diag words;               /* explains the status */
+    struct diag message;             /* explains the status */
 };
 
 /* Computes partition and task counts from the existing topics. ERR_TOPOLOGY (diag) if the topology

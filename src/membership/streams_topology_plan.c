@@ -16,16 +16,17 @@ struct planning {
     struct diag *diag;
 };
 
-static enum err refuse(const struct planning *p, const char *words)
+static enum err refuse(const struct planning *p, const char *message)
 {
-    diag_set(p->diag, "%s", words);
+    diag_set(p->diag, "%s", message);
     return ERR_TOPOLOGY;
 }
 
-static void fault_set(struct planning *p, enum streams_status_code status, const struct text *words)
+static void status_set(struct planning *p, enum streams_status_code status,
+                       const struct text *message)
 {
     p->plan->status = status;
-    diag_set(&p->plan->words, "%s", words->data ? words->data : "");
+    diag_set(&p->plan->message, "%s", message->data ? message->data : "");
 }
 
 /* Returns the topic's partition count, or 0 if it does not exist. */
@@ -55,23 +56,23 @@ static void hash_add(struct planning *p, struct slice name)
 /* Returns false if source topics are missing. */
 static bool sources_find(struct planning *p)
 {
-    struct text words;
-    text_init(&words);
+    struct text message;
+    text_init(&message);
     for (size_t s = 0; s < p->topology->count; s++) {
         const struct streams_subtopology *sub = &p->topology->items[s];
         for (size_t i = 0; i < sub->source_count; i++) {
             hash_add(p, sub->sources[i]);
             if (count_named(p, sub->sources[i]) > 0)
                 continue;
-            text_add_text(&words, words.size > 0 ? ", " : "Source topics ");
-            text_add(&words, sub->sources[i]);
+            text_add_text(&message, message.size > 0 ? ", " : "Source topics ");
+            text_add(&message, sub->sources[i]);
         }
     }
-    bool is_missing = words.size > 0;
-    text_add_text(&words, " are missing.");
+    bool is_missing = message.size > 0;
+    text_add_text(&message, " are missing.");
     if (is_missing)
-        fault_set(p, STREAMS_STATUS_MISSING_SOURCES, &words);
-    text_deinit(&words);
+        status_set(p, STREAMS_STATUS_MISSING_SOURCES, &message);
+    text_deinit(&message);
     return !is_missing;
 }
 
@@ -100,7 +101,7 @@ static enum err internals_list(struct planning *p)
 }
 
 /* Returns the largest partition count known so far among the subtopology's sources, or 0. */
-static uint32_t sources_most(const struct planning *p, const struct streams_subtopology *sub)
+static uint32_t sources_max(const struct planning *p, const struct streams_subtopology *sub)
 {
     uint32_t most = 0;
     for (size_t i = 0; i < sub->source_count; i++)
@@ -120,7 +121,7 @@ static bool sinks_decide(struct planning *p, const struct streams_subtopology *s
         if (!internal || internal->partition_count > 0)
             continue;
         if (most == 0)
-            most = sources_most(p, sub);
+            most = sources_max(p, sub);
         if (most == 0)
             return true;
         internal->partition_count = most;
@@ -155,13 +156,13 @@ static enum err repartitions_decide(struct planning *p)
 struct joined {
     uint32_t count; /* required partition count; 0: unknown */
     bool differs;
-    struct text words;
+    struct text message;
 };
 
 static void joined_add(struct joined *joined, struct slice name, uint32_t count)
 {
-    text_add_format(&joined->words, "%s%.*s=%u", joined->words.size > 0 ? ", " : "", (int)name.size,
-                    (const char *)name.data, count);
+    text_add_format(&joined->message, "%s%.*s=%u", joined->message.size > 0 ? ", " : "",
+                    (int)name.size, (const char *)name.data, count);
     joined->differs = joined->differs || (joined->count > 0 && joined->count != count);
     joined->count = count;
 }
@@ -205,7 +206,7 @@ static void joined_apply(struct planning *p, const struct streams_subtopology *s
             continue;
         }
         p->plan->status = STREAMS_STATUS_PARTITIONS;
-        diag_set(&p->plan->words,
+        diag_set(&p->plan->message,
                  "Number of partitions [%d] of repartition topic [%.*s] doesn't match number of "
                  "partitions [%u] of the source topic.",
                  topic->partition_count, (int)topic->name.size, (const char *)topic->name.data,
@@ -220,17 +221,17 @@ static enum err group_join(struct planning *p, const struct streams_subtopology 
         !indexes_are_good(group->repartitions, group->repartition_count, sub->repartition_count))
         return refuse(p, "A co-partition group names a topic that the subtopology does not have.");
     struct joined joined = {.count = 0};
-    text_init(&joined.words);
+    text_init(&joined.message);
     joined_find(p, sub, group, &joined);
     if (!joined.differs) {
         joined_apply(p, sub, group, joined.count);
     } else {
         p->plan->status = STREAMS_STATUS_PARTITIONS;
-        diag_set(&p->plan->words,
+        diag_set(&p->plan->message,
                  "Following topics do not have the same number of partitions: [{%s}]",
-                 joined.words.data ? joined.words.data : "");
+                 joined.message.data ? joined.message.data : "");
     }
-    text_deinit(&joined.words);
+    text_deinit(&joined.message);
     return ERR_OK;
 }
 
@@ -253,7 +254,7 @@ static enum err tasks_count(struct planning *p)
     size_t at = 0, total = 0;
     for (size_t s = 0; s < p->topology->count; s++) {
         const struct streams_subtopology *sub = &p->topology->items[s];
-        uint32_t count = sources_most(p, sub);
+        uint32_t count = sources_max(p, sub);
         if (count == 0)
             return refuse(p, "A subtopology has no source topics.");
         p->plan->task_counts[s] = count;
@@ -270,8 +271,8 @@ static enum err tasks_count(struct planning *p)
 
 static void internals_find(struct planning *p)
 {
-    struct text words;
-    text_init(&words);
+    struct text message;
+    text_init(&message);
     for (size_t i = 0; i < p->plan->internal_count; i++) {
         struct streams_internal *internal = &p->plan->internals[i];
         struct slice name = internal->topic->name;
@@ -279,25 +280,25 @@ static void internals_find(struct planning *p)
         hash_add(p, name);
         internal->is_missing = count == 0;
         if (count > 0 && count != internal->partition_count) {
-            text_clear(&words);
-            text_add_format(&words,
+            text_clear(&message);
+            text_add_format(&message,
                             "Existing topic %.*s has different number of partitions: expected %u, "
                             "found %u",
                             (int)name.size, (const char *)name.data, internal->partition_count,
                             count);
-            fault_set(p, STREAMS_STATUS_PARTITIONS, &words);
+            status_set(p, STREAMS_STATUS_PARTITIONS, &message);
             break;
         }
         if (count > 0)
             continue;
-        text_add_text(&words, words.size > 0 ? ", " : "Internal topics are missing: ");
-        text_add(&words, name);
-        fault_set(p, STREAMS_STATUS_MISSING_INTERNALS, &words);
+        text_add_text(&message, message.size > 0 ? ", " : "Internal topics are missing: ");
+        text_add(&message, name);
+        status_set(p, STREAMS_STATUS_MISSING_INTERNALS, &message);
     }
-    text_deinit(&words);
+    text_deinit(&message);
 }
 
-static enum err plan_make(struct planning *p)
+static enum err plan_compute(struct planning *p)
 {
     enum err err = internals_list(p);
     if (err || !sources_find(p))
@@ -331,7 +332,7 @@ enum err membership_streams_topology_plan(struct consumer_env *env,
     if (!err) {
         memset(plan.task_counts, 0, counts_size);
         map_init(&planning.repartitions, env->random(env));
-        err = plan_make(&planning);
+        err = plan_compute(&planning);
         map_deinit(&planning.repartitions);
     }
     if (err)

@@ -1,6 +1,6 @@
 // Read-only views of a streams group: tasks, endpoints, and validation of offset commits.
 // SPDX-License-Identifier: Apache-2.0
-#include "membership/parts_form.h"
+#include "membership/parts_codec.h"
 #include "membership/streams.h"
 
 /* --- tasks --- */
@@ -16,7 +16,7 @@ bool membership_streams_view_tasks(const struct group_streams *group,
                                    struct arena *arena, struct streams_parts_list *out)
 {
     size_t first = role_begin(tasks, role), end = role_begin(tasks, role + 1), count = 0;
-    for (size_t i = first; i < end; i = membership_parts_form_topic_end(tasks, i))
+    for (size_t i = first; i < end; i = membership_parts_codec_topic_end(tasks, i))
         count++;
     out->count = 0;
     out->items = arena_alloc_array(arena, count, sizeof(*out->items));
@@ -24,7 +24,7 @@ bool membership_streams_view_tasks(const struct group_streams *group,
     if (!out->items || !partitions)
         return false;
     for (size_t i = first; i < end;) {
-        size_t next = membership_parts_form_topic_end(tasks, i);
+        size_t next = membership_parts_codec_topic_end(tasks, i);
         size_t subtopology = membership_streams_task_subtopology(&tasks->items[i]);
         struct streams_parts *parts = &out->items[out->count++];
         parts->name = arena_copy(arena, group->topology.items[subtopology].id);
@@ -65,7 +65,7 @@ static size_t topics_count(const struct group_streams *group,
     const struct group_parts *tasks = &member->assigned;
     size_t count = 0, end = role_begin(tasks, role + 1);
     for (size_t i = role_begin(tasks, role); i < end;
-         i = membership_parts_form_topic_end(tasks, i)) {
+         i = membership_parts_codec_topic_end(tasks, i)) {
         const struct streams_subtopology *sub =
             &group->topology.items[membership_streams_task_subtopology(&tasks->items[i])];
         count += sub->source_count + sub->repartition_count;
@@ -81,7 +81,7 @@ static bool topics_add(const struct group_streams *group, struct arena *arena,
     size_t end = role_begin(tasks, role + 1);
     bool is_good = true;
     for (size_t i = role_begin(tasks, role); i < end;) {
-        size_t next = membership_parts_form_topic_end(tasks, i);
+        size_t next = membership_parts_codec_topic_end(tasks, i);
         const struct streams_subtopology *sub =
             &group->topology.items[membership_streams_task_subtopology(&tasks->items[i])];
         const struct group_parts own = {.items = tasks->items + i, .count = next - i};
@@ -95,7 +95,7 @@ static bool topics_add(const struct group_streams *group, struct arena *arena,
 }
 
 /* All threads of a process share one endpoint. */
-static struct streams_endpoint_view *view_get(struct map *views, struct streams_beat *beat,
+static struct streams_endpoint_view *view_get(struct map *views, struct streams_heartbeat *beat,
                                               const struct group_streams_member *member)
 {
     struct streams_endpoint_view *view = map_get_u64(views, member->process->number);
@@ -111,7 +111,7 @@ static struct streams_endpoint_view *view_get(struct map *views, struct streams_
 }
 
 static bool views_count(const struct group_streams *group, struct map *views,
-                        struct streams_beat *beat)
+                        struct streams_heartbeat *beat)
 {
     list_for_each (node, &group->order) {
         const struct group_streams_member *member =
@@ -134,7 +134,8 @@ static bool list_begin(struct arena *arena, struct streams_parts_list *list)
     return list->items != NULL;
 }
 
-bool membership_streams_view_endpoints(const struct group_streams *group, struct streams_beat *beat)
+bool membership_streams_view_endpoints(const struct group_streams *group,
+                                       struct streams_heartbeat *beat)
 {
     struct arena *arena = &beat->arena;
     struct map views;

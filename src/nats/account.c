@@ -9,7 +9,7 @@
 
 #define CHAIN_MAX 8 /* accounts that one request may pass through */
 
-void nats_account_export(struct nats_config *config, struct nats_export *export)
+void nats_account_add_export(struct nats_config *config, struct nats_export *export)
 {
     export->next = config->exports;
     config->exports = export;
@@ -86,27 +86,27 @@ static enum err make_local(struct nats_config *config, struct nats_import *impor
 }
 
 /* Returns whether a request on this route could pass through more than CHAIN_MAX accounts. */
-static bool is_endless(const struct nats_crossing *crossing, unsigned depth)
+static bool is_cyclic(const struct nats_import_route *route, unsigned depth)
 {
     if (depth == CHAIN_MAX)
         return true;
-    for (const struct nats_crossing *next = crossing->to->crossings; next; next = next->next)
-        if (next->is_service && subject_collide(next->from_filter, crossing->to_filter) &&
-            is_endless(next, depth + 1))
+    for (const struct nats_import_route *next = route->to->import_routes; next; next = next->next)
+        if (next->is_service && subject_collide(next->from_filter, route->to_filter) &&
+            is_cyclic(next, depth + 1))
             return true;
     return false;
 }
 
-static enum err refuse(struct diag *diag, const struct nats_import *import, const char *words)
+static enum err refuse(struct diag *diag, const struct nats_import *import, const char *reason)
 {
     const char *kind = import->is_service ? "service" : "stream";
     diag_set(diag, "Error adding %s import \"%.*s\": %s", kind, (int)import->subject.size,
-             (const char *)import->subject.data, words);
+             (const char *)import->subject.data, reason);
     return ERR_INVALID;
 }
 
-enum err nats_account_import(struct nats_config *config, struct nats_account *importer,
-                             struct nats_import *import, struct diag *diag)
+enum err nats_account_add_import(struct nats_config *config, struct nats_account *importer,
+                                 struct nats_import *import, struct diag *diag)
 {
     struct nats_account *exporter = nats_config_account(config, import->account);
     if (!exporter) {
@@ -125,12 +125,12 @@ enum err nats_account_import(struct nats_config *config, struct nats_account *im
     if (!has_same_wildcards(import->subject, import->local))
         return refuse(diag, import,
                       "Leat does not support a local subject with different wildcards");
-    struct nats_crossing *crossing = arena_alloc_array(&config->arena, 1, sizeof(*crossing));
-    if (!crossing)
+    struct nats_import_route *route = arena_alloc_array(&config->arena, 1, sizeof(*route));
+    if (!route)
         return ERR_NO_MEMORY;
     struct nats_account *publisher = import->is_service ? importer : exporter;
-    *crossing = (struct nats_crossing){
-        .next = publisher->crossings,
+    *route = (struct nats_import_route){
+        .next = publisher->import_routes,
         .from = publisher,
         .to = import->is_service ? exporter : importer,
         .from_filter = import->is_service ? import->local : import->subject,
@@ -140,9 +140,9 @@ enum err nats_account_import(struct nats_config *config, struct nats_account *im
         .is_streamed = export->is_streamed,
         .threshold_ms = export->threshold_ms,
     };
-    publisher->crossings = crossing;
-    if (!import->is_service || !is_endless(crossing, 0))
+    publisher->import_routes = route;
+    if (!import->is_service || !is_cyclic(route, 0))
         return ERR_OK;
-    publisher->crossings = crossing->next;
+    publisher->import_routes = route->next;
     return refuse(diag, import, "import forms a cycle");
 }

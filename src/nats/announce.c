@@ -7,9 +7,9 @@
 // all of them know what the connection subscribed to before.
 #include <stdlib.h>
 
-#include "nats/exchange.h"
+#include "nats/account_state.h"
+#include "nats/bus.h"
 #include "nats/move.h"
-#include "nats/space.h"
 #include "nats/view_live.h"
 
 #define ANNOUNCEMENT_SIZE_MIN 4096
@@ -48,16 +48,16 @@ static void announcement_apply(struct nats_core *home, const struct nats_announc
         at += entry.queue_size;
         struct nats_move_named named = {entry.account, subject, queue};
         entry.count -= MIN(entry.count, nats_move_count(home, got->from, &named));
-        struct nats_space *space = nats_space_open(home, entry.account);
+        struct nats_account_state *acc = nats_account_state_open(home, entry.account);
         enum err err = ERR_NO_MEMORY;
-        if (space)
-            err = interest_remote_set(nats_view_interest(space, subject), got->from, subject, queue,
+        if (acc)
+            err = interest_remote_set(nats_view_interest(acc, subject), got->from, subject, queue,
                                       entry.count);
         if (err)
             log_error(home->nats->options.logger, "nats",
                       "cannot store the subscriptions of core %u: %s", got->from, err_text(err));
         if (core_id(home->core) == 0)
-            nats_exchange_notice(home, entry.account, subject);
+            nats_bus_interest_changed(home, entry.account, subject);
     }
 }
 
@@ -130,9 +130,9 @@ static void announce_to(struct nats_core *home, unsigned to, const struct entry 
 
 void nats_announce_interest(void *arg, struct slice subject, struct slice queue, uint32_t count)
 {
-    const struct nats_space *space = arg;
-    struct nats_core *home = space->home;
-    struct entry entry = {space->account, count, (uint32_t)subject.size, (uint32_t)queue.size};
+    const struct nats_account_state *acc = arg;
+    struct nats_core *home = acc->home;
+    struct entry entry = {acc->account, count, (uint32_t)subject.size, (uint32_t)queue.size};
     const uint8_t *const texts[2] = {subject.data, queue.data};
     if (home->listener_count == 0)
         return;
@@ -248,8 +248,8 @@ static void tell_one(struct nats_core *home, unsigned to, const struct nats_sub 
 
 static void tell_services(struct nats_core *home, unsigned to)
 {
-    list_for_each (node, &home->nats->exchange->services) {
-        const struct exchange_service *service = LIST_ENTRY(node, struct exchange_service, node);
+    list_for_each (node, &home->nats->bus->services) {
+        const struct bus_service *service = LIST_ENTRY(node, struct bus_service, node);
         const struct nats_sub *sub = service->sub;
         struct slice subject = interest_subject(&sub->interest);
         struct entry entry = {service->account, 1, (uint32_t)subject.size, 0};

@@ -109,8 +109,8 @@ static bool is_excepted(const struct nats_core *home, struct slice subject)
 
 void *nats_bound_find(void *arg, struct slice subject)
 {
-    const struct nats_space *space = arg;
-    struct nats_core *home = space->home;
+    const struct nats_account_state *acc = arg;
+    struct nats_core *home = acc->home;
     const struct interest_match *match;
     if (list_empty(&home->bounds) || is_excepted(home, subject) || !subject_is_literal(subject) ||
         subject.size > BROKER_SUBJECT_SIZE_MAX ||

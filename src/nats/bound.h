@@ -21,7 +21,7 @@ NODISCARD enum err nats_bound_open(struct nats_core *home);
 void nats_bound_close(struct nats_core *home);
 /* The struct nats_bound that takes messages on the subject, or NULL: the tap of the interest of $G.
  */
-void *nats_bound_find(void *space, struct slice subject);
+void *nats_bound_find(void *acc, struct slice subject);
 /* Whether messages from bound topics may match a subscription's filter. */
 bool nats_bound_collides(struct nats_core *home, struct slice filter);
 /* The same for one topic. */

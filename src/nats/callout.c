@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "nats/account_state.h"
 #include "nats/resolver.h"
-#include "nats/space.h"
 #include "security/xkey.h"
 
 #define NS_PER_MS   UINT64_C(1000000)
@@ -20,13 +20,13 @@
 #define TOKEN_START "ey" /* prefix of an unencrypted response */
 
 /* A pending authorization request for one login. */
-struct asking {
+struct request {
     struct nats_login login;
     struct core_message message;
     struct core_work work;
     struct core_timer timer;    /* core 0 */
     struct list node;           /* in its endpoint's waiting list until it is published */
-    struct desk *desk;          /* core 0 */
+    struct endpoint *endpoint;  /* core 0 */
     struct nats_config *config; /* owns callout; login.config may be newer */
     const struct nats_callout *callout;
     struct nats_resolver_wait wait; /* resolves the account that the service assigns */
@@ -34,9 +34,9 @@ struct asking {
     struct nats *nats;
     unsigned core;
     size_t charged;
-    struct text text;        /* the claims, later the signed request */
-    struct buf_range answer; /* holds a reference */
-    struct nats_verdict verdict;
+    struct text text;          /* the claims, later the signed request */
+    struct buf_range response; /* holds a reference */
+    struct nats_auth_result auth;
     struct diag why;
     struct text name; /* the client's user name */
     int64_t now_ms;
@@ -46,348 +46,348 @@ struct asking {
 };
 
 /* Per-account state for an account that hosts a callout service. */
-struct desk {
+struct endpoint {
     struct list node; /* in the list of endpoints */
     struct nats *nats;
-    struct exchange_service service; /* receives the responses */
-    struct exchange_watch watch;     /* detects when the service subscribes */
-    struct core_task task;           /* publishes the waiting requests */
-    struct list waiting;             /* requests not yet published */
+    struct bus_service service; /* receives the responses */
+    struct bus_watch watch;     /* detects when the service subscribes */
+    struct core_task task;      /* publishes the waiting requests */
+    struct list waiting;        /* requests not yet published */
 };
 
 struct nats_callouts {
-    struct map asked; /* pending requests by inbox */
-    struct list desks;
+    struct map requests; /* pending requests by inbox */
+    struct list endpoints;
 };
 
 /* --- completion ------------------------------------------------------------------------------- */
 
-static void asking_free(struct asking *asking)
+static void request_free(struct request *request)
 {
-    if (asking->text.data)
-        explicit_bzero(asking->text.data, asking->text.size);
-    text_deinit(&asking->text);
-    text_deinit(&asking->name);
-    buf_unref(asking->answer.buf);
-    budget_release(reactor_budget(asking->nats->options.reactor), asking->charged);
-    nats_config_unref(asking->login.config);
-    nats_config_unref(asking->config);
-    free(asking);
+    if (request->text.data)
+        explicit_bzero(request->text.data, request->text.size);
+    text_deinit(&request->text);
+    text_deinit(&request->name);
+    buf_unref(request->response.buf);
+    budget_release(reactor_budget(request->nats->options.reactor), request->charged);
+    nats_config_unref(request->login.config);
+    nats_config_unref(request->config);
+    free(request);
 }
 
-static void asking_end(struct asking *asking)
+static void request_end(struct request *request)
 {
-    nats_connect_decided(&asking->login, asking->verdict.principal, asking->why.text);
-    asking_free(asking);
+    nats_connect_decided(&request->login, request->auth.principal, request->why.text);
+    request_free(request);
 }
 
-static struct slice key_of(const struct asking *asking)
+static struct slice key_of(const struct request *request)
 {
-    return slice_make(asking->inbox + INBOX_SIZE - SECURITY_NKEY_TEXT_SIZE,
+    return slice_make(request->inbox + INBOX_SIZE - SECURITY_NKEY_TEXT_SIZE,
                       SECURITY_NKEY_TEXT_SIZE);
 }
 
 /* --- responses, on the connection's core ------------------------------------------------------ */
 
-static bool open_answer(const struct asking *asking, struct slice *token, uint8_t *room)
+static bool open_response(const struct request *request, struct slice *token, uint8_t *room)
 {
     size_t size;
     bool is_plain = token->size >= 2 && memcmp(token->data, TOKEN_START, 2) == 0;
-    if (!asking->callout->has_xkey || is_plain)
+    if (!request->callout->has_xkey || is_plain)
         return true;
-    if (!security_xkey_open(asking->nats->xkey_secret, asking->callout->xkey, *token, room, &size))
+    if (!security_xkey_open(request->nats->xkey_secret, request->callout->xkey, *token, room,
+                            &size))
         return false;
     *token = slice_make(room, size);
     return true;
 }
 
-static void judge_run(struct core_work *work)
+static void validate_run(struct core_work *work)
 {
-    struct asking *asking = CONTAINER_OF(work, struct asking, work);
-    struct slice sealed = buf_range_slice(asking->answer);
+    struct request *request = CONTAINER_OF(work, struct request, work);
+    struct slice sealed = buf_range_slice(request->response);
     uint8_t *room = malloc(sealed.size + 1);
-    struct nats_callout_answer answer = {
-        .config = asking->login.config,
-        .callout = asking->callout,
+    struct nats_callout_response response = {
+        .config = request->login.config,
+        .callout = request->callout,
         .token = sealed,
-        .server_id = slice_text(asking->nats->id),
-        .key = key_of(asking),
-        .name = text_slice(&asking->name),
-        .given = {.address = slice_make(asking->peer, strlen(asking->peer) + 1),
-                  .now_ms = asking->now_ms},
+        .server_id = slice_text(request->nats->id),
+        .key = key_of(request),
+        .name = text_slice(&request->name),
+        .given = {.address = slice_make(request->peer, strlen(request->peer) + 1),
+                  .now_ms = request->now_ms},
     };
-    asking->verdict = (struct nats_verdict){0};
+    request->auth = (struct nats_auth_result){0};
     if (!room)
-        diag_set(&asking->why, "%s", err_text(ERR_NO_MEMORY));
-    else if (!open_answer(asking, &answer.token, room))
-        diag_set(&asking->why, "the callout response is not encrypted with the configured xkey");
+        diag_set(&request->why, "%s", err_text(ERR_NO_MEMORY));
+    else if (!open_response(request, &response.token, room))
+        diag_set(&request->why, "the callout response is not encrypted with the configured xkey");
     else {
-        answer.is_sealed = answer.token.data != sealed.data;
-        asking->verdict = nats_callout_judge(&answer, &asking->why);
+        response.is_sealed = response.token.data != sealed.data;
+        request->auth = nats_callout_validate(&response, &request->why);
     }
     free(room);
 }
 
-static void judge_done(struct core *core, struct core_work *work);
+static void validate_done(struct core *core, struct core_work *work);
 
-static void judge(struct core *core, struct asking *asking)
+static void validate(struct core *core, struct request *request)
 {
-    asking->now_ms = core_wall_ms(core);
-    asking->work = (struct core_work){.run = judge_run, .done = judge_done};
-    core_work_submit(core, CORE_LANE_BULK, &asking->work);
+    request->now_ms = core_wall_ms(core);
+    request->work = (struct core_work){.run = validate_run, .done = validate_done};
+    core_work_submit(core, CORE_LANE_BULK, &request->work);
 }
 
 static void account_resolved(struct core *core, struct nats_resolver_wait *wait)
 {
-    struct asking *asking = CONTAINER_OF(wait, struct asking, wait);
-    if (!asking->login.conn) {
-        asking_free(asking);
+    struct request *request = CONTAINER_OF(wait, struct request, wait);
+    if (!request->login.conn) {
+        request_free(request);
         return;
     }
-    nats_config_unref(asking->login.config);
-    asking->login.config = nats_config_ref(asking->login.conn->config);
-    judge(core, asking);
+    nats_config_unref(request->login.config);
+    request->login.config = nats_config_ref(request->login.conn->config);
+    validate(core, request);
 }
 
-static void judge_done(struct core *core, struct core_work *work)
+static void validate_done(struct core *core, struct core_work *work)
 {
-    struct asking *asking = CONTAINER_OF(work, struct asking, work);
-    if (asking->login.conn && asking->verdict.lacks_account && !asking->has_waited) {
-        asking->has_waited = true;
-        asking->wait.done = account_resolved;
-        memcpy(asking->wait.account, asking->verdict.account, sizeof(asking->wait.account));
-        nats_resolver_ask(asking->nats->resolver, core, &asking->wait);
+    struct request *request = CONTAINER_OF(work, struct request, work);
+    if (request->login.conn && request->auth.lacks_account && !request->has_waited) {
+        request->has_waited = true;
+        request->wait.done = account_resolved;
+        memcpy(request->wait.account, request->auth.account, sizeof(request->wait.account));
+        nats_resolver_request(request->nats->resolver, core, &request->wait);
         return;
     }
-    asking_end(asking);
+    request_end(request);
 }
 
-static void answer_arrives(struct core *core, struct core_message *message)
+static void response_arrives(struct core *core, struct core_message *message)
 {
-    struct asking *asking = CONTAINER_OF(message, struct asking, message);
-    if (asking->login.conn && asking->answer.buf)
-        judge(core, asking);
+    struct request *request = CONTAINER_OF(message, struct request, message);
+    if (request->login.conn && request->response.buf)
+        validate(core, request);
     else
-        asking_end(asking);
+        request_end(request);
 }
 
 /* --- core 0 ----------------------------------------------------------------------------------- */
 
 /* Returns the request to the connection's core, with a response or an error. */
-static void asking_return(struct asking *asking)
+static void request_return(struct request *request)
 {
-    struct core *core = asking->nats->cores[0].core;
-    core_timer_cancel(core, &asking->timer);
-    list_remove(&asking->node);
-    (void)map_remove(&asking->nats->callouts->asked, slice_make(asking->inbox, INBOX_SIZE));
-    asking->message.run = answer_arrives;
-    core_send(core, asking->core, &asking->message);
+    struct core *core = request->nats->cores[0].core;
+    core_timer_cancel(core, &request->timer);
+    list_remove(&request->node);
+    (void)map_remove(&request->nats->callouts->requests, slice_make(request->inbox, INBOX_SIZE));
+    request->message.run = response_arrives;
+    core_send(core, request->core, &request->message);
 }
 
-static void asking_late(struct core *core, struct core_timer *timer)
+static void request_timeout(struct core *core, struct core_timer *timer)
 {
-    struct asking *asking = CONTAINER_OF(timer, struct asking, timer);
-    diag_set(&asking->why, "%s within %u ms",
-             list_empty(&asking->node) ? "the callout service did not respond"
-                                       : "no callout service subscribed",
-             asking->config->auth_timeout_ms);
-    asking_return(asking);
+    struct request *request = CONTAINER_OF(timer, struct request, timer);
+    diag_set(&request->why, "%s within %u ms",
+             list_empty(&request->node) ? "the callout service did not respond"
+                                        : "no callout service subscribed",
+             request->config->auth_timeout_ms);
+    request_return(request);
 }
 
-static bool receive(struct exchange_service *service, struct exchange_message *message)
+static bool receive(struct bus_service *service, struct bus_message *message)
 {
-    struct desk *desk = CONTAINER_OF(service, struct desk, service);
-    struct asking *asking = map_get(&desk->nats->callouts->asked, message->subject);
-    if (!asking || asking->desk != desk)
+    struct endpoint *endpoint = CONTAINER_OF(service, struct endpoint, service);
+    struct request *request = map_get(&endpoint->nats->callouts->requests, message->subject);
+    if (!request || request->endpoint != endpoint)
         return false;
-    asking->answer = message->payload;
-    asking->answer.offset += message->header_size;
-    asking->answer.size -= message->header_size;
-    buf_ref(asking->answer.buf);
-    asking_return(asking);
+    request->response = message->payload;
+    request->response.offset += message->header_size;
+    request->response.size -= message->header_size;
+    buf_ref(request->response.buf);
+    request_return(request);
     return true;
 }
 
 /* Returns false if the service has not subscribed. */
-static bool publish(struct asking *asking)
+static bool publish(struct request *request)
 {
-    struct exchange *exchange = nats_exchange(asking->nats);
+    struct bus *bus = nats_bus(request->nats);
     struct text header;
     text_init(&header);
-    if (asking->callout->has_xkey)
-        text_add_format(&header, "NATS/1.0\r\nNats-Server-Xkey: %s\r\n\r\n", asking->nats->xkey);
-    bool is_taken =
-        !header.failed &&
-        exchange->ops->publish(exchange, &(struct exchange_letter){
-                                             .account = asking->desk->service.account,
-                                             .to = SLICE_LITERAL(NATS_CALLOUT_SUBJECT),
-                                             .reply = slice_make(asking->inbox, INBOX_SIZE),
-                                             .header = text_slice(&header),
-                                             .payload = text_slice(&asking->text),
-                                         });
+    if (request->callout->has_xkey)
+        text_add_format(&header, "NATS/1.0\r\nNats-Server-Xkey: %s\r\n\r\n", request->nats->xkey);
+    bool is_taken = !header.failed &&
+                    bus->ops->publish(bus, &(struct bus_outbound_message){
+                                               .account = request->endpoint->service.account,
+                                               .to = SLICE_LITERAL(NATS_CALLOUT_SUBJECT),
+                                               .reply = slice_make(request->inbox, INBOX_SIZE),
+                                               .header = text_slice(&header),
+                                               .payload = text_slice(&request->text),
+                                           });
     text_deinit(&header);
-    exchange->ops->flush(exchange);
+    bus->ops->flush(bus);
     return is_taken;
 }
 
-static void desk_run(struct core *core, struct core_task *task)
+static void endpoint_run(struct core *core, struct core_task *task)
 {
-    struct desk *desk = CONTAINER_OF(task, struct desk, task);
+    struct endpoint *endpoint = CONTAINER_OF(task, struct endpoint, task);
     struct list *node;
-    while ((node = list_pop_front(&desk->waiting)) != NULL) {
-        if (publish(LIST_ENTRY(node, struct asking, node)))
+    while ((node = list_pop_front(&endpoint->waiting)) != NULL) {
+        if (publish(LIST_ENTRY(node, struct request, node)))
             continue;
-        list_push_front(&desk->waiting, node);
+        list_push_front(&endpoint->waiting, node);
         return;
     }
 }
 
-static void desk_changed(struct exchange_watch *watch)
+static void endpoint_changed(struct bus_watch *watch)
 {
-    struct desk *desk = CONTAINER_OF(watch, struct desk, watch);
-    if (!list_empty(&desk->waiting))
-        core_task_post(desk->nats->cores[0].core, &desk->task);
+    struct endpoint *endpoint = CONTAINER_OF(watch, struct endpoint, watch);
+    if (!list_empty(&endpoint->waiting))
+        core_task_post(endpoint->nats->cores[0].core, &endpoint->task);
 }
 
-static struct desk *desk_of(struct nats *nats, uint32_t account)
+static struct endpoint *endpoint_of(struct nats *nats, uint32_t account)
 {
-    struct exchange *exchange = nats_exchange(nats);
+    struct bus *bus = nats_bus(nats);
     char filter[INBOX_SIZE];
-    list_for_each (node, &nats->callouts->desks) {
-        struct desk *desk = LIST_ENTRY(node, struct desk, node);
-        if (desk->service.account == account)
-            return desk;
+    list_for_each (node, &nats->callouts->endpoints) {
+        struct endpoint *endpoint = LIST_ENTRY(node, struct endpoint, node);
+        if (endpoint->service.account == account)
+            return endpoint;
     }
-    struct desk *desk = calloc(1, sizeof(*desk));
-    if (!desk)
+    struct endpoint *endpoint = calloc(1, sizeof(*endpoint));
+    if (!endpoint)
         return NULL;
-    desk->nats = nats;
-    desk->service = (struct exchange_service){.account = account, .receive = receive};
-    desk->watch = (struct exchange_watch){.account = account,
-                                          .subject = SLICE_LITERAL(NATS_CALLOUT_SUBJECT),
-                                          .changed = desk_changed};
-    core_task_init(&desk->task, desk_run);
-    list_init(&desk->waiting);
+    endpoint->nats = nats;
+    endpoint->service = (struct bus_service){.account = account, .receive = receive};
+    endpoint->watch = (struct bus_watch){.account = account,
+                                         .subject = SLICE_LITERAL(NATS_CALLOUT_SUBJECT),
+                                         .changed = endpoint_changed};
+    core_task_init(&endpoint->task, endpoint_run);
+    list_init(&endpoint->waiting);
     int size = snprintf(filter, sizeof(filter), INBOX "%.*s.*", INBOX_NAME, nats->id);
-    if (exchange->ops->subscribe(exchange, slice_make(filter, (size_t)size), &desk->service) !=
-        ERR_OK) {
-        free(desk);
+    if (bus->ops->subscribe(bus, slice_make(filter, (size_t)size), &endpoint->service) != ERR_OK) {
+        free(endpoint);
         return NULL;
     }
-    exchange->ops->watch(exchange, &desk->watch);
-    list_push_back(&nats->callouts->desks, &desk->node);
-    return desk;
+    bus->ops->watch(bus, &endpoint->watch);
+    list_push_back(&nats->callouts->endpoints, &endpoint->node);
+    return endpoint;
 }
 
 static void request_arrives(struct core *core, struct core_message *message)
 {
-    struct asking *asking = CONTAINER_OF(message, struct asking, message);
-    struct nats *nats = asking->nats;
-    struct slice inbox = slice_make(asking->inbox, INBOX_SIZE);
+    struct request *request = CONTAINER_OF(message, struct request, message);
+    struct nats *nats = request->nats;
+    struct slice inbox = slice_make(request->inbox, INBOX_SIZE);
     const struct nats_account *account =
-        nats_config_account(asking->config, asking->callout->account);
-    asking->desk = desk_of(nats, account ? account->tenant->number : 0);
-    if (!asking->desk || !map_put(&nats->callouts->asked, inbox, asking, NULL)) {
-        diag_set(&asking->why, "%s", err_text(ERR_NO_MEMORY));
-        asking_return(asking);
+        nats_config_account(request->config, request->callout->account);
+    request->endpoint = endpoint_of(nats, account ? account->shared->number : 0);
+    if (!request->endpoint || !map_put(&nats->callouts->requests, inbox, request, NULL)) {
+        diag_set(&request->why, "%s", err_text(ERR_NO_MEMORY));
+        request_return(request);
         return;
     }
-    core_timer_set(core, &asking->timer,
-                   core_now_ns(core) + asking->config->auth_timeout_ms * NS_PER_MS);
-    if (!publish(asking))
-        list_push_back(&asking->desk->waiting, &asking->node);
+    core_timer_set(core, &request->timer,
+                   core_now_ns(core) + request->config->auth_timeout_ms * NS_PER_MS);
+    if (!publish(request))
+        list_push_back(&request->endpoint->waiting, &request->node);
 }
 
 /* --- requests, on the core of the connection -------------------------------------------------- */
 
 /* Encrypts token in place. */
-static bool seal(struct asking *asking, struct text *token)
+static bool seal(struct request *request, struct text *token)
 {
     struct slice plain = text_slice(token);
-    uint8_t *room = malloc(plain.size + SECURITY_XKEY_MORE);
-    bool is_sealed = room && security_xkey_seal(asking->nats->xkey_secret, asking->callout->xkey,
-                                                asking->nonce, plain, room);
+    uint8_t *room = malloc(plain.size + SECURITY_XKEY_OVERHEAD);
+    bool is_sealed = room && security_xkey_seal(request->nats->xkey_secret, request->callout->xkey,
+                                                request->nonce, plain, room);
     text_clear(token);
     if (is_sealed)
-        text_add(token, slice_make(room, plain.size + SECURITY_XKEY_MORE));
+        text_add(token, slice_make(room, plain.size + SECURITY_XKEY_OVERHEAD));
     free(room);
     return is_sealed && !token->failed;
 }
 
 static void sign_run(struct core_work *work)
 {
-    struct asking *asking = CONTAINER_OF(work, struct asking, work);
-    struct text claims = asking->text;
-    text_init(&asking->text);
-    if (!security_jwt_sign(text_slice(&claims), asking->nats->secret, &asking->text) ||
-        (asking->callout->has_xkey && !seal(asking, &asking->text)))
-        diag_set(&asking->why, "cannot sign or encrypt the callout request");
+    struct request *request = CONTAINER_OF(work, struct request, work);
+    struct text claims = request->text;
+    text_init(&request->text);
+    if (!security_jwt_sign(text_slice(&claims), request->nats->secret, &request->text) ||
+        (request->callout->has_xkey && !seal(request, &request->text)))
+        diag_set(&request->why, "cannot sign or encrypt the callout request");
     explicit_bzero(claims.data, claims.size);
     text_deinit(&claims);
 }
 
 static void sign_done(struct core *core, struct core_work *work)
 {
-    struct asking *asking = CONTAINER_OF(work, struct asking, work);
-    if (!asking->login.conn || asking->why.text[0]) {
-        asking_end(asking);
+    struct request *request = CONTAINER_OF(work, struct request, work);
+    if (!request->login.conn || request->why.text[0]) {
+        request_end(request);
         return;
     }
-    asking->message.run = request_arrives;
-    core_send(core, 0, &asking->message);
+    request->message.run = request_arrives;
+    core_send(core, 0, &request->message);
 }
 
-static struct asking *asking_new(struct nats_conn *conn, const struct nats_callout *callout)
+static struct request *request_new(struct nats_conn *conn, const struct nats_callout *callout)
 {
     struct nats *nats = conn->home->nats;
     struct os *os = core_os(conn->home->core);
     uint8_t key[SECURITY_NKEY_BYTES];
     char inbox[INBOX_SIZE + 1];
-    struct asking *asking = calloc(1, sizeof(*asking));
-    if (!asking)
+    struct request *request = calloc(1, sizeof(*request));
+    if (!request)
         return NULL;
-    asking->nats = nats;
-    asking->core = core_id(conn->home->core);
-    asking->config = nats_config_ref(conn->config);
-    asking->callout = callout;
-    text_init(&asking->text);
-    text_init(&asking->name);
-    list_init(&asking->node);
-    core_timer_init(&asking->timer, asking_late);
-    nats_info_client_ip(conn, asking->peer);
+    request->nats = nats;
+    request->core = core_id(conn->home->core);
+    request->config = nats_config_ref(conn->config);
+    request->callout = callout;
+    text_init(&request->text);
+    text_init(&request->name);
+    list_init(&request->node);
+    core_timer_init(&request->timer, request_timeout);
+    nats_info_client_ip(conn, request->peer);
     os->ops->random(os, key, sizeof(key));
-    os->ops->random(os, asking->nonce, sizeof(asking->nonce));
+    os->ops->random(os, request->nonce, sizeof(request->nonce));
     snprintf(inbox, sizeof(inbox), INBOX "%.*s.", INBOX_NAME, nats->id);
-    memcpy(asking->inbox, inbox, INBOX_SIZE - SECURITY_NKEY_TEXT_SIZE);
+    memcpy(request->inbox, inbox, INBOX_SIZE - SECURITY_NKEY_TEXT_SIZE);
     security_nkey_encode(SECURITY_NKEY_USER, key,
-                         asking->inbox + INBOX_SIZE - SECURITY_NKEY_TEXT_SIZE);
-    return asking;
+                         request->inbox + INBOX_SIZE - SECURITY_NKEY_TEXT_SIZE);
+    return request;
 }
 
-void nats_callout_ask(struct nats_conn *conn, const struct nats_callout *callout, struct slice name,
-                      bool is_silent)
+void nats_callout_request(struct nats_conn *conn, const struct nats_callout *callout,
+                          struct slice name, bool is_silent)
 {
     struct core *core = conn->home->core;
     struct budget *budget = reactor_budget(core_reactor(core));
-    struct asking *asking = asking_new(conn, callout);
-    bool is_made = asking != NULL;
+    struct request *request = request_new(conn, callout);
+    bool is_made = request != NULL;
     if (is_made) {
-        text_add(&asking->name, name);
-        is_made = nats_callout_describe(conn, callout, name, key_of(asking), &asking->text) &&
-                  !asking->name.failed && budget_charge_passing(budget, asking->text.capacity * 2);
+        text_add(&request->name, name);
+        is_made = nats_callout_describe(conn, callout, name, key_of(request), &request->text) &&
+                  !request->name.failed &&
+                  budget_charge_passing(budget, request->text.capacity * 2);
     }
     if (!is_made) {
-        if (asking)
-            asking_free(asking);
+        if (request)
+            request_free(request);
         nats_conn_end(conn, NATS_REASON_OUT_OF_MEMORY);
         return;
     }
-    asking->charged = asking->text.capacity * 2;
+    request->charged = request->text.capacity * 2;
     core_timer_cancel(core, &conn->timer);
-    asking->login.is_silent = is_silent;
-    nats_connect_wait(conn, &asking->login);
-    asking->work = (struct core_work){.run = sign_run, .done = sign_done};
-    core_work_submit(core, CORE_LANE_BULK, &asking->work);
+    request->login.is_silent = is_silent;
+    nats_connect_wait(conn, &request->login);
+    request->work = (struct core_work){.run = sign_run, .done = sign_done};
+    core_work_submit(core, CORE_LANE_BULK, &request->work);
 }
 
 /* --- opening and closing ---------------------------------------------------------------------- */
@@ -397,8 +397,8 @@ enum err nats_callout_open(struct nats *nats)
     struct nats_callouts *callouts = calloc(1, sizeof(*callouts));
     if (!callouts)
         return ERR_NO_MEMORY;
-    map_init(&callouts->asked, core_random(reactor_core(nats->options.reactor, 0)));
-    list_init(&callouts->desks);
+    map_init(&callouts->requests, core_random(reactor_core(nats->options.reactor, 0)));
+    list_init(&callouts->endpoints);
     nats->callouts = callouts;
     return ERR_OK;
 }
@@ -406,23 +406,23 @@ enum err nats_callout_open(struct nats *nats)
 void nats_callout_close(struct nats *nats)
 {
     struct nats_callouts *callouts = nats->callouts;
-    struct exchange *exchange = callouts ? nats_exchange(nats) : NULL;
-    struct asking *asking;
+    struct bus *bus = callouts ? nats_bus(nats) : NULL;
+    struct request *request;
     struct list *node;
     size_t position = 0;
     if (!callouts)
         return;
-    while ((asking = map_next(&callouts->asked, &position)) != NULL) {
-        core_timer_cancel(nats->cores[0].core, &asking->timer);
-        asking_free(asking);
+    while ((request = map_next(&callouts->requests, &position)) != NULL) {
+        core_timer_cancel(nats->cores[0].core, &request->timer);
+        request_free(request);
     }
-    while ((node = list_pop_front(&callouts->desks)) != NULL) {
-        struct desk *desk = LIST_ENTRY(node, struct desk, node);
-        core_task_cancel(&desk->task);
-        exchange->ops->unsubscribe(exchange, &desk->service);
-        exchange->ops->unwatch(exchange, &desk->watch);
-        free(desk);
+    while ((node = list_pop_front(&callouts->endpoints)) != NULL) {
+        struct endpoint *endpoint = LIST_ENTRY(node, struct endpoint, node);
+        core_task_cancel(&endpoint->task);
+        bus->ops->unsubscribe(bus, &endpoint->service);
+        bus->ops->unwatch(bus, &endpoint->watch);
+        free(endpoint);
     }
-    map_deinit(&callouts->asked);
+    map_deinit(&callouts->requests);
     free(callouts);
 }

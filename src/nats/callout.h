@@ -9,8 +9,8 @@
 /* Sends an authorization request for the client and pauses its input. callout belongs to the
  * connection's configuration. name is the user name, if known. is_silent means that the client has
  * sent no CONNECT. */
-void nats_callout_ask(struct nats_conn *conn, const struct nats_callout *callout, struct slice name,
-                      bool is_silent);
+void nats_callout_request(struct nats_conn *conn, const struct nats_callout *callout,
+                          struct slice name, bool is_silent);
 
 /* Called on core 0, before its first turn and after its last. */
 NODISCARD enum err nats_callout_open(struct nats *nats);
@@ -24,7 +24,7 @@ NODISCARD bool nats_callout_describe(const struct nats_conn *conn,
                                      struct slice key, struct text *out);
 
 /* A callout response and the values that it must match. */
-struct nats_callout_answer {
+struct nats_callout_response {
     struct nats_config *config;
     const struct nats_callout *callout;
     struct slice token;
@@ -36,8 +36,9 @@ struct nats_callout_answer {
 };
 /* Validates a response. Takes about 0.4 ms, so run it on a worker thread. If there is no principal,
  * why holds the reason for the log. */
-struct nats_verdict nats_callout_judge(const struct nats_callout_answer *answer, struct diag *why);
+struct nats_auth_result nats_callout_validate(const struct nats_callout_response *answer,
+                                              struct diag *why);
 /* Reauthenticates, under a new configuration, a client admitted by a config-file callout. */
-struct nats_verdict nats_callout_again(struct nats_config *config,
-                                       const struct security_principal *principal,
-                                       const struct nats_credentials *given);
+struct nats_auth_result nats_callout_reauthenticate(struct nats_config *config,
+                                                    const struct security_principal *principal,
+                                                    const struct nats_credentials *given);

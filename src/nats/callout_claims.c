@@ -37,40 +37,41 @@ static void add_server(const struct nats_conn *conn, const struct nats_callout *
 /* Appends the client's CONNECT fields. A client without credentials is reported as no_auth_user. */
 static void add_client(const struct nats_conn *conn, struct slice name, struct text *out)
 {
-    struct wire_nats_connect said = conn->connect;
-    const struct nats_user *silent = conn->config->no_auth_user;
+    struct wire_nats_connect connect = conn->connect;
+    const struct nats_user *default_user = conn->config->no_auth_user;
     char peer[INET6_ADDRSTRLEN];
     nats_info_client_ip(conn, peer);
-    if (silent && said.user.size + said.pass.size + said.auth_token.size + said.nkey.size == 0) {
-        said.nkey = silent->is_nkey ? silent->name : SLICE_NULL;
-        said.user = silent->is_nkey ? SLICE_NULL : silent->name;
-        said.pass = silent->password;
+    if (default_user &&
+        connect.user.size + connect.pass.size + connect.auth_token.size + connect.nkey.size == 0) {
+        connect.nkey = default_user->is_nkey ? default_user->name : SLICE_NULL;
+        connect.user = default_user->is_nkey ? SLICE_NULL : default_user->name;
+        connect.pass = default_user->password;
     }
     text_add_text(out, ",\"client_info\":{");
     add(out, "host", slice_text(peer));
     add(out, "user",
-        name.size == 0 && said.auth_token.size > 0 ? SLICE_LITERAL("[REDACTED]") : name);
-    add(out, "name", said.name);
-    if (said.sig.size > 0 && conn->has_nonce)
+        name.size == 0 && connect.auth_token.size > 0 ? SLICE_LITERAL("[REDACTED]") : name);
+    add(out, "name", connect.name);
+    if (connect.sig.size > 0 && conn->has_nonce)
         add(out, "nonce", slice_make(conn->nonce, sizeof(conn->nonce)));
     text_add_format(out, "\"kind\":\"Client\",\"type\":\"%s\",\"id\":%" PRIu64 "}",
                     conn->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats", conn->id);
     text_add_text(out, ",\"connect_opts\":{");
-    add(out, "jwt", said.jwt);
-    add(out, "nkey", said.nkey);
-    add(out, "sig", said.sig);
-    add(out, "auth_token", said.auth_token);
-    add(out, "user", said.user);
-    add(out, "pass", said.pass);
-    add(out, "name", said.name);
-    add(out, "lang", said.lang);
-    add(out, "version", said.version);
-    text_add_format(out, "\"protocol\":%" PRId64 "}", said.protocol);
+    add(out, "jwt", connect.jwt);
+    add(out, "nkey", connect.nkey);
+    add(out, "sig", connect.sig);
+    add(out, "auth_token", connect.auth_token);
+    add(out, "user", connect.user);
+    add(out, "pass", connect.pass);
+    add(out, "name", connect.name);
+    add(out, "lang", connect.lang);
+    add(out, "version", connect.version);
+    text_add_format(out, "\"protocol\":%" PRId64 "}", connect.protocol);
 }
 
 static void add_tls(const struct ssl_st *ssl, struct text *out)
 {
-    struct security_tls_facts facts;
+    struct security_tls_info facts;
     struct text chain;
     text_init(&chain);
     security_tls_describe(ssl, &facts);
@@ -127,12 +128,12 @@ static struct slice signer_of(const struct security_jwt *jwt)
 
 /* In config-file mode only the user JWT must be signed by the issuer, as in nats-server. The
  * service may sign the enclosing response with another key. */
-static const char *check_signer(const struct nats_callout_answer *answer,
+static const char *check_signer(const struct nats_callout_response *expected,
                                 const struct security_jwt *response)
 {
     const struct nats_account *account =
-        nats_config_account(answer->config, answer->callout->account);
-    if (!answer->config->has_operator || answer->is_sealed)
+        nats_config_account(expected->config, expected->callout->account);
+    if (!expected->config->has_operator || expected->is_sealed)
         return NULL;
     return account && (slice_equal(signer_of(response), account->name) ||
                        nats_operator_has_signer(account, response->issuer))
@@ -141,20 +142,20 @@ static const char *check_signer(const struct nats_callout_answer *answer,
 }
 
 /* Validates the response and sets *out to the user JWT. */
-static const char *read_response(const struct nats_callout_answer *answer, struct arena *arena,
+static const char *read_response(const struct nats_callout_response *expected, struct arena *arena,
                                  struct slice *out, struct diag *diag)
 {
     struct security_jwt response;
     const char *why =
-        security_jwt_decode(answer->token, SECURITY_JWT_RESPONSE, true, arena, &response);
+        security_jwt_decode(expected->token, SECURITY_JWT_RESPONSE, true, arena, &response);
     if (!why)
-        why = check_times(&response, answer->given.now_ms);
-    if (!why && !slice_equal(response.subject, answer->key))
+        why = check_times(&response, expected->given.now_ms);
+    if (!why && !slice_equal(response.subject, expected->key))
         why = "the callout response is for another user";
-    if (!why && !slice_equal(response.audience, answer->server_id))
+    if (!why && !slice_equal(response.audience, expected->server_id))
         why = "the callout response is for another server";
     if (!why)
-        why = check_signer(answer, &response);
+        why = check_signer(expected, &response);
     if (why)
         return why;
     struct slice error = security_jwt_text(response.nats, "error");
@@ -226,14 +227,15 @@ static bool add_rules(struct admission *admission)
 }
 
 /* Takes ownership of admission->owner. */
-static struct nats_verdict admit(struct admission *admission)
+static struct nats_auth_result admit(struct admission *admission)
 {
-    struct nats_verdict verdict = {.error = NATS_ERROR_AUTHORIZATION, .why = check_user(admission)};
-    if (!verdict.why && !add_rules(admission))
-        verdict.why = "out of memory";
-    if (verdict.why) {
+    struct nats_auth_result auth = {.error = NATS_ERROR_AUTHORIZATION,
+                                    .why = check_user(admission)};
+    if (!auth.why && !add_rules(admission))
+        auth.why = "out of memory";
+    if (auth.why) {
         nats_claims_user_free(admission->owner);
-        return verdict;
+        return auth;
     }
     const struct nats_account *account = admission->account;
     const struct security_claim *rules = admission->user.nats;
@@ -245,7 +247,7 @@ static struct nats_verdict admit(struct admission *admission)
                                               account ? account->limits.payload_size_max : -1),
     };
     admission->owner->config = nats_config_ref(admission->config);
-    verdict.principal = security_principal_new(&(struct security_principal_options){
+    auth.principal = security_principal_new(&(struct security_principal_options){
         .login = SECURITY_LOGIN_CALLOUT,
         .account = account ? account->name : SLICE_NULL,
         .is_system = account && slice_equal(account->name, admission->config->system_account),
@@ -258,9 +260,9 @@ static struct nats_verdict admit(struct admission *admission)
         .take_owner = admission->owner,
         .release = nats_claims_user_free,
     });
-    if (!verdict.principal)
-        verdict.why = "out of memory";
-    return verdict;
+    if (!auth.principal)
+        auth.why = "out of memory";
+    return auth;
 }
 
 /* The issuing account must be the callout's own or one of its allowed accounts. */
@@ -279,52 +281,54 @@ static const char *check_account(const struct nats_callout *callout, struct slic
     return is_allowed ? NULL : "the account is not among the callout's allowed accounts";
 }
 
-static struct nats_verdict judge_user(const struct nats_callout_answer *answer, struct slice token,
-                                      struct arena *arena)
+static struct nats_auth_result authenticate_user(const struct nats_callout_response *expected,
+                                                 struct slice token, struct arena *arena)
 {
-    struct nats_verdict verdict = {.error = NATS_ERROR_AUTHORIZATION, .why = "out of memory"};
-    struct nats_credentials given = answer->given;
+    struct nats_auth_result auth = {.error = NATS_ERROR_AUTHORIZATION, .why = "out of memory"};
+    struct nats_credentials given = expected->given;
     given.jwt = token;
-    if (answer->config->has_operator) {
-        verdict.why = check_account(answer->callout, token, arena);
-        return verdict.why ? verdict
-                           : nats_operator_judge(answer->config, &given, NATS_OPERATOR_VOUCHED);
+    if (expected->config->has_operator) {
+        auth.why = check_account(expected->callout, token, arena);
+        return auth.why
+                   ? auth
+                   : nats_operator_authenticate(expected->config, &given, NATS_OPERATOR_BY_CALLOUT);
     }
     struct admission admission = {
-        .config = answer->config,
-        .callout = answer->callout,
-        .given = &answer->given,
+        .config = expected->config,
+        .callout = expected->callout,
+        .given = &expected->given,
         .owner = nats_claims_user_new(token),
-        .name = answer->name,
+        .name = expected->name,
     };
-    return admission.owner ? admit(&admission) : verdict;
+    return admission.owner ? admit(&admission) : auth;
 }
 
-struct nats_verdict nats_callout_judge(const struct nats_callout_answer *answer, struct diag *why)
+struct nats_auth_result nats_callout_validate(const struct nats_callout_response *expected,
+                                              struct diag *why)
 {
-    struct nats_verdict verdict = {.error = NATS_ERROR_AUTHORIZATION};
+    struct nats_auth_result auth = {.error = NATS_ERROR_AUTHORIZATION};
     struct security_jwt user;
     struct slice token = SLICE_NULL;
     struct arena arena;
     arena_init(&arena, (size_t)16 << 20);
-    verdict.why = read_response(answer, &arena, &token, why);
-    if (!verdict.why)
-        verdict.why = security_jwt_decode(token, SECURITY_JWT_USER, false, &arena, &user);
-    if (!verdict.why && !slice_equal(user.subject, answer->key))
-        verdict.why = "the callout's user JWT is for another user";
-    if (!verdict.why)
-        verdict = judge_user(answer, token, &arena);
-    if (verdict.why && verdict.why != why->text)
-        diag_set(why, "%s", verdict.why);
+    auth.why = read_response(expected, &arena, &token, why);
+    if (!auth.why)
+        auth.why = security_jwt_decode(token, SECURITY_JWT_USER, false, &arena, &user);
+    if (!auth.why && !slice_equal(user.subject, expected->key))
+        auth.why = "the callout's user JWT is for another user";
+    if (!auth.why)
+        auth = authenticate_user(expected, token, &arena);
+    if (auth.why && auth.why != why->text)
+        diag_set(why, "%s", auth.why);
     arena_deinit(&arena);
-    return verdict;
+    return auth;
 }
 
-struct nats_verdict nats_callout_again(struct nats_config *config,
-                                       const struct security_principal *principal,
-                                       const struct nats_credentials *given)
+struct nats_auth_result nats_callout_reauthenticate(struct nats_config *config,
+                                                    const struct security_principal *principal,
+                                                    const struct nats_credentials *given)
 {
-    struct nats_verdict verdict = {.error = NATS_ERROR_AUTHORIZATION, .why = "out of memory"};
+    struct nats_auth_result auth = {.error = NATS_ERROR_AUTHORIZATION, .why = "out of memory"};
     struct admission admission = {
         .config = config,
         .callout = config->callout,
@@ -333,5 +337,5 @@ struct nats_verdict nats_callout_again(struct nats_config *config,
         .name = principal->name,
         .is_known = true,
     };
-    return admission.owner ? admit(&admission) : verdict;
+    return admission.owner ? admit(&admission) : auth;
 }

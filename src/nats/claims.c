@@ -8,13 +8,13 @@
 #define SIZE_MAX_OF_ONE ((size_t)64 << 20) /* arena limit for one account JWT */
 #define USER_SIZE_MAX   ((size_t)8 << 20)  /* arena limit for a user's claims and permissions */
 
-enum err nats_claims_complain(struct diag *diag, const struct security_jwt *jwt, const char *words)
+enum err nats_claims_error(struct diag *diag, const struct security_jwt *jwt, const char *reason)
 {
     if (jwt->subject.size == 0)
-        diag_set(diag, "cannot parse the token: %s", words);
+        diag_set(diag, "cannot parse the token: %s", reason);
     else
         diag_set(diag, "token of %.*s: %s", (int)MIN(jwt->subject.size, (size_t)64),
-                 (const char *)jwt->subject.data, words);
+                 (const char *)jwt->subject.data, reason);
     return ERR_INVALID;
 }
 
@@ -85,7 +85,7 @@ enum err nats_claims_new(struct slice token, struct budget *budget, struct nats_
     claims->token = arena_copy(&claims->arena, slice_or_empty(token));
     const char *why = claims->token.data ? read_token(claims) : NULL;
     enum err err = !claims->token.data ? ERR_NO_MEMORY
-                   : why               ? nats_claims_complain(diag, &claims->jwt, why)
+                   : why               ? nats_claims_error(diag, &claims->jwt, why)
                                        : ERR_OK;
     if (!err && budget && !budget_charge(budget, claims->arena.size_total))
         err = ERR_NO_MEMORY;

@@ -38,7 +38,7 @@ NODISCARD enum err nats_claims_new(struct slice token, struct budget *budget,
 struct nats_claims *nats_claims_ref(struct nats_claims *claims);
 void nats_claims_unref(struct nats_claims *claims); /* NULL is allowed */
 /* Sets diag to "token of A...: message" and returns ERR_INVALID. */
-enum err nats_claims_complain(struct diag *diag, const struct security_jwt *jwt, const char *words);
+enum err nats_claims_error(struct diag *diag, const struct security_jwt *jwt, const char *reason);
 
 /* Copies the token. Returns NULL if out of memory. */
 struct nats_claims_user *nats_claims_user_new(struct slice token);

@@ -8,7 +8,7 @@
 #include "base/err.h"
 #include "base/map.h"
 #include "base/subject_transform.h"
-#include "interest/exchange.h"
+#include "interest/bus.h"
 #include "security/nkey.h"
 #include "security/principal.h"
 #include "websocket/request.h"
@@ -70,15 +70,15 @@ struct nats_callout {
 };
 
 struct security_tls;
-struct nats_tenant;
+struct nats_account_shared;
 struct nats_claims;
 struct nats_account;
 struct nats_export;
 
 /* Messages of one account that are delivered in another one: a stream that it exports, or requests
  * to a service that it imports. */
-struct nats_crossing {
-    const struct nats_crossing *next;
+struct nats_import_route {
+    const struct nats_import_route *next;
     const struct nats_account *from;
     const struct nats_account *to;
     struct slice from_filter;
@@ -92,20 +92,20 @@ struct nats_crossing {
 /* An account other than $G. */
 struct nats_account {
     struct slice name;
-    struct nats_tenant *tenant;            /* set by nats_space_enroll() */
-    const struct nats_crossing *crossings; /* whose `from` is this account */
+    struct nats_account_shared *shared;            /* set by nats_account_state_attach() */
+    const struct nats_import_route *import_routes; /* whose `from` is this account */
     struct nats_mapping *mappings;
     struct nats_claims *claims; /* operator mode: a reference; NULL: of the file */
     int64_t connections_max;    /* INT64_MAX: no limit */
     const struct security_permissions *default_permissions; /* of users without permissions */
     struct security_limits limits;                          /* of each connection */
-    struct exchange_account jetstream; /* whether it has that, and how much of it */
+    struct bus_account jetstream; /* whether it has that, and how much of it */
 };
 
 /* INFO is sent after the handshake only. */
 #define NATS_CONFIG_TLS_FIRST UINT32_MAX
 
-/* How clients start TLS; nats_secure() provides the certificates. */
+/* How clients start TLS; nats_tls_set() provides the certificates. */
 struct nats_config_tls {
     unsigned timeout_ms; /* of the handshake */
     unsigned
@@ -174,7 +174,7 @@ struct nats_config {
         *single_user;    /* the user of `authorization { user, password }` or NULL */
     struct map users;    /* struct nats_user by name */
     struct map accounts; /* struct nats_account by name, without $G */
-    /* The same by the number of their tenant, with gaps; set by nats_space_enroll(). */
+    /* The same by the number of their tenant, with gaps; set by nats_account_state_attach(). */
     const struct nats_account **numbered;
     uint32_t numbered_count;
     struct nats_mapping *mappings; /* of $G */

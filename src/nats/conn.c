@@ -5,13 +5,13 @@
 #include <stdlib.h>
 
 #include "base/subject.h"
+#include "nats/account_state.h"
 #include "nats/audit.h"
 #include "nats/closed.h"
-#include "nats/door.h"
 #include "nats/events.h"
 #include "nats/move.h"
-#include "nats/space.h"
 #include "nats/view.h"
+#include "nats/websocket.h"
 
 /* Operations and deliveries between two looks at the clock. */
 #define STEPS_MAX 64
@@ -260,7 +260,7 @@ static struct conn_taken nats_conn_input(struct conn *conn, struct buf_range ran
     uint64_t operations = 0, steps_max = metric_get(delivered) + STEPS_MAX;
     const uint8_t *bytes = range.buf->data + range.offset;
     struct wire_nats_request request;
-    if (state->tls && !nats_secure_input(state, bytes[0]))
+    if (state->tls && !nats_tls_input(state, bytes[0]))
         return taken;
     state->input_ns = core_now_ns(conn_core(conn));
     uint64_t messages = state->in_messages;
@@ -345,10 +345,10 @@ static void nats_conn_opened(struct conn *conn, void *arg)
     bool is_full = count_max > 0 && nats_conn_count(nats) >= count_max;
     state->conn = conn;
     state->home = home;
-    state->kind = nats_door_kind(conn);
-    state->config = nats_config_ref(nats_door_config(home->config, state->kind));
+    state->kind = nats_websocket_kind(conn);
+    state->config = nats_config_ref(nats_websocket_config(home->config, state->kind));
     state->config_serial = home->config_serial;
-    state->space = &home->global;
+    state->acc = &home->global;
     state->principal = &security_principal_anonymous;
     state->knows_lame = home->is_lame;
     state->id = ++nats->conn_id_last;
@@ -368,7 +368,7 @@ static void nats_conn_opened(struct conn *conn, void *arg)
     conn_set_state(conn, state);
     nats_info_make_nonce(state);
     if (!is_full) {
-        nats_secure_open(state);
+        nats_tls_open(state);
         return;
     }
     nats_info_send(state, false); /* without it clients take no error for one */
@@ -421,14 +421,14 @@ static void nats_conn_closed(struct conn *conn, enum conn_close_reason reason)
     nats_events_disconnect(state, why);
     conn_detach_all(state);
     if (why == NATS_REASON_SLOW_CONSUMER_PENDING || why == NATS_REASON_SLOW_CONSUMER_DEADLINE) {
-        state->space->slow_consumers++;
+        state->acc->slow_consumers++;
         log_info(home->nats->options.logger, "nats", "slow consumer closed: %s cid=%llu",
                  nats_error_reason_text(why), (unsigned long long)state->id);
     }
     metric_add(&home->counters.closed[why], 1);
     metric_add(&home->counters.here, (uint64_t)-1);
     free(state->text);
-    nats_space_count(&state->space->past, state);
+    nats_account_state_count_conn(&state->acc->past, state);
     nats_connect_leave(state);
     nats_config_unref(state->config);
     security_principal_unref(state->principal);
@@ -472,11 +472,11 @@ static void nats_conn_arrives(struct conn *conn, struct core *from)
     struct nats_conn *state = conn_state(conn);
     struct nats_core *home = nats_state_of(conn_core(conn));
     state->home = home;
-    state->space = nats_space_open(home, state->account);
+    state->acc = nats_account_state_open(home, state->account);
     list_push_back(&home->conns, &state->node);
     metric_add(&home->counters.here, 1);
-    if (!state->space) {
-        state->space = &home->global; /* there before it went, for whoever has subscriptions */
+    if (!state->acc) {
+        state->acc = &home->global; /* there before it went, for whoever has subscriptions */
         nats_conn_end(state, NATS_REASON_OUT_OF_MEMORY);
     }
     nats_connect_watch(state);
@@ -500,7 +500,7 @@ static void nats_conn_shutdown(struct conn *conn)
 const struct conn_ops nats_conn_ops = {
     .on_open = nats_conn_opened,
     .on_input = nats_conn_input,
-    .on_secure = nats_secure_done,
+    .on_secure = nats_tls_done,
     .on_drain = nats_conn_drained,
     .on_close = nats_conn_closed,
     .can_move = nats_conn_can_move,

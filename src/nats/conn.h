@@ -12,7 +12,7 @@
 
 struct nats_fence;
 struct nats_replies;
-struct exchange_service;
+struct bus_service;
 struct nats_view_append;
 struct nats_bound;
 struct nats_move;
@@ -40,12 +40,12 @@ enum nats_wait {
 struct nats_conn {
     struct conn *conn; /* NULL: closed, only parcels and subscriptions still know it */
     struct nats_core *home;
-    struct nats_move *move;   /* while it changes cores with its subscriptions; NULL: it does not */
-    struct nats_space *space; /* of its account, on home */
-    uint32_t account;         /* its number; 0: $G */
-    const struct nats_mapping *mappings;   /* of its account; NULL: none */
-    const struct nats_crossing *crossings; /* of its account */
-    struct nats_tenant *tenant;            /* that counts it; NULL: $G */
+    struct nats_move *move; /* while it changes cores with its subscriptions; NULL: it does not */
+    struct nats_account_state *acc;                /* of its account, on home */
+    uint32_t account;                              /* its number; 0: $G */
+    const struct nats_mapping *mappings;           /* of its account; NULL: none */
+    const struct nats_import_route *import_routes; /* of its account */
+    struct nats_account_shared *shared;            /* that counts it; NULL: $G */
     struct nats_config *config;
     enum nats_kind kind;
     const struct security_principal *principal; /* anonymous until it has logged in */
@@ -105,7 +105,7 @@ struct nats_sub {
     struct nats_conn *conn; /* NULL: the subscription of a service */
     union {
         struct nats_sub *next_sid; /* of its chain in conn->subs */
-        struct exchange_service *service;
+        struct bus_service *service;
     };
     struct nats_sub *next_finished;
     uint64_t delivered;
@@ -160,7 +160,7 @@ struct nats_message {
     bool is_forwarded;        /* a service of another account gets the request, too */
     bool is_unchecked;        /* the server's own: no import makes a JetStream request of it */
     uint8_t hops;             /* cores whose members of the group had just left */
-    uint32_t mandate_size;    /* of who publishes, behind the payload's "\r\n"; 0: nobody asks */
+    uint32_t run_as_size;     /* of who publishes, behind the payload's "\r\n"; 0: nobody asks */
 };
 
 /* The subject whose subscribers get the message. */
@@ -222,14 +222,14 @@ void nats_ping_start(struct nats_conn *conn);
 void nats_ping_guess(struct nats_conn *conn);
 void nats_ping_pong(struct nats_conn *conn);
 
-/* secure.c */
+/* tls.c */
 /* The conversation begins: with TLS, with INFO, or with a wait for what the client does. */
-void nats_secure_open(struct nats_conn *conn);
+void nats_tls_open(struct nats_conn *conn);
 /* The first byte of a client that may speak TLS; false: what it sent is not for the parser. */
-bool nats_secure_input(struct nats_conn *conn, uint8_t first);
+bool nats_tls_input(struct nats_conn *conn, uint8_t first);
 /* The client has said nothing until now. */
-void nats_secure_late(struct nats_conn *conn);
-void nats_secure_done(struct conn *conn); /* on_secure */
+void nats_tls_timeout(struct nats_conn *conn);
+void nats_tls_done(struct conn *conn); /* on_secure */
 
 /* connect.c */
 void nats_connect_handle(struct nats_conn *conn, struct slice json);
@@ -252,7 +252,8 @@ bool nats_connect_use(struct nats_conn *conn, const struct security_principal *t
 void nats_connect_watch(struct nats_conn *conn);
 void nats_connect_expired(struct core *core, struct core_timer *timer);
 /* Judges a client that logged in by a token once more, under the configuration. */
-struct nats_verdict nats_connect_again(const struct nats_conn *conn, struct nats_config *config);
+struct nats_auth_result nats_connect_again(const struct nats_conn *conn,
+                                           struct nats_config *config);
 /* Its account does not count it any more. */
 void nats_connect_leave(struct nats_conn *conn);
 

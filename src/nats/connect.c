@@ -2,15 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "nats/account_state.h"
 #include "nats/callout.h"
 #include "nats/conn.h"
-#include "nats/door.h"
+#include "nats/creator.h"
 #include "nats/events.h"
 #include "nats/login.h"
-#include "nats/maker.h"
 #include "nats/operator.h"
 #include "nats/resolver.h"
-#include "nats/space.h"
+#include "nats/websocket.h"
 
 #define NS_PER_MS 1000000ull
 
@@ -29,10 +29,10 @@ struct check {
 
 void nats_connect_leave(struct nats_conn *conn)
 {
-    if (conn->tenant)
-        atomic_fetch_sub(&conn->tenant->conn_count, 1);
-    nats_events_count(conn->home, conn->tenant);
-    conn->tenant = NULL;
+    if (conn->shared)
+        atomic_fetch_sub(&conn->shared->conn_count, 1);
+    nats_events_count(conn->home, conn->shared);
+    conn->shared = NULL;
 }
 
 /* The account of its principal counts it, and its subjects are that account's. */
@@ -40,21 +40,21 @@ static enum nats_reason enter_account(struct nats_conn *conn)
 {
     const struct nats_account *account =
         nats_config_account(conn->config, conn->principal->account);
-    struct nats_tenant *tenant = account ? account->tenant : NULL;
-    uint32_t number = tenant ? tenant->number : 0;
-    struct nats_space *space = nats_space_open(conn->home, number);
-    if (!space)
+    struct nats_account_shared *shared = account ? account->shared : NULL;
+    uint32_t number = shared ? shared->number : 0;
+    struct nats_account_state *acc = nats_account_state_open(conn->home, number);
+    if (!acc)
         return NATS_REASON_OUT_OF_MEMORY;
-    if (tenant != conn->tenant) {
+    if (shared != conn->shared) {
         nats_connect_leave(conn);
-        conn->tenant = tenant;
-        if (tenant && atomic_fetch_add(&tenant->conn_count, 1) >= account->connections_max)
+        conn->shared = shared;
+        if (shared && atomic_fetch_add(&shared->conn_count, 1) >= account->connections_max)
             return NATS_REASON_MAX_ACCOUNT_CONNECTIONS;
-        nats_events_count(conn->home, tenant);
+        nats_events_count(conn->home, shared);
     }
-    conn->space = space;
+    conn->acc = acc;
     conn->account = number;
-    conn->crossings = account ? account->crossings : NULL;
+    conn->import_routes = account ? account->import_routes : NULL;
     return NATS_REASON_NONE;
 }
 
@@ -93,13 +93,13 @@ void nats_connect_expired(struct core *core, struct core_timer *timer)
         nats_connect_watch(conn); /* the wall clock was set back */
         return;
     }
-    struct nats_verdict verdict = nats_connect_again(conn, conn->config);
-    enum nats_error error = verdict.why ? verdict.error : NATS_ERROR_USER_EXPIRED;
-    security_principal_unref(verdict.principal);
+    struct nats_auth_result auth = nats_connect_again(conn, conn->config);
+    enum nats_error error = auth.why ? auth.error : NATS_ERROR_USER_EXPIRED;
+    security_principal_unref(auth.principal);
     nats_conn_fail(conn, error == NATS_ERROR_AUTHORIZATION ? NATS_ERROR_USER_EXPIRED : error);
 }
 
-struct nats_verdict nats_connect_again(const struct nats_conn *conn, struct nats_config *config)
+struct nats_auth_result nats_connect_again(const struct nats_conn *conn, struct nats_config *config)
 {
     char peer[INET6_ADDRSTRLEN];
     nats_info_client_ip(conn, peer);
@@ -110,9 +110,9 @@ struct nats_verdict nats_connect_again(const struct nats_conn *conn, struct nats
     };
     bool is_vouched = conn->principal->login == SECURITY_LOGIN_CALLOUT;
     if (is_vouched && !config->has_operator)
-        return nats_callout_again(config, conn->principal, &given);
-    return nats_operator_judge(config, &given,
-                               NATS_OPERATOR_KNOWN | (is_vouched ? NATS_OPERATOR_VOUCHED : 0));
+        return nats_callout_reauthenticate(config, conn->principal, &given);
+    return nats_operator_authenticate(
+        config, &given, NATS_OPERATOR_KNOWN | (is_vouched ? NATS_OPERATOR_BY_CALLOUT : 0));
 }
 
 /* It comes in, as nobody or as somebody else until now. */
@@ -121,7 +121,7 @@ static bool connect_begin(struct nats_conn *conn, const struct security_principa
     if (!nats_connect_use(conn, take_principal))
         return false;
     nats_events_connect(conn);
-    nats_maker_renew(conn);
+    nats_creator_renew(conn);
     return true;
 }
 
@@ -179,7 +179,7 @@ static void connect_decide(struct nats_conn *conn, const struct security_princip
     const struct nats_callout *callout =
         nats_callout_policy_select(conn->config, take_principal, name);
     if (callout) {
-        nats_callout_ask(conn, callout, name, false);
+        nats_callout_request(conn, callout, name, false);
         security_principal_unref(take_principal);
     } else {
         connect_conclude(conn, take_principal, NULL);
@@ -250,13 +250,14 @@ static void check_run(struct core_work *work)
 {
     struct check *check = CONTAINER_OF(work, struct check, work);
     if (!check->login.config->has_operator) {
-        check->principal = nats_login_judge(check->login.config, &check->given);
+        check->principal = nats_login_authenticate(check->login.config, &check->given);
         return;
     }
-    struct nats_verdict verdict = nats_operator_judge(check->login.config, &check->given, 0);
-    check->principal = verdict.principal;
-    check->lacks_account = verdict.lacks_account;
-    memcpy(check->wait.account, verdict.account, sizeof(verdict.account));
+    struct nats_auth_result auth =
+        nats_operator_authenticate(check->login.config, &check->given, 0);
+    check->principal = auth.principal;
+    check->lacks_account = auth.lacks_account;
+    memcpy(check->wait.account, auth.account, sizeof(auth.account));
 }
 
 static void check_done(struct core *core, struct core_work *work);
@@ -295,7 +296,7 @@ static void check_done(struct core *core, struct core_work *work)
     if (conn && check->lacks_account && !check->has_waited) {
         check->has_waited = true;
         check->wait.done = check_resolved;
-        nats_resolver_ask(conn->home->nats->resolver, core, &check->wait);
+        nats_resolver_request(conn->home->nats->resolver, core, &check->wait);
         return;
     }
     conn = login_end(&check->login);
@@ -356,19 +357,19 @@ void nats_connect_login(struct nats_conn *conn)
     else if (nats_login_is_slow(conn->config, &given))
         check_start(conn, &given);
     else
-        connect_decide(conn, nats_login_judge(conn->config, &given));
+        connect_decide(conn, nats_login_authenticate(conn->config, &given));
 }
 
 bool nats_connect_without(struct nats_conn *conn)
 {
     const struct security_principal *principal =
-        conn->config->tls.maps ? NULL : nats_login_silent(conn->config);
+        conn->config->tls.maps ? NULL : nats_login_no_auth_user(conn->config);
     if (!principal)
         return false;
     const struct nats_callout *callout =
         nats_callout_policy_select(conn->config, principal, principal->name);
     if (callout) {
-        nats_callout_ask(conn, callout, principal->name, true);
+        nats_callout_request(conn, callout, principal->name, true);
         security_principal_unref(principal);
     } else if (connect_begin(conn, principal)) {
         nats_ping_start(conn);
@@ -417,7 +418,7 @@ void nats_connect_handle(struct nats_conn *conn, struct slice json)
     nats_ping_guess(conn);
     arena_init(&arena, 0);
     enum err err = wire_nats_json_connect_decode(json, &arena, &connect);
-    nats_door_add_cookies(conn, &connect);
+    nats_websocket_add_cookies(conn, &connect);
     bool is_kept = !err && keep_texts(conn, &connect);
     arena_deinit(&arena);
     if (err == ERR_INVALID) {

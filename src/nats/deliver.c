@@ -6,8 +6,8 @@
 // written once and shared.
 #include <stdlib.h>
 
-#include "nats/exchange.h"
-#include "nats/guard.h"
+#include "nats/authorizer.h"
+#include "nats/bus.h"
 #include "nats/move.h"
 #include "nats/trace.h"
 #include "wire/nats_line.h"
@@ -146,7 +146,7 @@ static bool is_same_text(const struct delivery *delivery, const struct nats_sub 
 static bool is_denied(const struct nats_sub *sub, const struct nats_message *message)
 {
     struct slice subject = nats_conn_address(message);
-    if (sub->conn->home->is_guarded && !nats_guard_delivers(sub->conn, message))
+    if (sub->conn->home->is_guarded && !nats_authorizer_may_deliver(sub->conn, message))
         return true;
     if (!(sub->is_filtered || message->also_size > 0))
         return false;
@@ -211,7 +211,7 @@ static inline bool deliver_to(struct delivery *delivery, struct nats_sub *sub)
     if (delivery->message->trace)
         return deliver_traced(delivery, sub);
     if (!sub->conn)
-        return nats_exchange_receive(sub, delivery->message);
+        return nats_bus_receive(sub, delivery->message);
     if (!sub->conn->move)
         return give(delivery, sub);
     enum nats_move_fate fate =
@@ -226,7 +226,7 @@ static bool deliver_traced(struct delivery *delivery, struct nats_sub *sub)
     struct nats_message *message = delivery->message;
     struct nats_trace *trace = message->trace;
     if (!sub->conn)
-        return nats_exchange_receive(sub, message);
+        return nats_bus_receive(sub, message);
     bool is_stand_in = !sub->conn->principal;
     const char *reason = is_stand_in ? NULL : obstacle(delivery, sub);
     bool is_taken = !reason && !is_stand_in;

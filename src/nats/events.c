@@ -8,13 +8,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "nats/answer.h"
+#include "nats/account_interest.h"
+#include "nats/account_state.h"
+#include "nats/account_stats.h"
 #include "nats/closed.h"
-#include "nats/reach.h"
+#include "nats/reply.h"
 #include "nats/report.h"
-#include "nats/service.h"
-#include "nats/space.h"
-#include "nats/tally.h"
+#include "nats/sys_requests.h"
 
 #define NS_PER_MS    UINT64_C(1000000)
 #define COUNTS_MS    100   /* minimum interval between connection counts */
@@ -27,7 +27,7 @@
 /* Owned by core 0. */
 struct nats_events {
     struct nats *nats;
-    struct list changed; /* struct nats_tenant, waiting to be counted */
+    struct list changed; /* struct nats_account_shared, waiting to be counted */
     struct list counted; /* accounts in the count that is in progress */
     bool is_counting;
     struct core_timer timer; /* starts the next count */
@@ -37,28 +37,28 @@ struct nats_events {
 /* Notifies core 0 that an account's connection count changed. */
 struct notice {
     struct core_message message;
-    struct nats_tenant *tenant;
+    struct nats_account_shared *shared;
 };
 
 /* Returns NULL if there is no system account. */
-static const struct nats_tenant *system_of(const struct nats_core *home)
+static const struct nats_account_shared *system_of(const struct nats_core *home)
 {
     const struct nats_account *account =
         nats_config_account(home->config, home->config->system_account);
-    return account ? account->tenant : NULL;
+    return account ? account->shared : NULL;
 }
 
 static bool is_wanted(struct nats_core *home, struct slice subject)
 {
-    const struct nats_tenant *system = system_of(home);
-    return system && nats_reach_wants(home, system->number, subject);
+    const struct nats_account_shared *system = system_of(home);
+    return system && nats_account_interest_exists(home, system->number, subject);
 }
 
 static void publish(struct nats_core *home, struct slice subject, const struct text *json)
 {
-    struct nats_answers answers = {.home = home, .account = system_of(home)->number};
-    nats_answer_add(&answers, subject, json);
-    nats_answer_end(&answers);
+    struct nats_reply_sender sender = {.home = home, .account = system_of(home)->number};
+    nats_reply_add(&sender, subject, json);
+    nats_reply_end(&sender);
 }
 
 static void add_head(struct nats_core *home, const char *type, struct text *out)
@@ -74,12 +74,12 @@ static void add_head(struct nats_core *home, const char *type, struct text *out)
     }
     text_add_format(out, "{\"type\":\"" TYPES "%s\",\"id\":\"%s\",", type, id);
     nats_report_time(out, "timestamp", core_wall_ms(home->core));
-    nats_service_server(home, out);
+    nats_sys_requests_add_server(home, out);
 }
 
 /* --- one connection --------------------------------------------------------------------------- */
 
-static void add_word(struct text *out, const char *key, struct slice word)
+static void add_string(struct text *out, const char *key, struct slice word)
 {
     if (word.size == 0)
         return;
@@ -88,16 +88,16 @@ static void add_word(struct text *out, const char *key, struct slice word)
 }
 
 /* Appends the leading members of nats-server's ClientInfo and a trailing comma. */
-static void add_facts(const struct nats_conn_facts *facts, bool has_rtt, struct text *out)
+static void add_client_info(const struct nats_conn_facts *facts, bool has_rtt, struct text *out)
 {
     text_add_text(out, "{");
     nats_report_time(out, "start", facts->opened_ms);
     text_add_format(out, "\"host\":\"%s\",\"id\":%" PRIu64, facts->ip, facts->id);
-    add_word(out, "acc", facts->account);
-    add_word(out, "user", facts->user);
-    add_word(out, "name", facts->name);
-    add_word(out, "lang", facts->lang);
-    add_word(out, "ver", facts->version);
+    add_string(out, "acc", facts->account);
+    add_string(out, "user", facts->user);
+    add_string(out, "name", facts->name);
+    add_string(out, "lang", facts->lang);
+    add_string(out, "ver", facts->version);
     if (has_rtt && facts->rtt_ns > 0)
         text_add_format(out, ",\"rtt\":%" PRIu64, facts->rtt_ns);
     text_add_text(out, ",");
@@ -115,10 +115,10 @@ void nats_events_write_client(const struct nats_conn *conn, struct slice service
     struct slice name = home->config->server_name;
     struct nats_conn_facts facts;
     nats_closed_facts(conn, &facts);
-    add_facts(&facts, true, out);
+    add_client_info(&facts, true, out);
     text_add_text(out, "\"server\":");
     text_add_json(out, name.data ? name : slice_text(home->nats->id));
-    add_word(out, "svc", service);
+    add_string(out, "svc", service);
     add_kind(&facts, out);
 }
 
@@ -127,7 +127,7 @@ static void add_client(const struct nats_conn *conn, bool is_over, struct text *
     struct nats_conn_facts facts;
     nats_closed_facts(conn, &facts);
     text_add_text(out, ",\"client\":");
-    add_facts(&facts, is_over, out);
+    add_client_info(&facts, is_over, out);
     if (is_over)
         nats_report_time(out, "stop", facts.now_ms);
     if (conn->connect.jwt.size > 0) {
@@ -140,7 +140,8 @@ static void add_client(const struct nats_conn *conn, bool is_over, struct text *
     add_kind(&facts, out);
 }
 
-static void tell_end(const struct nats_conn *conn, struct slice subject, enum nats_reason reason)
+static void publish_disconnect(const struct nats_conn *conn, struct slice subject,
+                               enum nats_reason reason)
 {
     struct text json;
     if (!is_wanted(conn->home, subject))
@@ -188,7 +189,7 @@ void nats_events_disconnect(const struct nats_conn *conn, enum nats_reason reaso
     struct text subject;
     make_subject(&subject, "$SYS.ACCOUNT.", conn->principal->account, ".DISCONNECT");
     if (!subject.failed)
-        tell_end(conn, text_slice(&subject), reason);
+        publish_disconnect(conn, text_slice(&subject), reason);
     text_deinit(&subject);
 }
 
@@ -197,31 +198,31 @@ void nats_events_refuse(const struct nats_conn *conn)
     struct text subject;
     make_subject(&subject, "$SYS.SERVER.", slice_text(conn->home->nats->id), ".CLIENT.AUTH.ERR");
     if (!subject.failed)
-        tell_end(conn, text_slice(&subject), NATS_REASON_AUTHENTICATION_FAILURE);
+        publish_disconnect(conn, text_slice(&subject), NATS_REASON_AUTHENTICATION_FAILURE);
     text_deinit(&subject);
 }
 
 /* --- connections of accounts ------------------------------------------------------------------ */
 
-void nats_events_write_count(struct nats_core *home, const struct nats_tenant *tenant,
-                             const struct nats_tally_account *account, struct text *out)
+void nats_events_write_count(struct nats_core *home, const struct nats_account_shared *shared,
+                             const struct nats_account_stat *account, struct text *out)
 {
     add_head(home, "account_connections", out);
     text_add_text(out, ",");
-    nats_tally_write(account, slice_make(tenant->name, tenant->name_size), out);
+    nats_account_stats_write(account, slice_make(shared->name, shared->name_size), out);
     text_add_text(out, "}");
 }
 
-static void tell_count(struct nats_events *events, const struct nats_tenant *tenant,
-                       const struct nats_tally_account *account)
+static void publish_count(struct nats_events *events, const struct nats_account_shared *shared,
+                          const struct nats_account_stat *account)
 {
     static const char *const parts[2][2] = {{"$SYS.SERVER.ACCOUNT.", ".CONNS"},
                                             {"$SYS.ACCOUNT.", ".SERVER.CONNS"}};
     struct nats_core *home = &events->nats->cores[0];
-    struct slice name = slice_make(tenant->name, tenant->name_size);
+    struct slice name = slice_make(shared->name, shared->name_size);
     struct text json;
     text_init(&json);
-    nats_events_write_count(home, tenant, account, &json);
+    nats_events_write_count(home, shared, account, &json);
     for (size_t i = 0; i < COUNT_OF(parts); i++) {
         struct text subject;
         make_subject(&subject, parts[i][0], name, parts[i][1]);
@@ -232,18 +233,18 @@ static void tell_count(struct nats_events *events, const struct nats_tenant *ten
     text_deinit(&json);
 }
 
-static void count_is_there(void *arg, const struct nats_tally *tally)
+static void on_counts(void *arg, const struct nats_account_stats *counts)
 {
     struct nats_events *events = arg;
     struct core *core = events->nats->cores[0].core;
     struct list *node;
     while ((node = list_first(&events->counted))) {
-        struct nats_tenant *tenant = LIST_ENTRY(node, struct nats_tenant, changed);
-        const struct nats_tally_account *account =
-            tally ? nats_tally_get(tally, tenant->number) : NULL;
+        struct nats_account_shared *shared = LIST_ENTRY(node, struct nats_account_shared, changed);
+        const struct nats_account_stat *account =
+            counts ? nats_account_stats_get(counts, shared->number) : NULL;
         list_remove(node);
         if (account)
-            tell_count(events, tenant, account);
+            publish_count(events, shared, account);
     }
     events->is_counting = false;
     core_timer_set(core, &events->timer, core_now_ns(core) + COUNTS_MS * NS_PER_MS);
@@ -259,7 +260,7 @@ static void count_start(struct nats_events *events)
         list_push_back(&events->counted, node);
     }
     events->is_counting = true;
-    nats_tally_take(events->nats, count_is_there, events);
+    nats_account_stats_collect(events->nats, on_counts, events);
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)
@@ -268,49 +269,49 @@ static void timer_run(struct core *core, struct core_timer *timer)
     count_start(CONTAINER_OF(timer, struct nats_events, timer));
 }
 
-static void change(struct nats_events *events, struct nats_tenant *tenant)
+static void change(struct nats_events *events, struct nats_account_shared *shared)
 {
-    list_remove(&tenant->changed); /* a count in progress may miss this change */
-    list_push_back(&events->changed, &tenant->changed);
+    list_remove(&shared->changed); /* a count in progress may miss this change */
+    list_push_back(&events->changed, &shared->changed);
     count_start(events);
 }
 
 static void notice_arrives(struct core *core, struct core_message *message)
 {
     struct notice *notice = CONTAINER_OF(message, struct notice, message);
-    change(nats_state_of(core)->nats->events, notice->tenant);
+    change(nats_state_of(core)->nats->events, notice->shared);
     free(notice);
 }
 
 static bool is_counted(struct nats_core *home)
 {
-    const struct nats_tenant *system = system_of(home);
-    return (system && nats_space_crossings(home, system->number)) ||
+    const struct nats_account_shared *system = system_of(home);
+    return (system && nats_account_state_routes(home, system->number)) ||
            is_wanted(home, SLICE_LITERAL(COUNTS)) || is_wanted(home, SLICE_LITERAL(OLD_COUNTS));
 }
 
-void nats_events_count(struct nats_core *home, struct nats_tenant *tenant)
+void nats_events_count(struct nats_core *home, struct nats_account_shared *shared)
 {
-    if (!tenant || !is_counted(home))
+    if (!shared || !is_counted(home))
         return;
     struct notice *notice = malloc(sizeof(*notice));
     if (!notice)
         return; /* the next heartbeat reports the count */
-    *notice = (struct notice){.message.run = notice_arrives, .tenant = tenant};
+    *notice = (struct notice){.message.run = notice_arrives, .shared = shared};
     core_send(home->core, 0, &notice->message);
 }
 
 static void heartbeat_run(struct core *core, struct core_timer *timer)
 {
     struct nats_events *events = CONTAINER_OF(timer, struct nats_events, heartbeat);
-    struct nats_tenant *tenant;
+    struct nats_account_shared *shared;
     size_t position = 0;
     core_timer_set(core, timer, core_now_ns(core) + HEARTBEAT_MS * NS_PER_MS);
     if (!is_counted(&events->nats->cores[0]))
         return;
-    while ((tenant = map_next(&events->nats->tenants, &position)))
-        if (tenant->conn_count > 0)
-            change(events, tenant);
+    while ((shared = map_next(&events->nats->shared_accounts, &position)))
+        if (shared->conn_count > 0)
+            change(events, shared);
 }
 
 /* --- opening and closing ---------------------------------------------------------------------- */

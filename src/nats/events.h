@@ -4,8 +4,8 @@
 
 #include "nats/conn.h"
 
-struct nats_tally_account;
-struct nats_tenant;
+struct nats_account_stat;
+struct nats_account_shared;
 
 /* While an event has no subscriber, its function costs one interest lookup in the system
  * account. */
@@ -17,14 +17,14 @@ void nats_events_disconnect(const struct nats_conn *conn, enum nats_reason reaso
 /* Call when authentication has failed. */
 void nats_events_refuse(const struct nats_conn *conn);
 /* Call when the account gains or loses a connection. NULL means $G, which has no such event. */
-void nats_events_count(struct nats_core *home, struct nats_tenant *tenant);
+void nats_events_count(struct nats_core *home, struct nats_account_shared *shared);
 
 /* Appends the client info for Nats-Request-Info as JSON, without credentials. service is the
  * account that forwards the request in a chain of imports, or null. */
 void nats_events_write_client(const struct nats_conn *conn, struct slice service, struct text *out);
 /* Appends the account_connections event for the account. */
-void nats_events_write_count(struct nats_core *home, const struct nats_tenant *tenant,
-                             const struct nats_tally_account *account, struct text *out);
+void nats_events_write_count(struct nats_core *home, const struct nats_account_shared *shared,
+                             const struct nats_account_stat *account, struct text *out);
 
 NODISCARD enum err nats_events_open(struct nats *nats);
 /* Safe to call if nats->events is NULL. */

@@ -5,7 +5,7 @@
 
 #include "base/base64.h"
 #include "nats/conn.h"
-#include "nats/door.h"
+#include "nats/websocket.h"
 #include "security/xkey.h"
 #include "websocket/websocket.h"
 
@@ -89,7 +89,7 @@ void nats_info_send(struct nats_conn *conn, bool is_connect_info)
         .remote_account = is_connect_info ? conn->principal->account : SLICE_NULL,
     };
     if (conn->kind == NATS_KIND_WEBSOCKET)
-        nats_door_describe(nats, config, &info);
+        nats_websocket_describe(nats, config, &info);
     struct text text;
     text_init(&text);
     wire_nats_json_info_encode(&info, &text);
@@ -119,10 +119,10 @@ void nats_info_client_ip(const struct nats_conn *conn, char out[INET6_ADDRSTRLEN
 
 void nats_info_name_client(const struct nats_conn *conn, char out[NATS_INFO_NAME_SIZE])
 {
-    const struct websocket_guest *guest = websocket_guest_of(conn->conn);
+    const struct websocket_client_info *client = websocket_client_info_of(conn->conn);
     char peer[INET6_ADDRSTRLEN];
     nats_info_client_ip(conn, peer);
-    struct slice said = guest ? guest->address : SLICE_NULL;
+    struct slice said = client ? client->address : SLICE_NULL;
     snprintf(out, NATS_INFO_NAME_SIZE, "%.*s%s%s", (int)said.size, (const char *)said.data,
              said.size > 0 ? "/" : "", peer);
 }

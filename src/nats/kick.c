@@ -10,7 +10,7 @@ struct search {
     struct core_message message;
     struct nats *nats;
     uint64_t id;
-    bool is_gentle;
+    bool is_lame_duck;
     bool is_found;
     const char *reason; /* NULL on success */
     unsigned next;      /* next core to visit */
@@ -18,10 +18,10 @@ struct search {
     void *arg;
 };
 
-static void tell(struct search *search, struct nats_conn *conn)
+static void kick(struct search *search, struct nats_conn *conn)
 {
     search->is_found = true;
-    if (!search->is_gentle) {
+    if (!search->is_lame_duck) {
         search->reason = NULL;
         nats_conn_end(conn, NATS_REASON_KICKED);
     } else if (conn->connect.protocol >= 1 && conn->pong_sent) {
@@ -46,13 +46,13 @@ static void search_step(struct core *core, struct core_message *message)
     list_for_each_safe (node, following, &home->conns) {
         struct nats_conn *conn = LIST_ENTRY(node, struct nats_conn, node);
         if (conn->id == search->id && !search->is_found && nats_conn_is_open(conn))
-            tell(search, conn);
+            kick(search, conn);
     }
     unsigned to = search->next++;
     core_send(core, to < search->nats->core_count ? to : 0, message);
 }
 
-void nats_kick_client(struct nats *nats, uint64_t id, bool is_gentle, nats_kick_fn fn, void *arg)
+void nats_kick_client(struct nats *nats, uint64_t id, bool is_lame_duck, nats_kick_fn fn, void *arg)
 {
     struct search *search = malloc(sizeof(*search));
     if (!search) {
@@ -63,8 +63,8 @@ void nats_kick_client(struct nats *nats, uint64_t id, bool is_gentle, nats_kick_
         .message.run = search_step,
         .nats = nats,
         .id = id,
-        .is_gentle = is_gentle,
-        .reason = is_gentle ? "no such client id" : "no such client or leafnode id",
+        .is_lame_duck = is_lame_duck,
+        .reason = is_lame_duck ? "no such client id" : "no such client or leafnode id",
         .next = 1,
         .fn = fn,
         .arg = arg,

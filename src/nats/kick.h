@@ -10,5 +10,6 @@ struct nats;
 /* Called on core 0. reason is nats-server's error text, or NULL on success. */
 typedef void (*nats_kick_fn)(void *arg, const char *reason);
 
-/* Core 0. Closes the connection with this id or, if is_gentle, sends it a lame duck INFO. */
-void nats_kick_client(struct nats *nats, uint64_t id, bool is_gentle, nats_kick_fn fn, void *arg);
+/* Core 0. Closes the connection with this id or, if is_lame_duck, sends it a lame duck INFO. */
+void nats_kick_client(struct nats *nats, uint64_t id, bool is_lame_duck, nats_kick_fn fn,
+                      void *arg);

@@ -35,7 +35,7 @@ static const struct security_principal *admit_token(void)
     });
 }
 
-static bool gives_nothing(const struct nats_credentials *given)
+static bool has_no_credentials(const struct nats_credentials *given)
 {
     return given->user.size == 0 && given->pass.size == 0 && given->auth_token.size == 0 &&
            given->nkey.size == 0;
@@ -56,7 +56,7 @@ bool nats_login_is_slow(const struct nats_config *config, const struct nats_cred
     if (config->has_operator)
         return given->jwt.size > 0;
     const struct nats_user *user = user_of(config, given);
-    if (gives_nothing(given) || (!user && !config->token.data))
+    if (has_no_credentials(given) || (!user && !config->token.data))
         return false;
     return user && user->is_nkey ? given->sig.size > 0
                                  : security_password_is_hash(user ? user->password : config->token);
@@ -69,15 +69,15 @@ static bool has_signed(const struct nats_user *user, const struct nats_credentia
            security_nkey_verify(user->nkey, given->nonce, signature);
 }
 
-const struct security_principal *nats_login_judge(struct nats_config *config,
-                                                  const struct nats_credentials *given)
+const struct security_principal *nats_login_authenticate(struct nats_config *config,
+                                                         const struct nats_credentials *given)
 {
     if (!nats_config_needs_login(config))
         return &security_principal_anonymous;
     if (config->has_operator)
-        return nats_operator_judge(config, given, false).principal;
-    if (gives_nothing(given) && config->no_auth_user)
-        return nats_login_silent(config);
+        return nats_operator_authenticate(config, given, false).principal;
+    if (has_no_credentials(given) && config->no_auth_user)
+        return nats_login_no_auth_user(config);
     const struct nats_user *user = user_of(config, given);
     if (user && user->is_nkey) /* no_auth_user needs no signature */
         return user == config->no_auth_user || has_signed(user, given)
@@ -123,7 +123,7 @@ static void find_like(struct search *search, const struct text *subject,
 static void find_subject(struct search *search, const struct ssl_st *ssl)
 {
     static const enum security_certificate_form forms[] = {
-        SECURITY_CERTIFICATE_WORDS, SECURITY_CERTIFICATE_SHORT_DC, SECURITY_CERTIFICATE_SHORT};
+        SECURITY_CERTIFICATE_NAMED, SECURITY_CERTIFICATE_SHORT_DC, SECURITY_CERTIFICATE_SHORT};
     struct text subject;
     text_init(&subject);
     if (security_certificate_name(ssl, &subject) && !subject.failed)
@@ -134,7 +134,7 @@ static void find_subject(struct search *search, const struct ssl_st *ssl)
         text_clear(&subject);
         security_certificate_form(ssl, forms[i], &subject);
         find_like(search, &subject, security_certificate_is_equal);
-        if (forms[i] == SECURITY_CERTIFICATE_WORDS)
+        if (forms[i] == SECURITY_CERTIFICATE_NAMED)
             find_like(search, &subject, security_certificate_is_same);
     }
     text_deinit(&subject);
@@ -151,7 +151,7 @@ nats_login_certificate(struct nats_config *config, const struct ssl_st *ssl, str
                : NULL;
 }
 
-const struct security_principal *nats_login_silent(struct nats_config *config)
+const struct security_principal *nats_login_no_auth_user(struct nats_config *config)
 {
     const struct nats_user *user = config->no_auth_user;
     return user && !(user->kept_out & config->kind) ? admit(config, user, SECURITY_LOGIN_NONE)
@@ -180,7 +180,7 @@ const struct security_principal *nats_login_renew(const struct security_principa
     if (config->token.data)
         return old->token.data && slice_equal(old->token, config->token) ? admit_token() : NULL;
     if (principal->login == SECURITY_LOGIN_NONE && principal != &security_principal_anonymous)
-        return config->no_auth_user ? nats_login_silent(config) : NULL;
+        return config->no_auth_user ? nats_login_no_auth_user(config) : NULL;
     const struct nats_user *before = nats_config_user(old, principal->name);
     const struct nats_user *after = nats_config_user(config, principal->name);
     if (!before || !after || before->is_nkey != after->is_nkey || (after->kept_out & config->kind))

@@ -25,7 +25,7 @@ struct nats_credentials {
     int64_t now_ms; /* wall clock */
 };
 
-struct nats_verdict {
+struct nats_auth_result {
     const struct security_principal *principal; /* owned reference; NULL if denied */
     enum nats_error error;
     const char *why;    /* reason for the log; NULL if accepted */
@@ -37,13 +37,13 @@ struct nats_verdict {
 bool nats_login_is_slow(const struct nats_config *config, const struct nats_credentials *given);
 /* Authenticates a client, on any thread. Returns a reference to its principal, or NULL if it is
  * denied or memory is short. */
-const struct security_principal *nats_login_judge(struct nats_config *config,
-                                                  const struct nats_credentials *given);
+const struct security_principal *nats_login_authenticate(struct nats_config *config,
+                                                         const struct nats_credentials *given);
 /* Returns the principal that a certificate maps to. password is for users that need both. */
 const struct security_principal *
 nats_login_certificate(struct nats_config *config, const struct ssl_st *ssl, struct slice password);
 /* Returns the principal for clients without credentials, or NULL if they are denied. */
-const struct security_principal *nats_login_silent(struct nats_config *config);
+const struct security_principal *nats_login_no_auth_user(struct nats_config *config);
 /* Returns whether the client must log in again under a new configuration, because its user now
  * belongs to another account or is subject to a callout. */
 bool nats_login_has_moved(const struct security_principal *principal,

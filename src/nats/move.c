@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-#include "nats/space.h"
+#include "nats/account_state.h"
 #include "nats/view_live.h"
 
 struct nats_parked {
@@ -56,8 +56,8 @@ static struct nats_sub *stand_in_new(struct nats_move *move, const struct nats_s
 /* Where the subscription is kept on that core; NULL: the account is not known there. */
 static struct interest *interest_of(struct nats_core *home, const struct nats_sub *sub)
 {
-    const struct nats_space *space = nats_space_get(home, sub->conn->account);
-    return space ? nats_view_interest(space, interest_subject(&sub->interest)) : NULL;
+    const struct nats_account_state *acc = nats_account_state_get(home, sub->conn->account);
+    return acc ? nats_view_interest(acc, interest_subject(&sub->interest)) : NULL;
 }
 
 static void stand_ins_remove(struct nats_core *home, struct nats_move *move)
@@ -357,7 +357,7 @@ void nats_move_switch(struct nats_core *home, struct nats_move *move)
 
 static bool stand_ins_add(struct nats_core *home, struct nats_move *move)
 {
-    if (!nats_space_open(home, move->shell.account))
+    if (!nats_account_state_open(home, move->shell.account))
         return false;
     for (uint32_t i = 0; i < move->sub_count; i++)
         if (interest_add(interest_of(home, move->subs[i]), &move->subs[i]->interest) != ERR_OK)

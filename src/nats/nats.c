@@ -4,21 +4,21 @@
 
 #include <stdlib.h>
 
-#include "broker/guard.h"
+#include "broker/authorizer.h"
+#include "nats/account_import.h"
+#include "nats/account_state.h"
+#include "nats/authorizer.h"
 #include "nats/bound.h"
+#include "nats/bus.h"
 #include "nats/callout.h"
 #include "nats/closed.h"
-#include "nats/crossing.h"
-#include "nats/door.h"
+#include "nats/creator.h"
 #include "nats/events.h"
-#include "nats/exchange.h"
-#include "nats/guard.h"
-#include "nats/maker.h"
 #include "nats/move.h"
 #include "nats/resolver.h"
-#include "nats/space.h"
 #include "nats/streams.h"
 #include "nats/view_live.h"
+#include "nats/websocket.h"
 
 static bool core_open(struct nats *nats, struct core *core)
 {
@@ -27,23 +27,23 @@ static bool core_open(struct nats *nats, struct core *core)
     struct interest_options interest = {
         .seed = {core_random(core), core_random(core)},
         .budget = reactor_budget(nats->options.reactor),
-        .announce = nats_exchange_announcer(nats, core),
+        .announce = nats_bus_announcer(nats, core),
         .arg = &home->global,
     };
     home->nats = nats;
     home->core = core;
     home->config = nats_config_ref(nats->options.config);
-    nats_guard_configure(home);
+    nats_authorizer_configure(home);
     home->view_interest = interest_new(&interest);
     interest.tap = nats_bound_find;
-    home->is_guarded = broker_guard_is_on(core);
+    home->is_guarded = broker_authorizer_is_enabled(core);
     home->global.home = home;
     home->global.view_prefix = nats->view_prefix;
     home->global.interest = interest_new(&interest);
     home->listeners = calloc(count, sizeof(*home->listeners));
     home->announcements = calloc(count, sizeof(*home->announcements));
     home->parcels = calloc(count, sizeof(*home->parcels));
-    nats_crossing_init(home);
+    nats_account_import_init(home);
     list_init(&home->conns);
     list_init(&home->arrivals);
     list_init(&home->leavings);
@@ -70,14 +70,14 @@ static void core_close(struct nats_core *home)
     if (!home->nats)
         return;
     nats_move_close(home);
-    nats_crossing_deinit(home);
+    nats_account_import_deinit(home);
     nats_deliver_deinit(home);
     nats_parcel_deinit(home);
     nats_announce_deinit(home);
     nats_streams_free(home->streams);
     nats_bound_close(home);
     interest_free(home->global.interest);
-    nats_space_deinit(home);
+    nats_account_state_deinit(home);
     interest_free(home->view_interest);
     nats_config_unref(home->config);
     /* Services of the server have unsubscribed after the cores' last turn. */
@@ -100,7 +100,7 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
     nats->cores = cores;
     nats->core_count = count;
     list_init(&nats->closed.entries);
-    map_init(&nats->tenants, core_random(reactor_core(options->reactor, 0)));
+    map_init(&nats->shared_accounts, core_random(reactor_core(options->reactor, 0)));
     struct slice prefix = options->config->view_prefix;
     CHECK(prefix.size <= sizeof(nats->view_prefix_text));
     if (prefix.data)
@@ -110,9 +110,9 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
     nats->configured_ms = nats->opened_ms;
     nats->opened_ns = core_now_ns(reactor_core(options->reactor, 0));
     if (options->config->websocket.is_on)
-        nats->door.config = nats_config_ref(options->config);
+        nats->ws.config = nats_config_ref(options->config);
     if (nats_info_make_keys(nats, core_os(reactor_core(options->reactor, 0))) != ERR_OK ||
-        nats_door_adapt(nats, options->config) != ERR_OK || nats_exchange_open(nats) != ERR_OK ||
+        nats_websocket_add_view(nats, options->config) != ERR_OK || nats_bus_open(nats) != ERR_OK ||
         nats_callout_open(nats) != ERR_OK || nats_events_open(nats) != ERR_OK) {
         nats_close(nats);
         return ERR_NO_MEMORY;
@@ -123,7 +123,8 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
         nats_close(nats);
         return ERR_NO_MEMORY;
     }
-    if (nats_space_enroll(nats, options->config) != ERR_OK || nats_view_live_open(nats) != ERR_OK) {
+    if (nats_account_state_attach(nats, options->config) != ERR_OK ||
+        nats_view_live_open(nats) != ERR_OK) {
         nats_close(nats);
         return ERR_NO_MEMORY;
     }
@@ -132,7 +133,7 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
         nats_close(nats);
         return ERR_NO_MEMORY;
     }
-    (void)nats_resolver_take(nats->resolver, options->config);
+    (void)nats_resolver_configure(nats->resolver, options->config);
     *out = nats;
     return ERR_OK;
 }
@@ -142,16 +143,16 @@ void nats_close(struct nats *nats)
     nats_resolver_free(nats->resolver);
     nats_view_live_close(nats);
     nats_callout_close(nats);
-    nats_maker_close(nats);
+    nats_creator_close(nats);
     nats_events_close(nats);
-    nats_exchange_close(nats);
+    nats_bus_close(nats);
     for (unsigned i = 0; i < nats->core_count; i++)
         core_close(&nats->cores[i]);
     nats_lame_free(nats);
     nats_closed_deinit(nats);
     security_tls_unref(nats->tls);
-    nats_door_close(nats);
-    nats_space_free(nats);
+    nats_websocket_close(nats);
+    nats_account_state_free(nats);
     free(nats->cores);
     free(nats);
 }
@@ -175,9 +176,9 @@ enum err nats_listen(struct nats *nats, const struct sockaddr_storage *address,
     return ERR_OK;
 }
 
-struct exchange *nats_exchange(struct nats *nats)
+struct bus *nats_bus(struct nats *nats)
 {
-    return &nats->exchange->exchange;
+    return &nats->bus->bus;
 }
 
 struct nats_config *nats_config_now(const struct nats *nats)

@@ -7,7 +7,7 @@
 #include "security/tls.h"
 
 struct nats;
-struct exchange;
+struct bus;
 
 /* The version in INFO, from which clients derive features: see this room's README. */
 #define NATS_VERSION   "2.15.1"
@@ -30,13 +30,13 @@ NODISCARD enum err nats_listen(struct nats *nats, const struct sockaddr_storage 
                                socklen_t address_size, struct listener **out, struct diag *diag);
 /* Core 0. Before nats_listen(): clients use TLS as configured (struct nats_config_tls); later:
  * replaces the certificates for new connections. Adds a reference. */
-void nats_secure(struct nats *nats, struct security_tls *tls);
-/* The same for WebSocket clients, if the configuration has their block. nats_secure_websocket()
+void nats_tls_set(struct nats *nats, struct security_tls *tls);
+/* The same for WebSocket clients, if the configuration has their block. nats_websocket_set_tls()
  * comes after it. */
 NODISCARD enum err nats_listen_websocket(struct nats *nats, const struct sockaddr_storage *address,
                                          socklen_t address_size, struct listener **out,
                                          struct diag *diag);
-void nats_secure_websocket(struct nats *nats, struct security_tls *tls);
+void nats_websocket_set_tls(struct nats *nats, struct security_tls *tls);
 /* Core 0. Applies a new configuration to all connections; closes those that it does not admit. Adds
  * a reference. Options fixed when a listener opened (write deadline, stalling of producers) stay.
  * ERR_NO_MEMORY: unchanged. */
@@ -44,9 +44,9 @@ NODISCARD enum err nats_reload(struct nats *nats, struct nats_config *config);
 /* Core 0, after the listeners are closed: asks clients to reconnect elsewhere and closes
  * connections gradually after the grace period. done is called on core 0 when none is left. */
 void nats_lame_duck(struct nats *nats, void (*done)(void *arg), void *arg);
-/* For services of the server that subscribe and publish: interest/exchange.h. Lives until
+/* For services of the server that subscribe and publish: interest/bus.h. Lives until
  * nats_close(). */
-struct exchange *nats_exchange(struct nats *nats);
+struct bus *nats_bus(struct nats *nats);
 const char *nats_id(const struct nats *nats);
 /* Core 0: the configuration in force; a reference is the caller's. */
 struct nats_config *nats_config_now(const struct nats *nats);

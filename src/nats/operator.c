@@ -43,7 +43,7 @@ enum err nats_operator_trust(struct nats_config *config, struct slice token, str
     if (!why && !slice_equal(jwt.issuer, jwt.subject))
         why = "it is not self-signed";
     if (why)
-        return nats_claims_complain(diag, &jwt, why);
+        return nats_claims_error(diag, &jwt, why);
     const struct security_claim *keys = security_jwt_get(jwt.nats, "signing_keys");
     bool is_added =
         security_jwt_flag(jwt.nats, "strict_signing_key_usage") || add_trusted(config, jwt.subject);
@@ -57,8 +57,8 @@ enum err nats_operator_trust(struct nats_config *config, struct slice token, str
     if (system.size > 0 && !config->system_account.data)
         config->system_account = system;
     else if (system.size > 0 && !slice_equal(system, config->system_account))
-        return nats_claims_complain(diag, &jwt,
-                                    "system_account in config and operator JWT must be identical");
+        return nats_claims_error(diag, &jwt,
+                                 "system_account in config and operator JWT must be identical");
     return is_added ? ERR_OK : ERR_NO_MEMORY;
 }
 
@@ -98,13 +98,13 @@ static enum err add_mappings(struct nats_config *config, struct nats_account *ac
             if (security_jwt_text(to, "cluster").size > 0)
                 continue; /* cluster-scoped; this server is not in a NATS cluster */
             if (count == TARGETS_MAX)
-                return nats_claims_complain(diag, jwt, "a mapping has too many destinations");
+                return nats_claims_error(diag, jwt, "a mapping has too many destinations");
             targets[count++] = (struct nats_mapping_target){
                 .subject = security_jwt_text(to, "subject"), .weight = weight ? weight : 100};
         }
         enum err err = nats_mapping_table_add(config, &account->mappings, at->key, targets, &why);
         if (err)
-            return err == ERR_INVALID ? nats_claims_complain(diag, jwt, why.text) : err;
+            return err == ERR_INVALID ? nats_claims_error(diag, jwt, why.text) : err;
     }
     return ERR_OK;
 }
@@ -122,14 +122,14 @@ static int64_t positive_limit(const struct security_claim *limits, const char *k
 }
 
 /* With tiered limits, tier R1 applies to a single server. */
-static struct exchange_account read_jetstream(const struct security_claim *limits)
+static struct bus_account read_jetstream(const struct security_claim *limits)
 {
     const struct security_claim *tier =
         security_jwt_get(security_jwt_get(limits, "tiered_limits"), "R1");
     bool has_tiers = tier && !has_storage(limits);
     if (has_tiers)
         limits = tier;
-    return (struct exchange_account){
+    return (struct bus_account){
         .has_jetstream = has_storage(limits),
         .has_tiers = has_tiers,
         .memory_size_max = security_jwt_number(limits, "mem_storage"),
@@ -148,7 +148,7 @@ enum err nats_operator_add(struct nats_config *config, struct nats_claims *claim
 {
     const struct security_jwt *jwt = &claims->jwt;
     if (!nats_operator_trusts(config, jwt->issuer))
-        return nats_claims_complain(diag, jwt, "it is not signed by a trusted operator");
+        return nats_claims_error(diag, jwt, "it is not signed by a trusted operator");
     struct nats_account *account = arena_alloc_array(&config->arena, 1, sizeof(*account));
     if (!account)
         return ERR_NO_MEMORY;
@@ -167,7 +167,7 @@ enum err nats_operator_add(struct nats_config *config, struct nats_claims *claim
         err = nats_config_add_account(config, account);
     if (!err)
         nats_claims_ref(claims);
-    return err == ERR_EXISTS ? nats_claims_complain(diag, jwt, "duplicate account") : err;
+    return err == ERR_EXISTS ? nats_claims_error(diag, jwt, "duplicate account") : err;
 }
 
 static enum err add_exports(struct nats_config *config, const struct nats_account *account)
@@ -192,7 +192,7 @@ static enum err add_exports(struct nats_config *config, const struct nats_accoun
                                 : NATS_ACCOUNT_THRESHOLD_MS,
         };
         if (export->subject.size > 0)
-            nats_account_export(config, export);
+            nats_account_add_export(config, export);
     }
     return ERR_OK;
 }
@@ -220,12 +220,12 @@ static enum err add_imports(struct nats_config *config, struct nats_account *acc
             import.prefix = slice_make(to.data, to.size - (to.data[to.size - 1] == '.'));
         }
         struct diag why = {0};
-        enum err err = nats_account_import(config, account, &import, &why);
+        enum err err = nats_account_add_import(config, account, &import, &why);
         if (err == ERR_INVALID && skipped)
             text_add_format(skipped, "account %.*s: %s\n", (int)account->name.size,
                             (const char *)account->name.data, why.text);
         else if (err == ERR_INVALID)
-            return nats_claims_complain(diag, &account->claims->jwt, why.text);
+            return nats_claims_error(diag, &account->claims->jwt, why.text);
         else if (err)
             return err;
     }
@@ -250,7 +250,7 @@ void nats_operator_list_ignored(const struct nats_config *config, struct text *o
             security_jwt_get(security_jwt_get(claims, "limits"), "tiered_limits");
         const struct {
             bool is_there;
-            const char *words;
+            const char *reason;
         } ignored[] = {
             {tiers && tiers->first && !account->jetstream.has_jetstream,
              "JetStream is off because tiered_limits has no storage for the tier R1"},
@@ -263,7 +263,7 @@ void nats_operator_list_ignored(const struct nats_config *config, struct text *o
         for (size_t i = 0; i < COUNT_OF(ignored); i++)
             if (ignored[i].is_there)
                 text_add_format(out, "account %.*s: %s\n", (int)account->name.size,
-                                (const char *)account->name.data, ignored[i].words);
+                                (const char *)account->name.data, ignored[i].reason);
     }
 }
 
@@ -353,7 +353,7 @@ static bool is_signed(const struct security_jwt *user, const struct nats_credent
            security_nkey_verify(user->key, given->nonce, signature);
 }
 
-struct judging {
+struct attempt {
     const struct nats_config *config;
     struct nats_claims_user *owner;
     const struct nats_credentials *given;
@@ -367,26 +367,26 @@ struct judging {
 };
 
 /* Validates the chain of trust from the account to the user. */
-static const char *check_chain(struct judging *judging, enum nats_error *out_error)
+static const char *check_chain(struct attempt *attempt, enum nats_error *out_error)
 {
-    struct security_jwt *user = &judging->user;
-    int64_t now_s = judging->given->now_ms / 1000;
+    struct security_jwt *user = &attempt->user;
+    int64_t now_s = attempt->given->now_ms / 1000;
     const struct security_claim *scope = NULL;
     const char *why =
-        security_jwt_decode(judging->owner->token, SECURITY_JWT_USER,
-                            !(judging->trusts & NATS_OPERATOR_KNOWN), &judging->owner->arena, user);
+        security_jwt_decode(attempt->owner->token, SECURITY_JWT_USER,
+                            !(attempt->trusts & NATS_OPERATOR_KNOWN), &attempt->owner->arena, user);
     if (why)
         return why;
     struct slice name = security_jwt_text(user->nats, "issuer_account");
-    judging->name = name.size > 0 ? name : user->issuer;
-    judging->account = nats_config_account(judging->config, judging->name);
+    attempt->name = name.size > 0 ? name : user->issuer;
+    attempt->account = nats_config_account(attempt->config, attempt->name);
     *out_error = NATS_ERROR_ACCOUNT_EXPIRED;
-    if (!judging->account)
+    if (!attempt->account)
         return "the account is not known";
-    judging->owner->claims = nats_claims_ref(judging->account->claims);
-    const struct security_jwt *account = &judging->account->claims->jwt;
+    attempt->owner->claims = nats_claims_ref(attempt->account->claims);
+    const struct security_jwt *account = &attempt->account->claims->jwt;
     if (account->expires_s > 0 && account->expires_s <= now_s) {
-        judging->account = NULL;
+        attempt->account = NULL;
         return "the account has expired";
     }
     if (account->starts_s > now_s)
@@ -395,115 +395,116 @@ static const char *check_chain(struct judging *judging, enum nats_error *out_err
     if ((user->expires_s > 0 && user->expires_s <= now_s) || user->starts_s > now_s)
         return "the token is not valid at this time";
     *out_error = NATS_ERROR_AUTHORIZATION;
-    if (!find_signer(judging->account, user->issuer, &scope))
+    if (!find_signer(attempt->account, user->issuer, &scope))
         return "the account does not have the key that signed the token";
     if (scope && has_own_rules(user->nats))
         return "scoped users require no permissions or limits set";
-    judging->rules = scope ? scope : user->nats;
+    attempt->rules = scope ? scope : user->nats;
     struct security_jwt_names names = {.user = user, .account = account};
-    why = security_jwt_permissions(judging->rules, scope ? &names : NULL, &judging->owner->arena,
-                                   &judging->permissions);
-    *out_error = is_revoked(judging->account, user) ? NATS_ERROR_USER_REVOKED : *out_error;
+    why = security_jwt_permissions(attempt->rules, scope ? &names : NULL, &attempt->owner->arena,
+                                   &attempt->permissions);
+    *out_error = is_revoked(attempt->account, user) ? NATS_ERROR_USER_REVOKED : *out_error;
     return why ? why : *out_error == NATS_ERROR_USER_REVOKED ? "the user is revoked" : NULL;
 }
 
 /* Checks the connection against the user's restrictions. */
-static const char *check_rules(struct judging *judging)
+static const char *check_rules(struct attempt *attempt)
 {
-    const struct security_claim *rules = judging->rules;
+    const struct security_claim *rules = attempt->rules;
     bool is_bearer = security_jwt_flag(rules, "bearer_token");
     int64_t until_ms;
-    if (is_bearer && judging->account->claims->disallows_bearer)
+    if (is_bearer && attempt->account->claims->disallows_bearer)
         return "the account does not allow bearer tokens";
-    if (!is_bearer && !judging->trusts && !is_signed(&judging->user, judging->given))
+    if (!is_bearer && !attempt->trusts && !is_signed(&attempt->user, attempt->given))
         return "the signature of the nonce is missing or wrong";
-    const char *why = nats_claims_check(rules, judging->given, judging->config->kind, &until_ms);
+    const char *why = nats_claims_check(rules, attempt->given, attempt->config->kind, &until_ms);
     if (why)
         return why;
-    const int64_t ends_ms[] = {judging->user.expires_s * 1000,
-                               judging->account->claims->jwt.expires_s * 1000, until_ms};
+    const int64_t ends_ms[] = {attempt->user.expires_s * 1000,
+                               attempt->account->claims->jwt.expires_s * 1000, until_ms};
     for (size_t i = 0; i < COUNT_OF(ends_ms); i++)
-        if (ends_ms[i] > 0 && (judging->expires_ms == 0 || ends_ms[i] < judging->expires_ms))
-            judging->expires_ms = ends_ms[i];
+        if (ends_ms[i] > 0 && (attempt->expires_ms == 0 || ends_ms[i] < attempt->expires_ms))
+            attempt->expires_ms = ends_ms[i];
     return NULL;
 }
 
 /* Returns whether the resolver may be able to supply the missing account. */
-static bool may_be_fetched(const struct judging *judging)
+static bool may_be_fetched(const struct attempt *attempt)
 {
     uint8_t key[SECURITY_NKEY_BYTES];
-    return judging->config->resolver_url.data && judging->name.data && !judging->account &&
-           security_nkey_decode(judging->name, SECURITY_NKEY_ACCOUNT, key);
+    return attempt->config->resolver_url.data && attempt->name.data && !attempt->account &&
+           security_nkey_decode(attempt->name, SECURITY_NKEY_ACCOUNT, key);
 }
 
 /* In a JWT issued by a callout, an absent limit means unlimited. */
-static int64_t limit_of(const struct judging *judging, const char *key)
+static int64_t limit_of(const struct attempt *attempt, const char *key)
 {
-    return judging->trusts & NATS_OPERATOR_VOUCHED ? nats_claims_limit(judging->rules, key)
-                                                   : security_jwt_number(judging->rules, key);
+    return attempt->trusts & NATS_OPERATOR_BY_CALLOUT ? nats_claims_limit(attempt->rules, key)
+                                                      : security_jwt_number(attempt->rules, key);
 }
 
 /* Takes over the attempt's owner. Returns NULL, or the reason for the log. */
-static const char *admit(struct judging *judging, const struct security_principal **out)
+static const char *admit(struct attempt *attempt, const struct security_principal **out)
 {
-    const struct nats_account *account = judging->account;
+    const struct nats_account *account = attempt->account;
     const struct nats_callout *callout = account->claims->callout;
-    const struct security_jwt *user = &judging->user;
+    const struct security_jwt *user = &attempt->user;
     struct security_limits limits = {
         .subscriptions_max =
-            nats_claims_lower(limit_of(judging, "subs"), account->limits.subscriptions_max),
+            nats_claims_lower(limit_of(attempt, "subs"), account->limits.subscriptions_max),
         .payload_size_max =
-            nats_claims_lower(limit_of(judging, "payload"), account->limits.payload_size_max),
+            nats_claims_lower(limit_of(attempt, "payload"), account->limits.payload_size_max),
     };
     const struct security_permissions *permissions =
-        judging->permissions ? judging->permissions : account->default_permissions;
+        attempt->permissions ? attempt->permissions : account->default_permissions;
     if (callout)
         permissions = nats_callout_policy_permissions(callout, permissions, user->subject,
-                                                      &judging->owner->arena);
-    bool has_name = judging->trusts & NATS_OPERATOR_VOUCHED && user->name.size > 0;
+                                                      &attempt->owner->arena);
+    bool has_name = attempt->trusts & NATS_OPERATOR_BY_CALLOUT && user->name.size > 0;
     const char *why = NULL;
     if (callout && !permissions)
         why = "out of memory";
     else if (has_name && !security_principal_name_is_valid(user->name))
         why = "the user's name is not valid";
     if (why) {
-        nats_claims_user_free(judging->owner);
+        nats_claims_user_free(attempt->owner);
         return why;
     }
     *out = security_principal_new(&(struct security_principal_options){
-        .login =
-            judging->trusts & NATS_OPERATOR_VOUCHED ? SECURITY_LOGIN_CALLOUT : SECURITY_LOGIN_JWT,
+        .login = attempt->trusts & NATS_OPERATOR_BY_CALLOUT ? SECURITY_LOGIN_CALLOUT
+                                                            : SECURITY_LOGIN_JWT,
         .account = account->name,
-        .is_system = slice_equal(account->name, judging->config->system_account),
+        .is_system = slice_equal(account->name, attempt->config->system_account),
         .name = has_name ? user->name : user->subject,
         .permissions = permissions,
         .limits = &limits,
-        .expires_ms = judging->expires_ms,
-        .take_owner = judging->owner,
+        .expires_ms = attempt->expires_ms,
+        .take_owner = attempt->owner,
         .release = nats_claims_user_free,
     });
     return *out ? NULL : "out of memory";
 }
 
-struct nats_verdict nats_operator_judge(const struct nats_config *config,
-                                        const struct nats_credentials *given, unsigned trusts)
+struct nats_auth_result nats_operator_authenticate(const struct nats_config *config,
+                                                   const struct nats_credentials *given,
+                                                   unsigned trusts)
 {
-    struct nats_verdict verdict = {.error = NATS_ERROR_AUTHORIZATION, .why = "out of memory"};
-    struct judging judging = {.config = config,
+    struct nats_auth_result auth = {.error = NATS_ERROR_AUTHORIZATION, .why = "out of memory"};
+    struct attempt attempt = {.config = config,
                               .owner = nats_claims_user_new(given->jwt),
                               .given = given,
                               .trusts = trusts};
-    if (!judging.owner)
-        return verdict;
-    verdict.why = check_chain(&judging, &verdict.error);
-    verdict.lacks_account = may_be_fetched(&judging);
-    if (verdict.lacks_account)
-        memcpy(verdict.account, judging.name.data, sizeof(verdict.account));
-    if (!verdict.why)
-        verdict.why = check_rules(&judging);
-    if (verdict.why)
-        nats_claims_user_free(judging.owner);
+    if (!attempt.owner)
+        return auth;
+    auth.why = check_chain(&attempt, &auth.error);
+    auth.lacks_account = may_be_fetched(&attempt);
+    if (auth.lacks_account)
+        memcpy(auth.account, attempt.name.data, sizeof(auth.account));
+    if (!auth.why)
+        auth.why = check_rules(&attempt);
+    if (auth.why)
+        nats_claims_user_free(attempt.owner);
     else
-        verdict.why = admit(&judging, &verdict.principal);
-    return verdict;
+        auth.why = admit(&attempt, &auth.principal);
+    return auth;
 }

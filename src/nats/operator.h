@@ -30,12 +30,13 @@ void nats_operator_list_ignored(const struct nats_config *config, struct text *o
 
 /* Flags for the checks that a client has already passed. */
 enum nats_operator_trust {
-    NATS_OPERATOR_KNOWN = 1,   /* already logged in with this JWT: skip the signatures */
-    NATS_OPERATOR_VOUCHED = 2, /* a callout issued the JWT, so the client has no key */
+    NATS_OPERATOR_KNOWN = 1,      /* already logged in with this JWT: skip the signatures */
+    NATS_OPERATOR_BY_CALLOUT = 2, /* a callout issued the JWT, so the client has no key */
 };
 /* Authenticates a JWT login. trusts holds flags of enum nats_operator_trust. Takes about 0.2 ms
  * unless the client is known, so run it on a worker thread. */
-struct nats_verdict nats_operator_judge(const struct nats_config *config,
-                                        const struct nats_credentials *given, unsigned trusts);
+struct nats_auth_result nats_operator_authenticate(const struct nats_config *config,
+                                                   const struct nats_credentials *given,
+                                                   unsigned trusts);
 /* Returns the JWT of a principal that logged in with one or was admitted by a callout. */
 struct slice nats_operator_token(const struct security_principal *principal);

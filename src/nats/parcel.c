@@ -5,9 +5,9 @@
 // sends the parcel home, where it is used again. A publisher with many parcels out waits.
 #include <stdlib.h>
 
-#include "nats/crossing.h"
+#include "nats/account_import.h"
+#include "nats/account_state.h"
 #include "nats/move.h"
-#include "nats/space.h"
 #include "nats/trace.h"
 #include "nats/view.h"
 
@@ -49,11 +49,11 @@ static bool deliver_to_group(struct nats_core *home, struct parcel_entry *entry,
 static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
 {
     const struct interest_match *match;
-    if (entry->message.account != 0 && nats_crossing_answer(home, &entry->message))
+    if (entry->message.account != 0 && nats_account_import_reply(home, &entry->message))
         return;
-    const struct nats_space *space = nats_space_get(home, entry->message.account);
+    const struct nats_account_state *acc = nats_account_state_get(home, entry->message.account);
     struct slice to = nats_conn_address(&entry->message);
-    if (!space || interest_match(nats_view_interest(space, to), to, &match) != ERR_OK) {
+    if (!acc || interest_match(nats_view_interest(acc, to), to, &match) != ERR_OK) {
         metric_add(&home->counters.dropped, 1);
         return;
     }
@@ -118,7 +118,7 @@ static void parcel_arrives(struct core *core, struct core_message *message)
     for (uint32_t i = 0; i < parcel->count; i++) {
         struct parcel_entry *entry = &parcel->entries[i];
         if (entry->message.trace)
-            nats_trace_land(home, entry->message.trace);
+            nats_trace_arrive(home, entry->message.trace);
         deliver_entry(home, entry);
         nats_trace_end(home, entry->message.trace);
         parcel->met_full |= entry->message.met_full;

@@ -62,7 +62,7 @@ void nats_ping_run(struct core *core, struct core_timer *timer)
     if (!nats_conn_is_open(conn))
         return;
     if (conn->tls)
-        nats_secure_late(conn);
+        nats_tls_timeout(conn);
     else if (conn->limits.connect_first)
         nats_conn_fail(conn, NATS_ERROR_AUTHENTICATION_TIMEOUT);
     else

@@ -3,15 +3,15 @@
 #include "nats/conn.h"
 
 #include "base/subject.h"
+#include "nats/account_import.h"
+#include "nats/account_state.h"
 #include "nats/audit.h"
+#include "nats/authorizer.h"
 #include "nats/bound.h"
-#include "nats/crossing.h"
-#include "nats/exchange.h"
-#include "nats/guard.h"
-#include "nats/maker.h"
+#include "nats/bus.h"
+#include "nats/creator.h"
 #include "nats/mapping.h"
-#include "nats/service.h"
-#include "nats/space.h"
+#include "nats/sys_requests.h"
 #include "nats/trace.h"
 #include "nats/view.h"
 #include "wire/nats_headers.h"
@@ -52,7 +52,7 @@ bool nats_publish_is_allowed(struct nats_conn *conn, struct slice subject)
 bool nats_publish_is_permitted(struct nats_conn *conn, struct slice subject)
 {
     if (!(is_special(subject) && is_reserved(subject)) && nats_publish_is_allowed(conn, subject) &&
-        !(conn->home->is_guarded && !nats_guard_publishes(conn, subject)))
+        !(conn->home->is_guarded && !nats_authorizer_may_publish(conn, subject)))
         return true;
     nats_conn_fail_subject(conn, PUBLISH_VIOLATION, subject, SLICE_NULL, "");
     return false;
@@ -101,11 +101,11 @@ static bool spread(struct nats_core *home, struct nats_message *message,
 bool nats_publish_spread(struct nats_core *home, struct nats_message *message)
 {
     const struct interest_match *match;
-    const struct nats_space *space = nats_space_get(home, message->account);
-    if (!space) /* nobody there is known to have subscribed to anything */
+    const struct nats_account_state *acc = nats_account_state_get(home, message->account);
+    if (!acc) /* nobody there is known to have subscribed to anything */
         return false;
     struct slice to = nats_conn_address(message);
-    if (interest_match_series(nats_view_interest(space, to), to, &match) == ERR_OK)
+    if (interest_match_series(nats_view_interest(acc, to), to, &match) == ERR_OK)
         return spread(home, message, match);
     metric_add(&home->counters.dropped, 1);
     return true; /* whether anybody wanted it is not known */
@@ -121,8 +121,8 @@ static const struct nats_sub *only_sub(const struct interest_match *match)
 const struct interest_match *nats_publish_taker(struct nats_core *home, struct slice to)
 {
     const struct interest_match *match;
-    const struct nats_space *space = nats_space_get(home, 0);
-    if (!space || interest_match_series(nats_view_interest(space, to), to, &match) != ERR_OK)
+    const struct nats_account_state *acc = nats_account_state_get(home, 0);
+    if (!acc || interest_match_series(nats_view_interest(acc, to), to, &match) != ERR_OK)
         return NULL;
     const struct nats_sub *sub = only_sub(match);
     return sub && sub->conn && !sub->conn->move ? match : NULL;
@@ -131,7 +131,7 @@ const struct interest_match *nats_publish_taker(struct nats_core *home, struct s
 void nats_publish_unanswered(struct nats_conn *conn, struct slice subject, struct slice reply)
 {
     const struct interest_match *match;
-    if (interest_match(nats_view_interest(conn->space, reply), reply, &match) != ERR_OK)
+    if (interest_match(nats_view_interest(conn->acc, reply), reply, &match) != ERR_OK)
         return;
     const struct nats_sub *sub = NULL;
     for (uint32_t i = 0; i < match->plain_count && !sub; i++) {
@@ -162,10 +162,10 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
     struct buf_range payload = {buf, (uint32_t)(request->payload.data - buf->data),
                                 (uint32_t)request->payload.size};
     bool must_vouch = conn->home->is_guarded && !begins_with(request->subject, "$JS.") &&
-                      nats_crossing_must_vouch(conn);
+                      nats_account_import_needs_run_as(conn);
     const struct nats_sub *only = only_sub(match);
     if (only && !only->conn && !must_vouch && !conn->home->trace)
-        return nats_exchange_take(only->service, conn, request, payload);
+        return nats_bus_receive_direct(only->service, conn, request, payload);
     struct nats_message message; /* every field is set: clearing it first is what would cost most */
     message.publisher = conn;
     message.source = NULL;
@@ -185,11 +185,11 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
     message.is_forwarded = false;
     message.is_unchecked = false;
     message.hops = 0;
-    message.mandate_size = 0;
+    message.run_as_size = 0;
     if (!must_vouch)
         return spread(conn->home, &message, match);
     struct nats_message vouched;
-    if (!nats_crossing_vouch(conn, &message, &vouched))
+    if (!nats_account_import_add_run_as(conn, &message, &vouched))
         return true; /* no memory, and counted: whether anybody wants it is not known */
     bool is_taken = spread(conn->home, &vouched, match);
     buf_unref(vouched.payload.buf);
@@ -221,7 +221,8 @@ static bool may_go_on(struct nats_conn *conn, const struct wire_nats_request *re
         nats_conn_fail(conn, NATS_ERROR_INVALID_PUBLISH_SUBJECT);
     if (!may_publish(conn, request->subject, request->reply))
         return false;
-    struct slice refused = conn->home->is_guarded ? nats_guard_answer(conn, request) : SLICE_NULL;
+    struct slice refused =
+        conn->home->is_guarded ? nats_authorizer_find_denied(conn, request) : SLICE_NULL;
     if (refused.data) {
         refuse_named(conn, request, refused);
         return false;
@@ -277,12 +278,12 @@ void nats_publish_handle(struct nats_conn *conn, const struct wire_nats_request 
 {
     conn->in_messages++;
     conn->in_bytes += request->payload.size;
-    if (request->header_size == 0 || !nats_maker_is_named(conn) || !is_schedule(request)) {
+    if (request->header_size == 0 || !nats_creator_is_tracked(conn) || !is_schedule(request)) {
         publish_traced(conn, request, buf);
         return;
     }
     struct wire_nats_request named = *request;
-    struct buf *own = nats_crossing_sign(conn, &named, buf);
+    struct buf *own = nats_account_import_add_header(conn, &named, buf);
     if (!own)
         return; /* it was counted as dropped */
     publish_traced(conn, &named, own);
@@ -304,13 +305,14 @@ void nats_publish_as(struct nats_conn *conn, const struct wire_nats_request *req
         nats_audit_request(conn, request->subject);
     bool is_traced_only = home->trace && nats_trace_is_only(home->trace);
     if (!is_traced_only && begins_with(request->subject, "$SYS.REQ.") &&
-        nats_service_handle(conn, request))
+        nats_sys_requests_handle(conn, request))
         return;
-    if (conn->account != 0 && nats_crossing_handle(conn, request, buf))
+    if (conn->account != 0 && nats_account_import_handle(conn, request, buf))
         return;
-    if (begins_with(request->subject, "$JS.API.") && nats_crossing_introduce(conn, request, buf))
+    if (begins_with(request->subject, "$JS.API.") &&
+        nats_account_import_identify(conn, request, buf))
         return;
-    if (nats_view_has(conn->space, request->subject)) {
+    if (nats_view_has(conn->acc, request->subject)) {
         if (!is_traced_only)
             nats_view_publish_handle(conn, request, buf);
         return;
@@ -318,8 +320,8 @@ void nats_publish_as(struct nats_conn *conn, const struct wire_nats_request *req
     const struct interest_match *match;
     /* No two acknowledgements are alike, and no topic is bound to them. */
     bool is_ack = begins_with(request->subject, "$JS.ACK.");
-    enum err err = is_ack ? interest_match_series(conn->space->interest, request->subject, &match)
-                          : interest_match(conn->space->interest, request->subject, &match);
+    enum err err = is_ack ? interest_match_series(conn->acc->interest, request->subject, &match)
+                          : interest_match(conn->acc->interest, request->subject, &match);
     if (err) {
         metric_add(&home->counters.dropped, 1);
         return;
@@ -329,7 +331,7 @@ void nats_publish_as(struct nats_conn *conn, const struct wire_nats_request *req
                     publish(conn, request, buf, match);
     if (is_traced_only)
         return;
-    if (bound && !bound->topic->note) /* a stream takes its messages itself */
+    if (bound && !bound->topic->stream_config) /* a stream takes its messages itself */
         nats_view_publish_bound(conn, request, bound->topic);
     else if (!is_taken && request->reply.data && conn->connect.no_responders)
         nats_publish_unanswered(conn, request->subject, request->reply);

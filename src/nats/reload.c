@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "nats/account_state.h"
+#include "nats/authorizer.h"
+#include "nats/bus.h"
 #include "nats/conn.h"
-#include "nats/door.h"
-#include "nats/exchange.h"
-#include "nats/guard.h"
 #include "nats/login.h"
 #include "nats/resolver.h"
-#include "nats/space.h"
+#include "nats/websocket.h"
 
 struct change {
     struct core_message message;
@@ -32,7 +32,7 @@ static void conn_follow(struct nats_conn *conn, struct nats_config *config)
     const struct nats_account *account = nats_config_account(config, conn->principal->account);
     nats_config_unref(conn->config);
     conn->config = nats_config_ref(config);
-    conn->crossings = account ? account->crossings : NULL;
+    conn->import_routes = account ? account->import_routes : NULL;
     nats_conn_set_limits(conn);
 }
 
@@ -45,11 +45,11 @@ static void conn_change(struct nats_conn *conn, struct nats_config *config)
     enum nats_error error = NATS_ERROR_AUTHORIZATION;
     bool is_vouched = conn->principal->login == SECURITY_LOGIN_CALLOUT;
     if (!was_silent && (config->has_operator || is_vouched)) {
-        struct nats_verdict verdict = {.error = error};
+        struct nats_auth_result auth = {.error = error};
         if (is_vouched || conn->principal->login == SECURITY_LOGIN_JWT)
-            verdict = nats_connect_again(conn, config);
-        principal = verdict.principal;
-        error = verdict.error;
+            auth = nats_connect_again(conn, config);
+        principal = auth.principal;
+        error = auth.error;
     } else if (!was_silent && !has_moved)
         principal = nats_login_renew(conn->principal, old, config);
     conn->config = nats_config_ref(config);
@@ -93,8 +93,8 @@ static void surplus_close(struct nats_core *home)
         node = node->prev;
         const struct nats_account *account =
             nats_config_account(home->config, conn->principal->account);
-        if (!account || !conn->tenant || !nats_conn_is_open(conn) ||
-            atomic_load(&conn->tenant->conn_count) <= account->connections_max)
+        if (!account || !conn->shared || !nats_conn_is_open(conn) ||
+            atomic_load(&conn->shared->conn_count) <= account->connections_max)
             continue;
         nats_connect_leave(conn);
         nats_conn_fail(conn, NATS_ERROR_MAX_ACCOUNT_CONNECTIONS);
@@ -108,14 +108,14 @@ static void change_arrives(struct core *core, struct core_message *message)
     nats_config_unref(home->config);
     home->config = change->config;
     home->config_serial++;
-    nats_guard_configure(home);
+    nats_authorizer_configure(home);
     list_for_each_safe (node, following, &home->conns)
         nats_reload_catch_up(LIST_ENTRY(node, struct nats_conn, node));
     excess_close(home, change->excess);
     if (home->config->accounts.count > 0)
         surplus_close(home);
     if (core_id(core) == 0)
-        nats_exchange_accounts(home);
+        nats_bus_accounts_changed(home);
     free(change);
 }
 
@@ -127,7 +127,7 @@ void nats_reload_catch_up(struct nats_conn *conn)
     if (conn->config_serial >= home->config_serial)
         return;
     conn->config_serial = home->config_serial;
-    struct nats_config *config = nats_door_config(home->config, conn->kind);
+    struct nats_config *config = nats_websocket_config(home->config, conn->kind);
     if (is_spared(conn, config))
         conn_follow(conn, config);
     else
@@ -144,12 +144,14 @@ static uint64_t share_of(const struct nats_core *core, uint64_t *excess)
 
 enum err nats_reload(struct nats *nats, struct nats_config *config)
 {
-    return nats_resolver_take(nats->resolver, config) ? ERR_OK : nats_reload_apply(nats, config);
+    return nats_resolver_configure(nats->resolver, config) ? ERR_OK
+                                                           : nats_reload_apply(nats, config);
 }
 
 enum err nats_reload_apply(struct nats *nats, struct nats_config *config)
 {
-    if (nats_space_enroll(nats, config) != ERR_OK || nats_door_adapt(nats, config) != ERR_OK)
+    if (nats_account_state_attach(nats, config) != ERR_OK ||
+        nats_websocket_add_view(nats, config) != ERR_OK)
         return ERR_NO_MEMORY;
     uint64_t count = nats_conn_count(nats);
     uint64_t limit = config->connections_max;

@@ -8,10 +8,10 @@
 
 #include "base/exposition.h"
 #include "base/subject.h"
+#include "nats/account_state.h"
 #include "nats/closed.h"
-#include "nats/door.h"
-#include "nats/service.h"
-#include "nats/space.h"
+#include "nats/sys_requests.h"
+#include "nats/websocket.h"
 
 #define NS_PER_S      1000000000ull
 #define TLS_TIMEOUT_S 2.0 /* that nats-server tells without TLS */
@@ -149,7 +149,7 @@ void nats_report_varz(struct nats *nats, const struct nats_report_process *proce
     text_init(&text);
     add_names(&text, nats);
     add_limits(&text, nats->cores[0].config);
-    nats_door_report(nats, &text);
+    nats_websocket_report(nats, &text);
     text_add_format(&text, "\"http_port\":%u,\"cores\":%u,\"mem\":%" PRIu64 ",\"cpu\":%.1f,",
                     process->http_port, nats->core_count, process->memory_bytes,
                     process->cpu_percent);
@@ -309,7 +309,7 @@ static void add_conn(struct text *out, const struct nats_conn_facts *facts,
         add_text_field(out, "name_tag", facts->account);
     }
     const struct ssl_st *ssl = conn ? conn_tls(conn->conn) : NULL;
-    struct security_tls_facts tls;
+    struct security_tls_info tls;
     if (ssl) {
         security_tls_describe(ssl, &tls);
         text_add_format(out, ",\"tls_version\":\"%s\",\"tls_cipher_suite\":\"%s\"", tls.version,
@@ -458,9 +458,9 @@ static void walk_stats(struct walk *walk, struct nats_core *home)
     bool is_one = walk->options.account.data != NULL;
     if (!is_one || walk->account == 0)
         walk_interest(walk, home->global.interest);
-    for (uint32_t i = 0; i < home->space_count; i++)
-        if (home->spaces[i] && (!is_one || walk->account == i))
-            walk_interest(walk, home->spaces[i]->interest);
+    for (uint32_t i = 0; i < home->account_state_count; i++)
+        if (home->account_states[i] && (!is_one || walk->account == i))
+            walk_interest(walk, home->account_states[i]->interest);
     if (!is_one || walk->account == 0)
         walk_interest(walk, home->view_interest);
     if (!walk->options.subscriptions)
@@ -614,7 +614,7 @@ void nats_report_subsz(struct nats *nats, const struct nats_report_options *opti
     struct slice name = options->account;
     const struct nats_account *account =
         name.data ? nats_config_account(nats->cores[0].config, name) : NULL;
-    uint32_t number = account                        ? account->tenant->number
+    uint32_t number = account                        ? account->shared->number
                       : slice_equal_text(name, "$G") ? 0
                                                      : UINT32_MAX;
     walk_start(nats, &(struct walk){.options = *options, .account = number}, fn, arg);
@@ -700,5 +700,5 @@ void nats_report_identity(const struct nats *nats, struct nats_report_identity *
 void nats_report_server(const struct nats *nats, struct text *out)
 {
     text_add_text(out, "{");
-    nats_service_server(&nats->cores[0], out);
+    nats_sys_requests_add_server(&nats->cores[0], out);
 }

@@ -4,14 +4,14 @@
 #include <stdlib.h>
 
 #include "nats/account.h"
-#include "nats/answer.h"
+#include "nats/account_state.h"
+#include "nats/account_stats.h"
 #include "nats/events.h"
+#include "nats/reply.h"
 #include "nats/report.h"
-#include "nats/space.h"
-#include "nats/tally.h"
 
 /* A request that waits for the account statistics. */
-struct question {
+struct query {
     struct nats *nats;
     bool has_unused;
     nats_report_fn fn;
@@ -20,25 +20,26 @@ struct question {
     uint8_t names[]; /* one per line; empty selects all accounts */
 };
 
-static void ask(const struct question *asked, struct slice names, nats_tally_fn tally_fn)
+static void query_start(const struct query *params, struct slice names,
+                        nats_account_stats_fn counts_fn)
 {
-    struct question *question = malloc(sizeof(*question) + names.size);
-    if (!question) {
-        asked->fn(asked->arg, SLICE_NULL);
+    struct query *query = malloc(sizeof(*query) + names.size);
+    if (!query) {
+        params->fn(params->arg, SLICE_NULL);
         return;
     }
-    *question = *asked;
-    question->names_size = names.size;
+    *query = *params;
+    query->names_size = names.size;
     if (names.size > 0)
-        memcpy(question->names, names.data, names.size);
-    nats_tally_take(question->nats, tally_fn, question);
+        memcpy(query->names, names.data, names.size);
+    nats_account_stats_collect(query->nats, counts_fn, query);
 }
 
-static void answer(struct question *question, struct text *text)
+static void respond(struct query *query, struct text *text)
 {
-    question->fn(question->arg, text->failed ? SLICE_NULL : text_slice(text));
+    query->fn(query->arg, text->failed ? SLICE_NULL : text_slice(text));
     text_deinit(text);
-    free(question);
+    free(query);
 }
 
 /* Iterates over the current accounts: $G first, then the system account even if it is unused. Sets
@@ -66,9 +67,9 @@ static bool next_account(const struct nats_config *config, size_t *position, uns
 
 /* --- /accstatz -------------------------------------------------------------------------------- */
 
-static bool is_asked(const struct question *question, struct slice name)
+static bool is_selected(const struct query *query, struct slice name)
 {
-    struct slice rest = slice_make(question->names, question->names_size);
+    struct slice rest = slice_make(query->names, query->names_size);
     while (rest.size > 0) {
         const uint8_t *end = memchr(rest.data, '\n', rest.size);
         size_t size = end ? (size_t)(end - rest.data) : rest.size;
@@ -76,14 +77,14 @@ static bool is_asked(const struct question *question, struct slice name)
             return true;
         rest = slice_make(rest.data + size + (end != NULL), rest.size - size - (end != NULL));
     }
-    return question->names_size == 0;
+    return query->names_size == 0;
 }
 
-static void accstatz_is_there(void *arg, const struct nats_tally *tally)
+static void on_accstatz(void *arg, const struct nats_account_stats *counts)
 {
-    static const struct nats_tally_account nobody;
-    struct question *question = arg;
-    const struct nats_config *config = question->nats->cores[0].config;
+    static const struct nats_account_stat unused;
+    struct query *query = arg;
+    const struct nats_config *config = query->nats->cores[0].config;
     const struct nats_account *account;
     struct slice name;
     struct text text;
@@ -91,31 +92,31 @@ static void accstatz_is_there(void *arg, const struct nats_tally *tally)
     unsigned stage = 0;
     const char *between = "{";
     text_init(&text);
-    nats_report_head(question->nats, &text);
+    nats_report_head(query->nats, &text);
     text_add_text(&text, "\"account_statz\":[");
-    while (tally && next_account(config, &position, &stage, &name, &account)) {
+    while (counts && next_account(config, &position, &stage, &name, &account)) {
         bool is_known = account || slice_equal_text(name, "$G");
-        const struct nats_tally_account *found =
-            is_known ? nats_tally_get(tally, account ? account->tenant->number : 0) : NULL;
+        const struct nats_account_stat *found =
+            is_known ? nats_account_stats_get(counts, account ? account->shared->number : 0) : NULL;
         if (!found)
-            found = &nobody;
-        if (!is_asked(question, name) || (found->conns == 0 && !question->has_unused))
+            found = &unused;
+        if (!is_selected(query, name) || (found->conns == 0 && !query->has_unused))
             continue;
         text_add_text(&text, between);
-        nats_tally_write(found, name, &text);
+        nats_account_stats_write(found, name, &text);
         text_add_text(&text, "}");
         between = ",{";
     }
     text_add_text(&text, "]}");
-    text.failed |= !tally;
-    answer(question, &text);
+    text.failed |= !counts;
+    respond(query, &text);
 }
 
 void nats_report_accstatz(struct nats *nats, struct slice names, bool has_unused, nats_report_fn fn,
                           void *arg)
 {
-    ask(&(struct question){.nats = nats, .has_unused = has_unused, .fn = fn, .arg = arg}, names,
-        accstatz_is_there);
+    query_start(&(struct query){.nats = nats, .has_unused = has_unused, .fn = fn, .arg = arg},
+                names, on_accstatz);
 }
 
 /* --- /accountz -------------------------------------------------------------------------------- */
@@ -222,7 +223,7 @@ static void add_imports(const struct nats_config *config, const struct nats_acco
     const struct nats_account *account;
     size_t position = 0;
     while ((account = map_next(&config->accounts, &position)) != NULL)
-        for (const struct nats_crossing *one = account->crossings; one; one = one->next) {
+        for (const struct nats_import_route *one = account->import_routes; one; one = one->next) {
             if ((one->is_service ? one->from : one->to) != importer)
                 continue;
             text_add_text(out, before);
@@ -260,12 +261,12 @@ static void add_mappings(const struct nats_mapping *mapping, struct text *out)
 }
 
 /* account is NULL for $G and for an account without users. */
-static void add_account(const struct question *question, struct slice name,
-                        const struct nats_account *account, const struct nats_tally_account *tally,
+static void add_account(const struct query *query, struct slice name,
+                        const struct nats_account *account, const struct nats_account_stat *counts,
                         struct text *out)
 {
-    const struct nats_config *config = question->nats->cores[0].config;
-    const struct interest_stats *stats = &tally->interest;
+    const struct nats_config *config = query->nats->cores[0].config;
+    const struct interest_stats *stats = &counts->interest;
     bool is_global = slice_equal_text(name, "$G");
     bool is_system = slice_equal(name, config->system_account);
     bool has_jetstream =
@@ -273,14 +274,14 @@ static void add_account(const struct question *question, struct slice name,
     text_add_text(out, ",\"account_detail\":{\"account_name\":");
     text_add_json(out, name);
     text_add_text(out, ",");
-    nats_report_time(out, "update_time", question->nats->configured_ms);
+    nats_report_time(out, "update_time", query->nats->configured_ms);
     if (is_system)
         text_add_text(out, "\"is_system\":true,");
     text_add_format(out,
                     "\"expired\":false,\"complete\":true,\"jetstream_enabled\":%s,"
                     "\"leafnode_connections\":0,\"client_connections\":%" PRIu64
                     ",\"subscriptions\":%" PRIu64,
-                    has_jetstream ? "true" : "false", tally->conns, stats->subs);
+                    has_jetstream ? "true" : "false", counts->conns, stats->subs);
     add_mappings(account ? account->mappings : is_global ? config->mappings : NULL, out);
     if (account)
         add_exports(config, account, out);
@@ -301,23 +302,24 @@ static void add_account(const struct question *question, struct slice name,
                     stats->matches > 0 ? (double)stats->cache_hits / (double)stats->matches : 0.0);
 }
 
-static void accountz_is_there(void *arg, const struct nats_tally *tally)
+static void on_accountz(void *arg, const struct nats_account_stats *counts)
 {
-    static const struct nats_tally_account nobody;
-    struct question *question = arg;
-    const struct nats_config *config = question->nats->cores[0].config;
-    struct slice name = slice_make(question->names, question->names_size);
+    static const struct nats_account_stat unused;
+    struct query *query = arg;
+    const struct nats_config *config = query->nats->cores[0].config;
+    struct slice name = slice_make(query->names, query->names_size);
     const struct nats_account *account = nats_config_account(config, name);
     bool is_known = account || slice_equal_text(name, "$G");
-    const struct nats_tally_account *found =
-        tally && is_known ? nats_tally_get(tally, account ? account->tenant->number : 0) : NULL;
+    const struct nats_account_stat *found =
+        counts && is_known ? nats_account_stats_get(counts, account ? account->shared->number : 0)
+                           : NULL;
     struct text text;
     text_init(&text);
-    add_head(question->nats, &text);
-    add_account(question, name, account, found ? found : &nobody, &text);
+    add_head(query->nats, &text);
+    add_account(query, name, account, found ? found : &unused, &text);
     text_add_text(&text, "}");
-    text.failed |= !tally;
-    answer(question, &text);
+    text.failed |= !counts;
+    respond(query, &text);
 }
 
 bool nats_report_has_account(const struct nats *nats, struct slice name)
@@ -335,8 +337,8 @@ void nats_report_accountz(struct nats *nats, struct slice name, nats_report_fn f
     unsigned stage = 0;
     const char *before = ",\"accounts\":[";
     if (name.data) {
-        ask(&(struct question){.nats = nats, .has_unused = true, .fn = fn, .arg = arg}, name,
-            accountz_is_there);
+        query_start(&(struct query){.nats = nats, .has_unused = true, .fn = fn, .arg = arg}, name,
+                    on_accountz);
         return;
     }
     text_init(&text);
@@ -354,53 +356,53 @@ void nats_report_accountz(struct nats *nats, struct slice name, nats_report_fn f
 /* --- connections of one account --------------------------------------------------------------- */
 
 /* A pending request for an account's connection count. */
-struct conns_question {
+struct conns_query {
     struct nats *nats;
-    const struct nats_tenant *tenant;
+    const struct nats_account_shared *shared;
     size_t reply_size;
     uint8_t reply[];
 };
 
-static void conns_are_there(void *arg, const struct nats_tally *tally)
+static void on_conns(void *arg, const struct nats_account_stats *counts)
 {
-    struct conns_question *question = arg;
-    struct nats_core *home = &question->nats->cores[0];
-    const struct nats_tally_account *account =
-        tally ? nats_tally_get(tally, question->tenant->number) : NULL;
+    struct conns_query *query = arg;
+    struct nats_core *home = &query->nats->cores[0];
+    const struct nats_account_stat *account =
+        counts ? nats_account_stats_get(counts, query->shared->number) : NULL;
     const struct nats_account *system =
         nats_config_account(home->config, home->config->system_account);
     if (account && account->conns > 0 && system) {
-        struct nats_answers answers = {.home = home, .account = system->tenant->number};
+        struct nats_reply_sender sender = {.home = home, .account = system->shared->number};
         struct text json;
         text_init(&json);
-        nats_events_write_count(home, question->tenant, account, &json);
-        nats_answer_add(&answers, slice_make(question->reply, question->reply_size), &json);
-        nats_answer_end(&answers);
+        nats_events_write_count(home, query->shared, account, &json);
+        nats_reply_add(&sender, slice_make(query->reply, query->reply_size), &json);
+        nats_reply_end(&sender);
         text_deinit(&json);
     }
-    free(question);
+    free(query);
 }
 
 void nats_report_conns(struct nats *nats, struct slice account, struct slice reply)
 {
-    const struct nats_tenant *tenant = map_get(&nats->tenants, account);
-    struct conns_question *question = tenant ? malloc(sizeof(*question) + reply.size) : NULL;
-    if (!question)
+    const struct nats_account_shared *shared = map_get(&nats->shared_accounts, account);
+    struct conns_query *query = shared ? malloc(sizeof(*query) + reply.size) : NULL;
+    if (!query)
         return;
-    *question = (struct conns_question){.nats = nats, .tenant = tenant, .reply_size = reply.size};
-    memcpy(question->reply, reply.data, reply.size);
-    nats_tally_take(nats, conns_are_there, question);
+    *query = (struct conns_query){.nats = nats, .shared = shared, .reply_size = reply.size};
+    memcpy(query->reply, reply.data, reply.size);
+    nats_account_stats_collect(nats, on_conns, query);
 }
 
 unsigned nats_report_active_accounts(const struct nats *nats)
 {
-    const struct nats_tenant *tenant;
+    const struct nats_account_shared *shared;
     uint64_t conns = nats_conn_count(nats);
     unsigned count = 0;
     size_t position = 0;
-    while ((tenant = map_next(&nats->tenants, &position))) {
-        count += tenant->conn_count > 0;
-        conns -= MIN(conns, (uint64_t)tenant->conn_count);
+    while ((shared = map_next(&nats->shared_accounts, &position))) {
+        count += shared->conn_count > 0;
+        conns -= MIN(conns, (uint64_t)shared->conn_count);
     }
     return count + (conns > 0);
 }

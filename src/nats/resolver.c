@@ -21,26 +21,26 @@ struct entry {
     struct nats_resolver *resolver;
     struct nats_claims *claims; /* NULL if not found */
     bool is_busy;               /* queued, being fetched or being parsed */
-    uint64_t asked_ns;
+    uint64_t requested_ns;
     struct list node;             /* in the fetch queue */
     struct http_request *request; /* the fetch in flight, or NULL */
     struct core_work work;        /* parses the token */
     struct text token;
-    size_t charged;           /* bytes charged to the budget for token */
-    struct nats_claims *made; /* result of work */
+    size_t charged;             /* bytes charged to the budget for token */
+    struct nats_claims *result; /* result of work */
     struct diag why;
     struct list waiting; /* struct nats_resolver_wait, for this account or an importer of it */
     uint64_t mark;       /* the last search that visited this entry */
 };
 
 /* A configuration that is being built. */
-struct making {
+struct build {
     struct core_work work;
     struct nats_resolver *resolver;
     struct nats_config *settings;
-    struct nats_config *made; /* NULL if out of memory */
-    struct text skipped;      /* one line for each ignored part */
-    struct list waiting;      /* logins that resume with this configuration */
+    struct nats_config *result; /* NULL if out of memory */
+    struct text skipped;        /* one line for each ignored part */
+    struct list waiting;        /* logins that resume with this configuration */
     size_t count;
     struct nats_claims *claims[];
 };
@@ -54,14 +54,14 @@ struct nats_resolver {
     size_t fetch_count;           /* fetches in flight */
     struct list ready;            /* logins that resume with the next configuration */
     bool is_dirty;                /* a new configuration must be built */
-    bool is_making;
-    bool has_warned;            /* the server was logged as unreachable */
-    struct security_tls *tls;   /* uses the system trust store; NULL until needed */
-    struct core_work tls_work;  /* creates tls, which is slow */
-    bool is_preparing;          /* fetches wait for tls_work */
-    struct http_request *probe; /* initial request that checks the server is reachable */
-    struct core_task make_task; /* runs at the end of a turn in which accounts arrived */
-    struct text skipped;        /* the ignored parts that were last logged */
+    bool is_building;
+    bool has_warned;             /* the server was logged as unreachable */
+    struct security_tls *tls;    /* uses the system trust store; NULL until needed */
+    struct core_work tls_work;   /* creates tls, which is slow */
+    bool is_preparing;           /* fetches wait for tls_work */
+    struct http_request *probe;  /* initial request that checks the server is reachable */
+    struct core_task build_task; /* runs at the end of a turn in which accounts arrived */
+    struct text skipped;         /* the ignored parts that were last logged */
     uint64_t mark;
 };
 
@@ -82,63 +82,63 @@ static struct slice key_of(const struct entry *entry)
 
 /* --- resuming logins -------------------------------------------------------------------------- */
 
-static void answer_run(struct core *core, struct core_message *message)
+static void resume_run(struct core *core, struct core_message *message)
 {
     struct nats_resolver_wait *wait = CONTAINER_OF(message, struct nats_resolver_wait, message);
     wait->done(core, wait);
 }
 
 /* These messages arrive after the configuration that was sent before them. */
-static void answer_all(struct nats_resolver *resolver, struct list *waiting)
+static void resume_all(struct nats_resolver *resolver, struct list *waiting)
 {
     struct list *node;
     while ((node = list_pop_front(waiting)) != NULL) {
         struct nats_resolver_wait *wait = LIST_ENTRY(node, struct nats_resolver_wait, node);
-        wait->message.run = answer_run;
+        wait->message.run = resume_run;
         core_send(home_of(resolver), wait->core, &wait->message);
     }
 }
 
 /* --- configurations --------------------------------------------------------------------------- */
 
-static enum err add_accounts(struct making *making)
+static enum err add_accounts(struct build *build)
 {
     struct diag diag = {""};
-    making->made = nats_config_copy(making->settings);
-    enum err err = making->made ? ERR_OK : ERR_NO_MEMORY;
-    for (size_t i = 0; i < making->count && !err; i++) {
-        err = nats_operator_add(making->made, making->claims[i], &diag);
+    build->result = nats_config_copy(build->settings);
+    enum err err = build->result ? ERR_OK : ERR_NO_MEMORY;
+    for (size_t i = 0; i < build->count && !err; i++) {
+        err = nats_operator_add(build->result, build->claims[i], &diag);
         if (err != ERR_INVALID)
             continue;
-        text_add_format(&making->skipped, "%s\n", diag.text);
+        text_add_format(&build->skipped, "%s\n", diag.text);
         err = ERR_OK;
     }
     if (!err)
-        nats_operator_list_ignored(making->made, &making->skipped);
-    return err ? err : nats_operator_finish(making->made, &making->skipped, &diag);
+        nats_operator_list_ignored(build->result, &build->skipped);
+    return err ? err : nats_operator_finish(build->result, &build->skipped, &diag);
 }
 
-static void make_run(struct core_work *work)
+static void build_run(struct core_work *work)
 {
-    struct making *making = CONTAINER_OF(work, struct making, work);
-    if (add_accounts(making) == ERR_OK)
+    struct build *build = CONTAINER_OF(work, struct build, work);
+    if (add_accounts(build) == ERR_OK)
         return;
-    nats_config_unref(making->made);
-    making->made = NULL;
+    nats_config_unref(build->result);
+    build->result = NULL;
 }
 
-static void making_free(struct making *making)
+static void build_free(struct build *build)
 {
-    for (size_t i = 0; i < making->count; i++)
-        nats_claims_unref(making->claims[i]);
-    nats_config_unref(making->settings);
-    nats_config_unref(making->made);
-    text_deinit(&making->skipped);
-    free(making);
+    for (size_t i = 0; i < build->count; i++)
+        nats_claims_unref(build->claims[i]);
+    nats_config_unref(build->settings);
+    nats_config_unref(build->result);
+    text_deinit(&build->skipped);
+    free(build);
 }
 
 /* lines ends with a newline, or is null if nothing was ignored. */
-static void tell(const struct nats_resolver *resolver, struct slice lines)
+static void log_skipped(const struct nats_resolver *resolver, struct slice lines)
 {
     if (lines.size > 0)
         log_warn(logger_of(resolver), "nats", "ignoring parts of accounts: %.*s",
@@ -146,71 +146,71 @@ static void tell(const struct nats_resolver *resolver, struct slice lines)
 }
 
 /* Logs the ignored parts of accounts only when they change. */
-static void tell_skipped(struct nats_resolver *resolver, struct text *skipped)
+static void update_skipped(struct nats_resolver *resolver, struct text *skipped)
 {
     struct text before = resolver->skipped;
     if (!slice_equal(text_slice(skipped), text_slice(&before)))
-        tell(resolver, text_slice(skipped));
+        log_skipped(resolver, text_slice(skipped));
     resolver->skipped = *skipped;
     *skipped = before;
 }
 
-static void make_done(struct core *core, struct core_work *work)
+static void build_done(struct core *core, struct core_work *work)
 {
-    struct making *making = CONTAINER_OF(work, struct making, work);
-    struct nats_resolver *resolver = making->resolver;
-    resolver->is_making = false;
-    if (making->settings != resolver->settings) { /* the settings were replaced meanwhile */
-        list_splice_back(&resolver->ready, &making->waiting);
-    } else if (!making->made || nats_reload_apply(resolver->nats, making->made) != ERR_OK) {
+    struct build *build = CONTAINER_OF(work, struct build, work);
+    struct nats_resolver *resolver = build->resolver;
+    resolver->is_building = false;
+    if (build->settings != resolver->settings) { /* the settings were replaced meanwhile */
+        list_splice_back(&resolver->ready, &build->waiting);
+    } else if (!build->result || nats_reload_apply(resolver->nats, build->result) != ERR_OK) {
         log_error(logger_of(resolver), "nats", "cannot apply the fetched accounts: %s",
                   err_text(ERR_NO_MEMORY));
     } else {
-        tell_skipped(resolver, &making->skipped);
+        update_skipped(resolver, &build->skipped);
     }
-    answer_all(resolver, &making->waiting);
-    making_free(making);
-    core_task_post(core, &resolver->make_task); /* more accounts may have arrived meanwhile */
+    resume_all(resolver, &build->waiting);
+    build_free(build);
+    core_task_post(core, &resolver->build_task); /* more accounts may have arrived meanwhile */
 }
 
-static void make_begin(struct nats_resolver *resolver)
+static void build_begin(struct nats_resolver *resolver)
 {
-    struct making *making =
-        malloc(sizeof(*making) + resolver->entries.count * sizeof(struct nats_claims *));
+    struct build *build =
+        malloc(sizeof(*build) + resolver->entries.count * sizeof(struct nats_claims *));
     const struct entry *entry;
     size_t position = 0;
     resolver->is_dirty = false;
-    if (!making) {
+    if (!build) {
         log_error(logger_of(resolver), "nats", "cannot apply the fetched accounts: %s",
                   err_text(ERR_NO_MEMORY));
-        answer_all(resolver, &resolver->ready);
+        resume_all(resolver, &resolver->ready);
         return;
     }
-    *making = (struct making){
-        .work = {.run = make_run, .done = make_done},
+    *build = (struct build){
+        .work = {.run = build_run, .done = build_done},
         .resolver = resolver,
         .settings = nats_config_ref(resolver->settings),
     };
-    text_init(&making->skipped);
-    list_init(&making->waiting);
-    list_splice_back(&making->waiting, &resolver->ready);
+    text_init(&build->skipped);
+    list_init(&build->waiting);
+    list_splice_back(&build->waiting, &resolver->ready);
     while ((entry = map_next(&resolver->entries, &position)) != NULL)
         if (entry->claims)
-            making->claims[making->count++] = nats_claims_ref(entry->claims);
-    resolver->is_making = true;
-    core_work_submit(home_of(resolver), CORE_LANE_BULK, &making->work);
+            build->claims[build->count++] = nats_claims_ref(entry->claims);
+    resolver->is_building = true;
+    core_work_submit(home_of(resolver), CORE_LANE_BULK, &build->work);
 }
 
 /* Resumes waiting logins, either now or after building the pending configuration. */
-static void make_task_run(struct core *core, struct core_task *task)
+static void build_task_run(struct core *core, struct core_task *task)
 {
-    struct nats_resolver *resolver = CONTAINER_OF(task, struct nats_resolver, make_task);
-    if (resolver->is_making)
+    struct nats_resolver *resolver = CONTAINER_OF(task, struct nats_resolver, build_task);
+    if (resolver->is_building)
         return;
     if (resolver->is_dirty && resolver->settings)
-        make_begin(resolver);
+        build_begin(resolver);
     else
-        answer_all(resolver, &resolver->ready);
+        resume_all(resolver, &resolver->ready);
 }
 
 /* --- dependencies between accounts ------------------------------------------------------------ */
@@ -237,14 +237,14 @@ static struct entry *find_busy(struct entry *entry, unsigned depth)
     return found;
 }
 
-static void route(struct nats_resolver *resolver, struct nats_resolver_wait *wait)
+static void enqueue_wait(struct nats_resolver *resolver, struct nats_resolver_wait *wait)
 {
     struct slice key = slice_make(wait->account, sizeof(wait->account));
     resolver->mark++;
     struct entry *busy = find_busy(entry_of(resolver, key), 0);
     list_push_back(busy ? &busy->waiting : &resolver->ready, &wait->node);
     if (!busy)
-        core_task_post(home_of(resolver), &resolver->make_task);
+        core_task_post(home_of(resolver), &resolver->build_task);
 }
 
 /* --- fetching --------------------------------------------------------------------------------- */
@@ -268,7 +268,7 @@ static void forget_unknown(struct nats_resolver *resolver)
     size_t position = 0;
     while ((entry = map_next(&resolver->entries, &position)) != NULL)
         if (!entry->is_busy && !entry->claims &&
-            now_ns - entry->asked_ns >= NATS_RESOLVER_AGAIN_MS * NS_PER_MS)
+            now_ns - entry->requested_ns >= NATS_RESOLVER_RETRY_MS * NS_PER_MS)
             entry_free(entry);
 }
 
@@ -308,9 +308,9 @@ static void entry_finish(struct entry *entry)
     list_init(&waiting);
     list_splice_back(&waiting, &entry->waiting);
     while ((node = list_pop_front(&waiting)) != NULL)
-        route(resolver, LIST_ENTRY(node, struct nats_resolver_wait, node));
+        enqueue_wait(resolver, LIST_ENTRY(node, struct nats_resolver_wait, node));
     if (resolver->is_dirty)
-        core_task_post(home_of(resolver), &resolver->make_task);
+        core_task_post(home_of(resolver), &resolver->build_task);
 }
 
 /* take_claims is NULL if the account does not exist. */
@@ -339,13 +339,13 @@ static void read_run(struct core_work *work)
     struct slice token = text_slice(&entry->token);
     while (token.size > 0 && token.data[token.size - 1] <= ' ')
         token.size--;
-    enum err err =
-        nats_claims_new(token, reactor_budget(core_reactor(work->core)), &entry->made, &entry->why);
+    enum err err = nats_claims_new(token, reactor_budget(core_reactor(work->core)), &entry->result,
+                                   &entry->why);
     if (err && err != ERR_INVALID)
         diag_set(&entry->why, "%s", err_text(err));
 }
 
-static void refuse(const struct entry *entry, const char *why)
+static void log_failure(const struct entry *entry, const char *why)
 {
     log_info(logger_of(entry->resolver), "nats", "cannot get the account's token: %s account=%.*s",
              why, (int)sizeof(entry->key), (const char *)entry->key);
@@ -355,25 +355,25 @@ static void read_done(struct core *core, struct core_work *work)
 {
     struct entry *entry = CONTAINER_OF(work, struct entry, work);
     struct nats_resolver *resolver = entry->resolver;
-    struct nats_claims *made = entry->made;
-    entry->made = NULL;
-    const char *why = made ? NULL : entry->why.text;
-    if (made && !slice_equal(made->jwt.subject, key_of(entry)))
+    struct nats_claims *result = entry->result;
+    entry->result = NULL;
+    const char *why = result ? NULL : entry->why.text;
+    if (result && !slice_equal(result->jwt.subject, key_of(entry)))
         why = "it belongs to another account";
-    if (!why && resolver->settings && !nats_operator_trusts(resolver->settings, made->jwt.issuer))
+    if (!why && resolver->settings && !nats_operator_trusts(resolver->settings, result->jwt.issuer))
         why = "it is not signed by a trusted operator";
     if (why)
-        refuse(entry, why);
-    if (why || (entry->claims && slice_equal(made->token, entry->claims->token)))
-        nats_claims_unref(made);
+        log_failure(entry, why);
+    if (why || (entry->claims && slice_equal(result->token, entry->claims->token)))
+        nats_claims_unref(result);
     else
-        entry_set(entry, made);
+        entry_set(entry, result);
     if (entry->claims)
         need_exporters(entry);
     entry_finish(entry);
 }
 
-static void tell_absence(struct nats_resolver *resolver, const char *why)
+static void log_unreachable(struct nats_resolver *resolver, const char *why)
 {
     if (!resolver->has_warned)
         log_warn(logger_of(resolver), "nats",
@@ -406,13 +406,13 @@ static void fetch_done(void *arg, const struct http_result *result)
     if (result->status > 0)
         resolver->has_warned = false;
     else
-        tell_absence(resolver, result->why);
+        log_unreachable(resolver, result->why);
     if (!result->why && keep_token(entry, result->body)) {
         entry->work = (struct core_work){.run = read_run, .done = read_done};
         core_work_submit(home_of(resolver), CORE_LANE_BULK, &entry->work);
         return;
     }
-    refuse(entry, result->why ? result->why : err_text(ERR_NO_MEMORY));
+    log_failure(entry, result->why ? result->why : err_text(ERR_NO_MEMORY));
     if (result->status == 404 && entry->claims)
         entry_set(entry, NULL); /* the account was deleted */
     entry_finish(entry);
@@ -451,7 +451,7 @@ static void fetch_next(struct nats_resolver *resolver)
            !list_empty(&resolver->queue)) {
         struct entry *entry = LIST_ENTRY(list_pop_front(&resolver->queue), struct entry, node);
         bool is_late = !list_empty(&entry->waiting) &&
-                       now_ns - entry->asked_ns >= NATS_RESOLVER_FETCH_MS * NS_PER_MS;
+                       now_ns - entry->requested_ns >= NATS_RESOLVER_FETCH_MS * NS_PER_MS;
         if (resolver->settings && !is_late)
             entry->request = get(resolver, key_of(entry), fetch_done, entry);
         if (entry->request)
@@ -464,12 +464,12 @@ static void fetch_next(struct nats_resolver *resolver)
 static void fetch(struct entry *entry)
 {
     entry->is_busy = true;
-    entry->asked_ns = core_now_ns(home_of(entry->resolver));
+    entry->requested_ns = core_now_ns(home_of(entry->resolver));
     list_push_back(&entry->resolver->queue, &entry->node);
     fetch_next(entry->resolver);
 }
 
-/* Fetches a missing or expired account, at most once per NATS_RESOLVER_AGAIN_MS. */
+/* Fetches a missing or expired account, at most once per NATS_RESOLVER_RETRY_MS. */
 static void need(struct nats_resolver *resolver, struct slice key)
 {
     struct core *core = home_of(resolver);
@@ -483,25 +483,25 @@ static void need(struct nats_resolver *resolver, struct slice key)
     int64_t expires_s = entry->claims ? entry->claims->jwt.expires_s : 0;
     bool is_there = entry->claims && (expires_s == 0 || expires_s > core_wall_ms(core) / 1000);
     if (!entry->is_busy && !is_there &&
-        (is_new || core_now_ns(core) - entry->asked_ns >= NATS_RESOLVER_AGAIN_MS * NS_PER_MS))
+        (is_new || core_now_ns(core) - entry->requested_ns >= NATS_RESOLVER_RETRY_MS * NS_PER_MS))
         fetch(entry);
 }
 
-static void ask_arrives(struct core *core, struct core_message *message)
+static void request_arrives(struct core *core, struct core_message *message)
 {
     struct nats_resolver_wait *wait = CONTAINER_OF(message, struct nats_resolver_wait, message);
     struct nats_resolver *resolver = wait->resolver;
     if (resolver->settings)
         need(resolver, slice_make(wait->account, sizeof(wait->account)));
-    route(resolver, wait);
+    enqueue_wait(resolver, wait);
 }
 
-void nats_resolver_ask(struct nats_resolver *resolver, struct core *core,
-                       struct nats_resolver_wait *wait)
+void nats_resolver_request(struct nats_resolver *resolver, struct core *core,
+                           struct nats_resolver_wait *wait)
 {
     wait->resolver = resolver;
     wait->core = core_id(core);
-    wait->message.run = ask_arrives;
+    wait->message.run = request_arrives;
     list_init(&wait->node);
     core_send(core, 0, &wait->message);
 }
@@ -513,7 +513,7 @@ static void probe_done(void *arg, const struct http_result *result)
     struct nats_resolver *resolver = arg;
     resolver->probe = NULL;
     if (result->why && !result->is_last)
-        tell_absence(resolver, result->why);
+        log_unreachable(resolver, result->why);
 }
 
 static void begin(struct nats_resolver *resolver)
@@ -557,7 +557,7 @@ static void prepare(struct nats_resolver *resolver)
     core_work_submit(home_of(resolver), CORE_LANE_BULK, &resolver->tls_work);
 }
 
-bool nats_resolver_take(struct nats_resolver *resolver, struct nats_config *config)
+bool nats_resolver_configure(struct nats_resolver *resolver, struct nats_config *config)
 {
     struct entry *entry;
     size_t position = 0;
@@ -567,7 +567,7 @@ bool nats_resolver_take(struct nats_resolver *resolver, struct nats_config *conf
     if (resolver->probe)
         http_cancel(resolver->probe);
     resolver->probe = NULL;
-    tell(resolver, config->skipped);
+    log_skipped(resolver, config->skipped);
     if (!resolver->settings)
         return false;
     prepare(resolver);
@@ -575,7 +575,7 @@ bool nats_resolver_take(struct nats_resolver *resolver, struct nats_config *conf
         if (entry->claims && !entry->is_busy)
             fetch(entry);
     resolver->is_dirty = true;
-    core_task_post(home_of(resolver), &resolver->make_task);
+    core_task_post(home_of(resolver), &resolver->build_task);
     return true;
 }
 
@@ -589,7 +589,7 @@ struct nats_resolver *nats_resolver_new(struct nats *nats)
     list_init(&resolver->queue);
     list_init(&resolver->ready);
     text_init(&resolver->skipped);
-    core_task_init(&resolver->make_task, make_task_run);
+    core_task_init(&resolver->build_task, build_task_run);
     return resolver;
 }
 
@@ -608,7 +608,7 @@ void nats_resolver_free(struct nats_resolver *resolver)
     size_t position = 0;
     if (!resolver)
         return;
-    core_task_cancel(&resolver->make_task);
+    core_task_cancel(&resolver->build_task);
     if (resolver->probe)
         http_cancel(resolver->probe);
     while ((entry = map_next(&resolver->entries, &position)) != NULL) {

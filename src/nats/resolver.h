@@ -9,7 +9,7 @@ struct nats_resolver; /* on core 0 */
 
 enum nats_resolver_limit {
     NATS_RESOLVER_FETCH_MS = 2000, /* as in nats-server */
-    NATS_RESOLVER_AGAIN_MS = 1000, /* minimum interval between fetches of one account */
+    NATS_RESOLVER_RETRY_MS = 1000, /* minimum interval between fetches of one account */
     NATS_RESOLVER_FETCHES_MAX = 64,
     NATS_RESOLVER_UNKNOWN_MAX = 1024, /* accounts that were requested but not found */
 };
@@ -31,7 +31,7 @@ struct nats_resolver *nats_resolver_new(struct nats *nats);
 void nats_resolver_free(struct nats_resolver *resolver); /* NULL is allowed */
 /* Core 0. Adopts new settings and returns true if they configure a URL resolver. In that case every
  * core receives them with the known accounts added, and these accounts are fetched again. */
-bool nats_resolver_take(struct nats_resolver *resolver, struct nats_config *config);
+bool nats_resolver_configure(struct nats_resolver *resolver, struct nats_config *config);
 /* Requests an account, from any core. The caller sets account and done. */
-void nats_resolver_ask(struct nats_resolver *resolver, struct core *core,
-                       struct nats_resolver_wait *wait);
+void nats_resolver_request(struct nats_resolver *resolver, struct core *core,
+                           struct nats_resolver_wait *wait);

@@ -33,7 +33,7 @@ struct nats_core;
 struct nats_parcel;
 struct nats_announcement;
 struct nats_live;
-struct nats_exchange;
+struct nats_bus;
 struct nats_callouts;
 struct nats_events;
 struct nats_trace;
@@ -58,8 +58,8 @@ struct nats_closed_ring {
     size_t size_bytes;
 };
 
-/* The listener for WebSocket clients; see door.h. */
-struct nats_door {
+/* The listener for WebSocket clients; see websocket.h. */
+struct nats_websocket {
     struct nats_config *config; /* a reference to the first one, whose block `websocket` holds until
                                    the end; NULL: there is no such listener */
     struct websocket *websocket;
@@ -86,18 +86,18 @@ struct nats {
     uint64_t conn_id_last;          /* core 0 */
     struct security_tls *tls;       /* core 0; NULL: none */
     bool has_tls;                   /* does not change while connections are there */
-    struct nats_door door;          /* the same */
+    struct nats_websocket ws;       /* the same */
     struct nats_live *live;         /* core 0 */
     struct nats_lame *lame;         /* core 0; NULL: not */
     struct nats_resolver *resolver; /* does not change */
     struct nats_closed_ring closed; /* core 0 */
-    struct map tenants;             /* core 0: struct nats_tenant, by the name of the account */
-    uint32_t tenant_count;
-    struct nats_exchange *exchange; /* core 0 */
-    struct nats_callouts *callouts; /* core 0 */
-    struct nats_events *events;     /* core 0 */
-    struct nats_makers *makers;     /* core 0; NULL: none yet */
-    _Atomic uint64_t answer_count;  /* that name the server */
+    struct map shared_accounts; /* core 0: struct nats_account_shared, by the name of the account */
+    uint32_t shared_count;
+    struct nats_bus *bus;            /* core 0 */
+    struct nats_callouts *callouts;  /* core 0 */
+    struct nats_events *events;      /* core 0 */
+    struct nats_creators *creators;  /* core 0; NULL: none yet */
+    _Atomic uint64_t response_count; /* that name the server */
 };
 
 /* What went from and to clients. */
@@ -109,7 +109,7 @@ struct nats_traffic {
 };
 
 /* An account on one core: who subscribes to what there. */
-struct nats_space {
+struct nats_account_state {
     struct nats_core *home;
     struct interest *interest;
     struct slice view_prefix; /* null: the account sees no topics as subjects; $G alone does */
@@ -122,13 +122,13 @@ struct nats_core {
     struct nats *nats;
     struct core *core;
     struct nats_config *config;
-    bool is_guarded;                 /* there is an authorizer: nats/guard.h */
-    struct nats_space global;        /* $G */
-    struct nats_space **spaces;      /* the other accounts, by number; NULL: not here */
-    uint32_t space_count;            /* room in spaces */
-    struct interest *view_interest;  /* filters below the view's prefix */
-    struct interest *bound_interest; /* filters that are bound to topics */
-    struct list bounds;              /* struct nats_bound */
+    bool is_guarded;                            /* there is an authorizer: nats/authorizer.h */
+    struct nats_account_state global;           /* $G */
+    struct nats_account_state **account_states; /* the other accounts, by number; NULL: not here */
+    uint32_t account_state_count;               /* room in spaces */
+    struct interest *view_interest;             /* filters below the view's prefix */
+    struct interest *bound_interest;            /* filters that are bound to topics */
+    struct list bounds;                         /* struct nats_bound */
     struct broker_topic_listener bound_listener;
     struct nats_streams *streams; /* nats/streams.h; NULL: there is no authorizer */
     struct list readers;          /* struct nats_reader that live here */
@@ -165,7 +165,7 @@ struct nats_core {
     struct core_task recheck_task;
     size_t recheck_left; /* readers, from the first on, that may be wanted no more */
 
-    struct map requests;       /* that other accounts may answer; see crossing.c */
+    struct map requests;       /* that other accounts may answer; see account_import.c */
     struct list request_order; /* oldest first */
 
     struct nats_counters counters;

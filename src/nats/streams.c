@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
-#include "broker/note.h"
+#include "broker/stream_config.h"
 #include "broker/topic_name.h"
 #include "nats/state.h"
 #include "wire/nats_json.h"
@@ -94,7 +94,8 @@ static enum err filter_add(struct stream *stream, struct slice text)
 }
 
 /* A hidden topic has no binding: its subjects are in the stream's configuration. */
-static enum err filters_add_noted(struct stream *stream, const struct broker_note *note)
+static enum err filters_add_noted(struct stream *stream,
+                                  const struct broker_stream_config *stream_config)
 {
     struct wire_nats_json json;
     struct wire_nats_json_token token;
@@ -103,7 +104,7 @@ static enum err filters_add_noted(struct stream *stream, const struct broker_not
     bool is_subject = false;
     enum err err = ERR_OK;
     arena_init(&arena, 0);
-    wire_nats_json_init(&json, slice_make(note->text, note->size));
+    wire_nats_json_init(&json, slice_make(stream_config->text, stream_config->size));
     while (!err && wire_nats_json_next(&json, &token) == ERR_OK &&
            token.kind != WIRE_NATS_JSON_DONE) {
         if (token.is_key) {
@@ -142,7 +143,7 @@ static enum err stream_add(struct nats_streams *streams, const struct broker_top
         return ERR_NO_MEMORY;
     }
     if (broker_topic_name_is_hidden(topic->name))
-        return filters_add_noted(stream, topic->note);
+        return filters_add_noted(stream, topic->stream_config);
     enum err err = ERR_OK;
     for (size_t i = 0; topic->binding && i < topic->binding->count && !err; i++)
         err = filter_add(stream, topic->binding->filters[i]);
@@ -164,7 +165,8 @@ static void streams_load(struct nats_streams *streams)
     streams_clear(streams);
     streams->is_incomplete = false;
     for (; topic && !streams->is_incomplete; topic = broker_topic_after(core, topic->name))
-        streams->is_incomplete = topic->note && stream_add(streams, topic) == ERR_NO_MEMORY;
+        streams->is_incomplete =
+            topic->stream_config && stream_add(streams, topic) == ERR_NO_MEMORY;
 }
 
 static void changed(struct broker_topic_listener *listener, const struct broker_topic *before,
@@ -172,7 +174,7 @@ static void changed(struct broker_topic_listener *listener, const struct broker_
 {
     struct nats_streams *streams = CONTAINER_OF(listener, struct nats_streams, listener);
     stream_free(map_remove(&streams->by_name, (before ? before : after)->name));
-    if (after && after->note && stream_add(streams, after) == ERR_NO_MEMORY)
+    if (after && after->stream_config && stream_add(streams, after) == ERR_NO_MEMORY)
         streams->is_incomplete = true;
 }
 

@@ -54,7 +54,7 @@ void nats_subs_free(struct nats_sub *sub)
 /* Readers of partitions serve it. */
 static bool is_fed(const struct nats_conn *conn, struct slice filter)
 {
-    return nats_view_has(conn->space, filter) ||
+    return nats_view_has(conn->acc, filter) ||
            (conn->account == 0 && nats_bound_collides(conn->home, filter));
 }
 
@@ -68,7 +68,7 @@ static void sub_remove(struct nats_sub *sub)
     conn->is_unsynced |= conn->home->listener_count > 0;
     if (nats_move_keep_ghost(sub))
         return;
-    interest_remove(nats_view_interest(conn->space, interest_subject(&sub->interest)),
+    interest_remove(nats_view_interest(conn->acc, interest_subject(&sub->interest)),
                     &sub->interest);
     nats_subs_free(sub);
 }
@@ -85,7 +85,7 @@ static enum err sub_insert(struct nats_conn *conn, const struct wire_nats_reques
         nats_subs_free(sub);
         return ERR_NO_MEMORY;
     }
-    enum err err = interest_add(nats_view_interest(conn->space, request->subject), &sub->interest);
+    enum err err = interest_add(nats_view_interest(conn->acc, request->subject), &sub->interest);
     if (err) {
         nats_sids_remove(&conn->subs, sub);
         nats_subs_free(sub);

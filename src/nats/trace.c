@@ -10,22 +10,22 @@
 #include <strings.h>
 
 #include "base/subject.h"
-#include "interest/exchange.h"
-#include "nats/answer.h"
-#include "nats/guard.h"
+#include "interest/bus.h"
+#include "nats/authorizer.h"
+#include "nats/reply.h"
 #include "nats/report.h"
-#include "nats/service.h"
+#include "nats/sys_requests.h"
 #include "wire/nats_headers.h"
 
 #define DISABLED "trace disabled"
 
 /* State shared by all parts of a trace. */
-struct whole {
+struct root {
     uint32_t home;          /* the publisher's core */
     uint32_t account;       /* account in which the event is published */
     _Atomic uint32_t parts; /* number of incomplete parts */
     bool is_only;
-    bool names_coding; /* the client sent Accept-Encoding; respond with "identity" */
+    bool sets_encoding; /* the client sent Accept-Encoding; respond with "identity" */
     bool is_refused;
     struct text start;  /* the request and its ingress event */
     struct text events; /* each preceded by a comma */
@@ -35,10 +35,10 @@ struct whole {
 
 struct nats_trace {
     struct core_message message;
-    struct whole *whole;
+    struct root *root;
     struct core *core;
     struct text events;
-    struct exchange_trace service;
+    struct bus_trace service;
 };
 
 struct field {
@@ -92,7 +92,7 @@ static void add_start(struct text *out, const char *type, struct core *core)
     nats_report_time(out, "ts", core_wall_ms(core));
 }
 
-static void add_word(struct text *out, const char *key, struct slice word)
+static void add_string(struct text *out, const char *key, struct slice word)
 {
     text_add_format(out, ",\"%s\":", key);
     text_add_json(out, word);
@@ -102,7 +102,7 @@ static void add_conn(struct text *out, const struct nats_conn *conn)
 {
     text_add_format(out, "\"kind\":0,\"cid\":%" PRIu64, conn->id);
     if (conn->connect.name.size > 0)
-        add_word(out, "name", conn->connect.name);
+        add_string(out, "name", conn->connect.name);
 }
 
 static void describe(const struct nats_conn *conn, const struct wire_nats_request *request,
@@ -113,8 +113,8 @@ static void describe(const struct nats_conn *conn, const struct wire_nats_reques
     text_add_format(out, "},\"msgsize\":%zu},\"events\":[", request->payload.size);
     add_start(out, "in", conn->home->core);
     add_conn(out, conn);
-    add_word(out, "acc", conn->principal->account);
-    add_word(out, "subj", request->subject);
+    add_string(out, "acc", conn->principal->account);
+    add_string(out, "subj", request->subject);
 }
 
 static bool is_yes(struct slice value)
@@ -129,62 +129,62 @@ static bool is_yes(struct slice value)
 
 /* --- parts ------------------------------------------------------------------------------------ */
 
-static struct nats_trace *part_new(struct whole *whole, struct core *core)
+static struct nats_trace *part_new(struct root *root, struct core *core)
 {
     struct nats_trace *part = calloc(1, sizeof(*part));
     if (!part)
         return NULL;
-    part->whole = whole;
+    part->root = root;
     part->core = core;
     text_init(&part->events);
-    atomic_fetch_add(&whole->parts, 1);
+    atomic_fetch_add(&root->parts, 1);
     return part;
 }
 
-static void publish(struct nats_core *home, const struct whole *whole)
+static void publish(struct nats_core *home, const struct root *root)
 {
-    struct nats_answers answers = {.home = home, .account = whole->account};
+    struct nats_reply_sender sender = {.home = home, .account = root->account};
     struct text json;
     text_init(&json);
     text_add_text(&json, "{");
-    nats_service_server(home, &json);
-    text_add(&json, text_slice(&whole->start));
-    if (whole->is_refused)
+    nats_sys_requests_add_server(home, &json);
+    text_add(&json, text_slice(&root->start));
+    if (root->is_refused)
         text_add_text(&json,
                       ",\"error\":\"Not delivered because publish denied for this subject\"");
     text_add_text(&json, "}");
-    text_add(&json, text_slice(&whole->events));
+    text_add(&json, text_slice(&root->events));
     text_add_text(&json, "]}");
-    struct exchange_letter letter = {
-        .account = whole->account,
-        .to = slice_make(whole->to, whole->to_size),
-        .header = whole->names_coding
+    struct bus_outbound_message outbound = {
+        .account = root->account,
+        .to = slice_make(root->to, root->to_size),
+        .header = root->sets_encoding
                       ? SLICE_LITERAL("NATS/1.0\r\nContent-Encoding: identity\r\n\r\n")
                       : SLICE_NULL,
         .payload = text_slice(&json),
     };
-    if (json.failed || whole->start.failed || whole->events.failed)
+    if (json.failed || root->start.failed || root->events.failed)
         metric_add(&home->counters.dropped, 1);
     else
-        (void)nats_answer_letter(&answers, &letter);
-    nats_answer_end(&answers);
+        (void)nats_reply_publish(&sender, &outbound);
+    nats_reply_end(&sender);
     text_deinit(&json);
 }
 
 static void part_returns(struct core *core, struct core_message *message)
 {
     struct nats_trace *part = CONTAINER_OF(message, struct nats_trace, message);
-    struct whole *whole = part->whole;
-    text_add(&whole->events, text_slice(&part->events));
-    whole->events.failed |= part->events.failed;
+    struct root *root = part->root;
+    text_add(&root->events, text_slice(&part->events));
+    root->events.failed |= part->events.failed;
     text_deinit(&part->events);
     free(part);
-    if (atomic_fetch_sub(&whole->parts, 1) > 1)
+    if (atomic_fetch_sub(&root->parts, 1) > 1)
         return;
-    publish(nats_state_of(core), whole);
-    text_deinit(&whole->start);
-    text_deinit(&whole->events);
-    free(whole);
+    publish(nats_state_of(core), root);
+    text_deinit(&root->start);
+    text_deinit(&root->events);
+    free(root);
 }
 
 void nats_trace_end(struct nats_core *home, struct nats_trace *trace)
@@ -192,50 +192,50 @@ void nats_trace_end(struct nats_core *home, struct nats_trace *trace)
     if (!trace)
         return;
     trace->message.run = part_returns;
-    if (trace->whole->home == core_id(home->core))
+    if (trace->root->home == core_id(home->core))
         part_returns(home->core, &trace->message);
     else
-        core_send(home->core, trace->whole->home, &trace->message);
+        core_send(home->core, trace->root->home, &trace->message);
 }
 
-void nats_trace_land(struct nats_core *home, struct nats_trace *trace)
+void nats_trace_arrive(struct nats_core *home, struct nats_trace *trace)
 {
     trace->core = home->core;
 }
 
 struct nats_trace *nats_trace_fork(struct nats_trace *trace)
 {
-    return trace ? part_new(trace->whole, trace->core) : NULL;
+    return trace ? part_new(trace->root, trace->core) : NULL;
 }
 
 bool nats_trace_is_only(const struct nats_trace *trace)
 {
-    return trace->whole->is_only;
+    return trace->root->is_only;
 }
 
 /* Sets *out to NULL if the destination is invalid. Returns false if it is denied to the client. */
-static bool whole_new(struct nats_conn *conn, const struct wire_nats_request *request,
-                      struct slice to, struct whole **out)
+static bool root_new(struct nats_conn *conn, const struct wire_nats_request *request,
+                     struct slice to, struct root **out)
 {
     *out = NULL;
     if (!subject_is_literal(to))
         return true;
     if (!nats_publish_is_permitted(conn, to))
         return false;
-    if (!nats_guard_directs(conn, to)) {
+    if (!nats_authorizer_may_direct(conn, to)) {
         nats_conn_fail_subject(conn, "Permissions Violation for Publish to", to, SLICE_NULL, "");
         return false;
     }
-    struct whole *whole = malloc(sizeof(*whole) + to.size);
-    if (!whole)
+    struct root *root = malloc(sizeof(*root) + to.size);
+    if (!root)
         return true;
-    *whole = (struct whole){
+    *root = (struct root){
         .home = core_id(conn->home->core), .account = conn->account, .to_size = to.size};
-    memcpy(whole->to, to.data, to.size);
-    text_init(&whole->start);
-    text_init(&whole->events);
-    describe(conn, request, &whole->start);
-    *out = whole;
+    memcpy(root->to, to.data, to.size);
+    text_init(&root->start);
+    text_init(&root->events);
+    describe(conn, request, &root->start);
+    *out = root;
     return true;
 }
 
@@ -244,7 +244,7 @@ bool nats_trace_begin(struct nats_conn *conn, const struct wire_nats_request *re
 {
     struct slice block = slice_make(request->payload.data, request->header_size);
     struct slice to, value;
-    struct whole *whole;
+    struct root *root;
     *out = NULL;
     if (!wire_nats_headers_find(block, "Nats-Trace-Dest", &to) || to.size == 0 ||
         slice_equal_text(to, DISABLED))
@@ -252,18 +252,18 @@ bool nats_trace_begin(struct nats_conn *conn, const struct wire_nats_request *re
     bool is_only = wire_nats_headers_find(block, "Nats-Trace-Only", &value) && is_yes(value);
     if (wire_nats_headers_find(block, "Nats-Trace-Origin-Account", &value) && value.size > 0)
         return !is_only;
-    if (!whole_new(conn, request, to, &whole))
+    if (!root_new(conn, request, to, &root))
         return false;
-    if (!whole)
+    if (!root)
         return !is_only;
-    whole->is_only = is_only;
-    whole->names_coding =
+    root->is_only = is_only;
+    root->sets_encoding =
         wire_nats_headers_find(block, "Accept-Encoding", &value) && value.size > 0;
-    *out = part_new(whole, conn->home->core);
+    *out = part_new(root, conn->home->core);
     if (*out)
         return true;
-    text_deinit(&whole->start);
-    free(whole);
+    text_deinit(&root->start);
+    free(root);
     return !is_only;
 }
 
@@ -271,7 +271,7 @@ bool nats_trace_begin(struct nats_conn *conn, const struct wire_nats_request *re
 
 void nats_trace_refuse(struct nats_trace *trace)
 {
-    trace->whole->is_refused = true;
+    trace->root->is_refused = true;
 }
 
 static struct text *event(struct nats_trace *trace, const char *type)
@@ -289,15 +289,15 @@ void nats_trace_map(struct nats_trace *trace, struct slice subject)
     text_add_text(out, "}");
 }
 
-void nats_trace_cross(struct nats_trace *trace, bool is_service, struct slice account,
-                      struct slice from, struct slice to)
+void nats_trace_import(struct nats_trace *trace, bool is_service, struct slice account,
+                       struct slice from, struct slice to)
 {
     struct text *out = event(trace, is_service ? "si" : "se");
     text_add_text(out, "\"acc\":");
     text_add_json(out, account);
     if (is_service)
-        add_word(out, "from", from);
-    add_word(out, "to", to);
+        add_string(out, "from", from);
+    add_string(out, "to", to);
     text_add_text(out, "}");
 }
 
@@ -306,7 +306,7 @@ void nats_trace_api(struct nats_trace *trace, struct slice subject)
     struct slice system = nats_state_of(trace->core)->config->system_account;
     struct slice prefix = SLICE_LITERAL("$JS.API.");
     if (subject.size > prefix.size && memcmp(subject.data, prefix.data, prefix.size) == 0)
-        nats_trace_cross(trace, true, system, subject, subject);
+        nats_trace_import(trace, true, system, subject, subject);
 }
 
 void nats_trace_deliver(struct nats_trace *trace, const struct nats_sub *sub, const char *reason)
@@ -314,41 +314,41 @@ void nats_trace_deliver(struct nats_trace *trace, const struct nats_sub *sub, co
     struct text *out = event(trace, "eg");
     struct slice queue = interest_queue(&sub->interest);
     add_conn(out, sub->conn);
-    add_word(out, "sub", interest_subject(&sub->interest));
+    add_string(out, "sub", interest_subject(&sub->interest));
     if (queue.size > 0)
-        add_word(out, "queue", queue);
+        add_string(out, "queue", queue);
     if (reason)
-        add_word(out, "error", slice_text(reason));
+        add_string(out, "error", slice_text(reason));
     text_add_text(out, "}");
 }
 
 /* --- services --------------------------------------------------------------------------------- */
 
-static void served(struct exchange_trace *service, const struct exchange_stored *stored)
+static void served(struct bus_trace *service, const struct bus_store_result *stored)
 {
     struct nats_trace *trace = CONTAINER_OF(service, struct nats_trace, service);
     struct text *out = event(trace, "js");
     text_add_text(out, "\"stream\":");
     text_add_json(out, stored->stream);
-    add_word(out, "subject", stored->subject);
+    add_string(out, "subject", stored->subject);
     if (stored->lacks_interest)
         text_add_text(out, ",\"nointerest\":true");
     if (stored->reason.size > 0)
-        add_word(out, "error", stored->reason);
+        add_string(out, "error", stored->reason);
     text_add_text(out, "}");
     nats_trace_end(nats_state_of(trace->core), trace);
 }
 
-struct exchange_trace *nats_trace_service(struct nats_trace *trace)
+struct bus_trace *nats_trace_service(struct nats_trace *trace)
 {
     struct nats_trace *part = nats_trace_fork(trace);
     if (!part)
         return NULL;
-    part->service = (struct exchange_trace){.is_only = trace->whole->is_only, .done = served};
+    part->service = (struct bus_trace){.is_only = trace->root->is_only, .done = served};
     return &part->service;
 }
 
-void nats_trace_untold(struct exchange_trace *service)
+void nats_trace_service_cancel(struct bus_trace *service)
 {
     struct nats_trace *trace = service ? CONTAINER_OF(service, struct nats_trace, service) : NULL;
     if (trace)

@@ -17,7 +17,7 @@ void nats_trace_end(struct nats_core *home, struct nats_trace *trace);
  * short; that part's events are then missing. */
 struct nats_trace *nats_trace_fork(struct nats_trace *trace);
 /* Call when the message arrives on another core. */
-void nats_trace_land(struct nats_core *home, struct nats_trace *trace);
+void nats_trace_arrive(struct nats_core *home, struct nats_trace *trace);
 /* Returns whether the message is only traced and must not be delivered. */
 bool nats_trace_is_only(const struct nats_trace *trace);
 
@@ -26,13 +26,13 @@ void nats_trace_refuse(struct nats_trace *trace);
 /* Records a subject mapping. */
 void nats_trace_map(struct nats_trace *trace, struct slice subject);
 /* Records that the message enters another account through a service or stream import. */
-void nats_trace_cross(struct nats_trace *trace, bool is_service, struct slice account,
-                      struct slice from, struct slice to);
+void nats_trace_import(struct nats_trace *trace, bool is_service, struct slice account,
+                       struct slice from, struct slice to);
 /* Records delivery to a $JS.API. service. Other services are not traced. */
 void nats_trace_api(struct nats_trace *trace, struct slice subject);
 /* Records a delivery or, if reason is set, why the subscriber was skipped. */
 void nats_trace_deliver(struct nats_trace *trace, const struct nats_sub *sub, const char *reason);
 /* Creates the part for the service that receives the message next. */
-struct exchange_trace *nats_trace_service(struct nats_trace *trace);
+struct bus_trace *nats_trace_service(struct nats_trace *trace);
 /* Completes a part that the service did not take over. NULL is allowed. */
-void nats_trace_untold(struct exchange_trace *service);
+void nats_trace_service_cancel(struct bus_trace *service);

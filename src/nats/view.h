@@ -14,9 +14,9 @@ enum nats_view_limit {
 };
 
 /* Whether the subject is below the view prefix, where no ordinary message can be. */
-static inline bool nats_view_has(const struct nats_space *space, struct slice subject)
+static inline bool nats_view_has(const struct nats_account_state *acc, struct slice subject)
 {
-    struct slice prefix = space->view_prefix;
+    struct slice prefix = acc->view_prefix;
     /* Checked first: most subjects begin with another letter. */
     return prefix.data && subject.size > prefix.size && subject.data[0] == prefix.data[0] &&
            broker_subject_is_view(prefix, subject);
@@ -36,10 +36,10 @@ struct slice nats_view_subject(struct core *core, struct slice prefix,
                                uint8_t *memory);
 
 /* The interest with the subscriptions for this subject or filter. */
-static inline struct interest *nats_view_interest(const struct nats_space *space,
+static inline struct interest *nats_view_interest(const struct nats_account_state *acc,
                                                   struct slice subject)
 {
-    return nats_view_has(space, subject) ? space->home->view_interest : space->interest;
+    return nats_view_has(acc, subject) ? acc->home->view_interest : acc->interest;
 }
 
 /* view_publish.c: a message below the prefix. Appends it to its topic or refuses it, with an error

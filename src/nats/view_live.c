@@ -12,7 +12,7 @@
 #include "base/endian.h"
 #include "base/subject.h"
 #include "broker/cluster.h"
-#include "broker/look.h"
+#include "broker/routed.h"
 #include "nats/bound.h"
 
 /* After a partition that is new, or newly bound, could not be watched. */
@@ -365,7 +365,7 @@ static bool want_one(struct nats_live *live, struct want *want)
         broker_subject_parse(live->home->nats->view_prefix, filter, memory, &name, &partition) !=
             BROKER_SUBJECT_PARTITION)
         return true;
-    const struct broker_topic *topic = broker_look_topic(live->home->core, name);
+    const struct broker_topic *topic = broker_routed_topic(live->home->core, name);
     if (topic && (uint32_t)partition < topic->partition_count && nats_view_shows(topic))
         want->is_refused = !want_partition(live, topic, partition, -1);
     return false;

@@ -7,13 +7,13 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "broker/authorizer.h"
 #include "broker/binding.h"
 #include "broker/cluster.h"
-#include "broker/guard.h"
-#include "broker/look.h"
-#include "nats/answer.h"
-#include "nats/guard.h"
+#include "broker/routed.h"
+#include "nats/authorizer.h"
 #include "nats/move.h"
+#include "nats/reply.h"
 #include "nats/view.h"
 #include "wire/nats_record.h"
 
@@ -90,7 +90,7 @@ static void complain(struct nats_conn *conn, struct slice subject, const char *w
 static void refuse_of(struct nats_conn *conn, const struct wire_nats_request *request,
                       const struct broker_topic *topic, enum pub_error error, const char *words)
 {
-    struct nats_answers answers = {.home = conn->home};
+    struct nats_reply_sender answers = {.home = conn->home};
     struct text json;
     nats_view_publish_flush(conn); /* answers stay in order */
     if (!request->reply.data) {
@@ -105,9 +105,9 @@ static void refuse_of(struct nats_conn *conn, const struct wire_nats_request *re
         stream = SLICE_LITERAL("");
     text_init(&json);
     say_error(&json, error, stream, words);
-    nats_answer_add(&answers, request->reply, &json);
+    nats_reply_add(&answers, request->reply, &json);
     text_deinit(&json);
-    nats_answer_end(&answers);
+    nats_reply_end(&answers);
 }
 
 static void refuse(struct nats_conn *conn, const struct wire_nats_request *request,
@@ -166,7 +166,7 @@ static enum pub_error pub_error_of(enum err err, enum pub_error other)
 
 static void append_answer(struct nats_view_append *append, enum err err, const char *words)
 {
-    struct nats_answers answers = {.home = append->conn->home};
+    struct nats_reply_sender answers = {.home = append->conn->home};
     const uint8_t *at = (const uint8_t *)append->replies.data;
     const uint8_t *end = at + append->replies.size;
     struct text json;
@@ -179,11 +179,11 @@ static void append_answer(struct nats_view_append *append, enum err err, const c
             say_error(&json, pub_error_of(err, STORE_FAILED), append->topic->name, words);
         else
             say_stored(&json, append, reply.index);
-        nats_answer_add(&answers, slice_make(at, reply.size), &json);
+        nats_reply_add(&answers, slice_make(at, reply.size), &json);
         at += reply.size;
     }
     text_deinit(&json);
-    nats_answer_end(&answers);
+    nats_reply_end(&answers);
 }
 
 static void append_end(struct nats_view_append *append, enum err err, const char *words)
@@ -340,7 +340,7 @@ static bool is_stream_denied(const struct nats_conn *conn, const struct broker_t
     for (size_t i = 0; topic->binding && i < topic->binding->count; i++)
         if (security_permissions_subscribe(&denials, topic->binding->filters[i], SLICE_NULL))
             return false;
-    return topic->note && topic->binding;
+    return topic->stream_config && topic->binding;
 }
 
 /* Returns the subject of a key in a bucket, or null if the topic is not a bucket or the key does
@@ -348,7 +348,8 @@ static bool is_stream_denied(const struct nats_conn *conn, const struct broker_t
 static struct slice key_subject(const struct broker_subject_place *place,
                                 const struct broker_topic *topic, struct slice key, uint8_t *memory)
 {
-    struct slice start = topic->note ? broker_subject_bucket(topic->name, memory) : SLICE_NULL;
+    struct slice start =
+        topic->stream_config ? broker_subject_bucket(topic->name, memory) : SLICE_NULL;
     if (!start.data || key.size == 0 || start.size + key.size > BROKER_SUBJECT_SIZE_MAX)
         return SLICE_NULL;
     memcpy(memory + start.size, key.data, key.size);
@@ -450,7 +451,7 @@ static void created(struct broker_call *call)
     struct creation *creation = CONTAINER_OF(call, struct creation, create.call);
     struct nats_conn *conn = creation->conn;
     enum err err = call->err;
-    const struct broker_topic *topic = broker_look_topic(conn->home->core, creation->create.name);
+    const struct broker_topic *topic = broker_routed_topic(conn->home->core, creation->create.name);
     if (topic) {
         append_message(conn, &creation->request, topic, false);
         nats_view_publish_flush(conn);
@@ -489,7 +490,7 @@ static void create_topic(struct nats_conn *conn, const struct wire_nats_request 
     conn_hold_for(conn);
     nats_conn_wait(conn, NATS_WAIT_TOPIC);
     struct broker_caller caller;
-    broker_guard_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
     broker_cluster_topic_create(conn->home->core, &creation->create, &caller);
 }
 
@@ -507,7 +508,7 @@ void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_req
                "records must be published to the subject of their topic");
         return;
     }
-    const struct broker_topic *topic = broker_look_topic(core, name);
+    const struct broker_topic *topic = broker_routed_topic(core, name);
     if (topic)
         append_message(conn, request, topic, false);
     else if (!broker_cluster_is_known(core))
@@ -516,7 +517,7 @@ void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_req
         refuse(conn, request, BAD_REQUEST, "names of internal topics are reserved");
     else if (!broker_settings_now(core)->auto_create_topics_enable)
         refuse(conn, request, NOT_FOUND, "unknown topic");
-    else if (!nats_guard_creates(conn, name))
+    else if (!nats_authorizer_may_create(conn, name))
         refuse(conn, request, NOT_FOUND, "unknown topic, which this user may not create");
     else
         create_topic(conn, request, name, buf);

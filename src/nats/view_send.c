@@ -142,7 +142,7 @@ static bool send_record(struct sending *sending, const struct batch_header *head
         return true;
     sent.subject = slice_make(reader->subject, reader->subject_size);
     sent.also = bound;
-    if (reader->topic->note)
+    if (reader->topic->stream_config)
         name_stored(sending, header->attributes & BATCH_DELIVERED, &sent);
     sent.view.subject = SLICE_NULL;
     return send_as(sending, &sent);
@@ -272,7 +272,7 @@ enum nats_live_result nats_view_send_batches(struct nats_core *home, struct nats
         .home = home,
         .reader = reader,
         .place = {.prefix = home->nats->view_prefix, .topic = topic->name},
-        .bucket = topic->note ? broker_subject_bucket(topic->name, bucket) : SLICE_NULL,
+        .bucket = topic->stream_config ? broker_subject_bucket(topic->name, bucket) : SLICE_NULL,
         .view_is_wanted = subject.size > 0 && is_matched(home->view_interest, subject),
         .bound_is_wanted = nats_bound_is_wanted(home, topic),
     };

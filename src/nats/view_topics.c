@@ -1,12 +1,12 @@
 // Determines the subject under which NATS clients see a partition.
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/look.h"
+#include "broker/routed.h"
 #include "nats/view.h"
 
 struct slice nats_view_subject(struct core *core, struct slice prefix,
                                const struct broker_topic *topic, int32_t partition, uint8_t *memory)
 {
-    const struct broker_topic *seen = prefix.data ? broker_look_topic(core, topic->name) : NULL;
+    const struct broker_topic *seen = prefix.data ? broker_routed_topic(core, topic->name) : NULL;
     if (!prefix.data || (seen && !uuid_equal(&seen->id, &topic->id)))
         return SLICE_NULL;
     return broker_subject_view(prefix, topic->name, partition, memory);

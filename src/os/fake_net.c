@@ -38,7 +38,7 @@ struct os_fake_socket {
     bool is_listening;
     bool is_dialing;
     bool is_shut;
-    bool is_unheard;               /* sent data to a host that no longer knows the stream */
+    bool is_orphaned;              /* sent data to a host that no longer knows the stream */
     int error;                     /* errno of connect */
     uint64_t ready_ns;             /* when connect succeeds or fails */
     struct os_fake_socket *peer;   /* NULL if closed or not connected */
@@ -53,7 +53,7 @@ struct os_fake_net {
     struct os_fake *hosts[OS_FAKE_NET_HOSTS_MAX + 1];
     unsigned count;
     bool is_cut[OS_FAKE_NET_HOSTS_MAX + 1][OS_FAKE_NET_HOSTS_MAX + 1];
-    bool is_dark[OS_FAKE_NET_HOSTS_MAX + 1];
+    bool is_powered_off[OS_FAKE_NET_HOSTS_MAX + 1];
     uint64_t delay_min_ns;
     uint64_t delay_max_ns;
     uint16_t port_next;
@@ -70,7 +70,7 @@ static uint64_t delay(struct os_fake_net *net)
 
 static bool is_silent(const struct os_fake_net *net, const struct os_fake *host)
 {
-    return net->is_dark[host->net_host] || host->power_is_off;
+    return net->is_powered_off[host->net_host] || host->power_is_off;
 }
 
 static void packet_time(struct os_fake_net *net, struct os_fake_socket *to, struct packet *packet,
@@ -107,10 +107,11 @@ static void packet_drop(struct os_fake_socket *socket)
 }
 
 /* Handles a send on a stream that the remote host no longer knows. */
-static void unheard(struct os_fake_net *net, struct os_fake_socket *socket)
+static void reset_orphan(struct os_fake_net *net, struct os_fake_socket *socket)
 {
-    socket->is_unheard = true;
-    if (!net->is_dark[socket->remote] && (!socket->last || socket->last->kind != PACKET_RESET))
+    socket->is_orphaned = true;
+    if (!net->is_powered_off[socket->remote] &&
+        (!socket->last || socket->last->kind != PACKET_RESET))
         (void)packet_send(net, socket, PACKET_RESET, 0);
 }
 
@@ -323,7 +324,7 @@ ssize_t os_fake_net_recv(struct os *os, int fd, void *data, size_t size)
 static size_t room_of(const struct os_fake_socket *socket)
 {
     if (!socket->peer)
-        return socket->is_unheard ? 0 : WINDOW;
+        return socket->is_orphaned ? 0 : WINDOW;
     return WINDOW - MIN(WINDOW, socket->peer->queued);
 }
 
@@ -346,7 +347,7 @@ ssize_t os_fake_net_sendv(struct os *os, int fd, const struct iovec *parts, int 
     if (is_silent(net, socket->host))
         return (ssize_t)size;
     if (!socket->peer) {
-        unheard(net, socket);
+        reset_orphan(net, socket);
         return (ssize_t)size;
     }
     struct packet *packet = packet_send(net, socket->peer, PACKET_DATA, size);
@@ -514,13 +515,13 @@ void os_fake_net_reset(struct os_fake_net *net, unsigned one, unsigned other)
 void os_fake_net_power(struct os_fake *fake, bool is_on)
 {
     struct os_fake_net *net = fake->net;
-    net->is_dark[fake->net_host] = !is_on;
+    net->is_powered_off[fake->net_host] = !is_on;
     fake->wake_ns = is_on ? fake->mono_ns : NEVER;
     fake->next_ns = 0;
     if (!is_on)
         return;
     for (struct os_fake_socket *each = net->sockets; each; each = each->next)
-        if (each->remote == fake->net_host && !each->peer && each->is_unheard)
-            unheard(net, each);
+        if (each->remote == fake->net_host && !each->peer && each->is_orphaned)
+            reset_orphan(net, each);
     repeat(net);
 }

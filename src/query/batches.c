@@ -68,25 +68,25 @@ static enum err file_get(struct os *os, const struct store_chunk *chunk, uint64_
 
 /* --- contiguous copy -------------------------------------------------------------------------- */
 
-static enum err row_fill(struct query_batches *batches, struct os *os,
-                         const struct store_read *store)
+static enum err copy_fill(struct query_batches *batches, struct os *os,
+                          const struct store_read *store)
 {
     size_t at = 0;
     enum err err = ERR_OK;
-    if (batches->row_capacity < store->size) {
-        free(batches->row);
-        batches->row = malloc(store->size);
-        batches->row_capacity = batches->row ? store->size : 0;
-        if (!batches->row)
+    if (batches->copy_capacity < store->size) {
+        free(batches->copy);
+        batches->copy = malloc(store->size);
+        batches->copy_capacity = batches->copy ? store->size : 0;
+        if (!batches->copy)
             return ERR_NO_MEMORY;
     }
     for (unsigned i = 0; i < store->chunk_count && !err; i++) {
         const struct store_chunk *chunk = &store->chunks[i];
         CHECK(chunk->size <= store->size - at);
         if (chunk->file)
-            err = file_get(os, chunk, 0, batches->row + at, chunk->size);
+            err = file_get(os, chunk, 0, batches->copy + at, chunk->size);
         else
-            memcpy(batches->row + at, buf_range_slice(chunk->bytes).data, chunk->size);
+            memcpy(batches->copy + at, buf_range_slice(chunk->bytes).data, chunk->size);
         at += chunk->size;
     }
     return err;
@@ -160,15 +160,15 @@ enum err query_batches_fill(struct query_batches *batches,
     if (err != ERR_TRUNCATED)
         return err;
     batches_clear(batches);
-    err = row_fill(batches, source->os, store);
+    err = copy_fill(batches, source->os, store);
     if (!err)
-        err = piece_take(batches, slice_make(batches->row, store->size), false, source);
+        err = piece_take(batches, slice_make(batches->copy, store->size), false, source);
     return err == ERR_TRUNCATED ? ERR_CORRUPT : err;
 }
 
 void query_batches_deinit(struct query_batches *batches)
 {
     free(batches->list);
-    free(batches->row);
+    free(batches->copy);
     *batches = (struct query_batches){0};
 }

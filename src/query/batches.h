@@ -22,8 +22,8 @@ struct query_batches {
     size_t count;
     size_t capacity;
     int64_t first_base; /* lowest base offset of any batch read; INT64_MAX if none */
-    uint8_t *row;       /* contiguous copy of the read, used if some of its chunks are in files */
-    size_t row_capacity;
+    uint8_t *copy;      /* contiguous copy of the read, used if some of its chunks are in files */
+    size_t copy_capacity;
 };
 
 struct query_batches_source {

@@ -8,14 +8,14 @@
 #include "query/json.h"
 #include "query/tail.h"
 
-#define PIECE_SIZE    ((size_t)64 << 10) /* size of an output chunk */
-#define PIECE_TIME_NS UINT64_C(100000000)
-#define TURN_NS       UINT64_C(50000000) /* time slice before other queries run */
+#define CHUNK_SIZE    ((size_t)64 << 10) /* size of an output chunk */
+#define CHUNK_TIME_NS UINT64_C(100000000)
+#define SLICE_NS      UINT64_C(50000000) /* time slice before other queries run */
 
-static enum err call_fail(struct query_call *call, enum err err, const char *words)
+static enum err call_fail(struct query_call *call, enum err err, const char *reason)
 {
     call->meter.err = err;
-    diag_set(&call->meter.diag, "%s", words);
+    diag_set(&call->meter.diag, "%s", reason);
     return err;
 }
 
@@ -80,41 +80,41 @@ static enum err bind_all(struct query_call *call)
 /* --- output ----------------------------------------------------------------------------------- */
 
 /* Runs on core 0. */
-static void piece_arrives(struct core *core, struct core_message *message)
+static void chunk_arrives(struct core *core, struct core_message *message)
 {
-    struct query_call *call = CONTAINER_OF(message, struct query_call, piece_message);
-    call->has_piece_arrived = true;
+    struct query_call *call = CONTAINER_OF(message, struct query_call, chunk_message);
+    call->has_chunk_arrived = true;
     call->has_dropped_output = atomic_load(&call->meter.is_cancelled);
     if (call->has_dropped_output)
         query_continue(call);
     else
-        call->request.output(call->request.arg, text_slice(&call->piece));
+        call->request.output(call->request.arg, text_slice(&call->chunk));
 }
 
 /* Hands the pending output to core 0. Returns false if core 0 still has the previous chunk. */
-static bool piece_send(struct query_call *call)
+static bool chunk_send(struct query_call *call)
 {
     struct text *text = &call->output.text;
-    if (atomic_load(&call->piece_state) != QUERY_CALL_FREE)
+    if (atomic_load(&call->chunk_state) != QUERY_CALL_FREE)
         return false;
-    struct text free_text = call->piece;
-    call->piece = *text;
+    struct text free_text = call->chunk;
+    call->chunk = *text;
     *text = free_text;
     text_clear(text);
     call->end.has_begun = true;
-    atomic_store(&call->piece_state, QUERY_CALL_OUT);
-    call->piece_message = (struct core_message){.run = piece_arrives};
-    core_send_from_outside(call->desk->core, &call->piece_message);
+    atomic_store(&call->chunk_state, QUERY_CALL_OUT);
+    call->chunk_message = (struct core_message){.run = chunk_arrives};
+    core_send_from_outside(call->replies->core, &call->chunk_message);
     return true;
 }
 
 /* Returns false if the query has to wait for its client. It may then be rescheduled at any
  * moment. */
-static bool piece_flush(struct query_call *call)
+static bool chunk_flush(struct query_call *call)
 {
     int out = QUERY_CALL_OUT;
-    while (!piece_send(call))
-        if (atomic_compare_exchange_strong(&call->piece_state, &out, QUERY_CALL_AWAITED))
+    while (!chunk_send(call))
+        if (atomic_compare_exchange_strong(&call->chunk_state, &out, QUERY_CALL_AWAITED))
             return false;
     return true;
 }
@@ -134,9 +134,9 @@ static void take_limits(struct query_call *call)
 static enum err begin(struct query_call *call)
 {
     struct slice sql = call->request.sql;
-    call->is_tail = query_tail_take(&sql);
+    call->is_tail = query_tail_strip(&sql);
     take_limits(call);
-    call->engine.desk = call->desk;
+    call->engine.replies = call->replies;
     call->engine.meter = &call->meter;
     call->engine.caller = &call->caller;
     call->engine.is_tail = call->is_tail;
@@ -227,25 +227,25 @@ static bool step(struct query_call *call)
 static void send_soon(struct query_meter *meter, uint64_t now_ns)
 {
     struct query_call *call = CONTAINER_OF(meter, struct query_call, meter);
-    if (call->output.text.size > 0 && now_ns - call->sent_ns >= PIECE_TIME_NS && piece_send(call))
+    if (call->output.text.size > 0 && now_ns - call->sent_ns >= CHUNK_TIME_NS && chunk_send(call))
         call->sent_ns = now_ns;
 }
 
 /* Produces rows. Returns false if the query has to wait for its client or its next time slice. */
-static bool go_on(struct query_call *call)
+static bool produce_rows(struct query_call *call)
 {
     struct os *os = call->meter.os;
     uint64_t start_ns = os->ops->mono_ns(os);
     while (step(call)) {
         uint64_t now_ns = os->ops->mono_ns(os);
-        if (call->output.text.size < PIECE_SIZE)
+        if (call->output.text.size < CHUNK_SIZE)
             send_soon(&call->meter, now_ns);
-        else if (piece_flush(call))
+        else if (chunk_flush(call))
             call->sent_ns = now_ns;
         else
             return false;
-        if (now_ns - start_ns >= TURN_NS) {
-            os_queue_push(call->todo, &call->work);
+        if (now_ns - start_ns >= SLICE_NS) {
+            os_queue_push(call->work_queue, &call->work);
             return false;
         }
     }
@@ -256,25 +256,25 @@ static bool go_on(struct query_call *call)
 static bool drain(struct query_call *call)
 {
     int out = QUERY_CALL_OUT;
-    if (call->output.text.size > 0 && call->meter.err != ERR_CANCELLED && !piece_flush(call))
+    if (call->output.text.size > 0 && call->meter.err != ERR_CANCELLED && !chunk_flush(call))
         return false;
-    return !atomic_compare_exchange_strong(&call->piece_state, &out, QUERY_CALL_AWAITED);
+    return !atomic_compare_exchange_strong(&call->chunk_state, &out, QUERY_CALL_AWAITED);
 }
 
 /* Runs the query for one time slice. Returns false if it has more to do. */
-static bool take_turn(struct query_call *call)
+static bool run_slice(struct query_call *call)
 {
     struct os *os = call->meter.os;
     uint64_t start_ns = os->ops->mono_ns(os);
     enum err err = ERR_OK;
     call->meter.deadline_ns = start_ns + call->left_ns;
-    call->meter.pulse = send_soon;
+    call->meter.on_tick = send_soon;
     if (call->phase == QUERY_CALL_NEW)
         err = begin(call);
-    else if (call->phase == QUERY_CALL_RESTS)
-        err = query_tail_go_on(call);
-    call->phase = QUERY_CALL_WORKS;
-    bool is_done = err || go_on(call);
+    else if (call->phase == QUERY_CALL_SUSPENDED)
+        err = query_tail_resume(call);
+    call->phase = QUERY_CALL_RUNNING;
+    bool is_done = err || produce_rows(call);
     uint64_t spent_ns = os->ops->mono_ns(os) - start_ns;
     call->spent_ns += spent_ns;
     if (!call->is_tail)
@@ -284,23 +284,23 @@ static bool take_turn(struct query_call *call)
 
 void query_call_run(struct query_call *call)
 {
-    if (call->phase < QUERY_CALL_FLUSHES || call->phase == QUERY_CALL_RESTS) {
-        if (!take_turn(call))
+    if (call->phase < QUERY_CALL_FLUSHING || call->phase == QUERY_CALL_SUSPENDED) {
+        if (!run_slice(call))
             return;
         bool goes_on = call->is_tail && !call->meter.err;
-        call->phase = goes_on ? QUERY_CALL_FLUSHES : QUERY_CALL_ENDS;
+        call->phase = goes_on ? QUERY_CALL_FLUSHING : QUERY_CALL_ENDING;
         if (!goes_on)
             finish(call);
     }
-    if (call->phase == QUERY_CALL_FLUSHES) {
-        if (call->output.text.size > 0 && !piece_flush(call))
+    if (call->phase == QUERY_CALL_FLUSHING) {
+        if (call->output.text.size > 0 && !chunk_flush(call))
             return;
-        call->phase = QUERY_CALL_RESTS;
-        query_tail_rest(call);
+        call->phase = QUERY_CALL_SUSPENDED;
+        query_tail_suspend(call);
         return;
     }
     if (!drain(call))
         return;
     query_output_deinit(&call->output);
-    core_send_from_outside(call->desk->core, &call->end_message);
+    core_send_from_outside(call->replies->core, &call->end_message);
 }

@@ -8,36 +8,36 @@
 
 enum query_call_phase {
     QUERY_CALL_NEW,
-    QUERY_CALL_WORKS,
-    QUERY_CALL_FLUSHES, /* EMIT CHANGES: all new records are read; their rows are being sent */
-    QUERY_CALL_RESTS,   /* EMIT CHANGES: waiting for new records */
-    QUERY_CALL_ENDS,    /* only the remaining output is left to send */
+    QUERY_CALL_RUNNING,
+    QUERY_CALL_FLUSHING,  /* EMIT CHANGES: all new records are read; their rows are being sent */
+    QUERY_CALL_SUSPENDED, /* EMIT CHANGES: waiting for new records */
+    QUERY_CALL_ENDING,    /* only the remaining output is left to send */
 };
 
 /* State of the output chunk that is handed to core 0. */
-enum query_call_piece {
+enum query_call_chunk {
     QUERY_CALL_FREE,    /* core 0 has no chunk */
     QUERY_CALL_OUT,     /* core 0 has a chunk; the client has not called query_continue() */
     QUERY_CALL_AWAITED, /* the same, and the query is suspended until it does */
 };
 
 struct query_call {
-    struct os_work work;     /* queued for the thread, or running on it */
-    struct os_queue *todo;   /* the thread's work queue */
-    size_t *lane_count;      /* core 0: number of queries on the thread */
-    bool has_piece_arrived;  /* core 0: a chunk is waiting for query_continue() */
-    bool has_dropped_output; /* core 0: a chunk was dropped after cancellation */
+    struct os_work work;         /* queued for the thread, or running on it */
+    struct os_queue *work_queue; /* the thread's work queue */
+    size_t *worker_count;        /* core 0: number of queries on the thread */
+    bool has_chunk_arrived;      /* core 0: a chunk is waiting for query_continue() */
+    bool has_dropped_output;     /* core 0: a chunk was dropped after cancellation */
     struct query *query;
     struct list node; /* core 0: entry in the list of all queries */
     struct query_request request;
     struct broker_caller caller;
-    struct core_message piece_message;
+    struct core_message chunk_message;
     struct core_message end_message;
-    _Atomic int piece_state; /* enum query_call_piece */
-    struct text piece;
+    _Atomic int chunk_state; /* enum query_call_chunk */
+    struct text chunk;
     struct query_end end;
     /* owned by the query thread */
-    struct query_desk *desk;
+    struct query_reply_queue *replies;
     struct query_meter meter;
     struct query_engine engine;
     struct query_output output;

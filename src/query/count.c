@@ -13,7 +13,7 @@
 struct count_loop {
     /* names of the opcodes executed per row; consecutive aggregates count as one */
     struct text row;
-    struct query_count *asked;
+    struct query_count *wanted;
     int begin; /* address of the loop body; 0 if not seen yet */
     bool has_ended;
     int table_count;
@@ -52,14 +52,14 @@ static void row_step_take(struct count_loop *loop, const char *name, int column)
         loop->row_sums++;
         (void)drop_last(row, "CollSeq ");
         if (drop_last(row, "Time "))
-            loop->asked->has_times = true;
+            loop->wanted->has_times = true;
         else
             (void)drop_last(row, "Integer ");
         (void)drop_last(row, "AggStep ");
-    } else if (is_column && column == loop->asked->time_column) {
+    } else if (is_column && column == loop->wanted->time_column) {
         name = "Time";
     } else if (is_column) {
-        loop->is_other |= column != loop->asked->column;
+        loop->is_other |= column != loop->wanted->column;
     }
     text_add_text(row, name);
     text_add_text(row, " ");
@@ -103,9 +103,9 @@ static bool is_counting(const struct count_loop *loop)
            loop->sum_count == loop->row_sums && !loop->row.failed && is_any(loop->row.data, rows);
 }
 
-bool query_count_is_all(sqlite3 *db, const char *sql, struct query_count *count)
+bool query_count_detect(sqlite3 *db, const char *sql, struct query_count *count)
 {
-    struct count_loop loop = {.asked = count};
+    struct count_loop loop = {.wanted = count};
     sqlite3_stmt *program = NULL;
     char *text = sqlite3_mprintf("EXPLAIN %s", sql);
     int result = text ? sqlite3_prepare_v2(db, text, -1, &program, NULL) : SQLITE_NOMEM;
@@ -135,7 +135,7 @@ static void sum_final(sqlite3_context *context)
     sqlite3_result_int64(context, sum ? *sum : 0);
 }
 
-int query_count_weigh(sqlite3 *db, int64_t *weight)
+int query_count_set_weight(sqlite3 *db, int64_t *weight)
 {
     int result = SQLITE_OK;
     for (int i = 0; i <= 1 && !result; i++)

@@ -13,6 +13,6 @@ struct query_count {
 };
 /* Returns true if the query has one table and only computes count(*), min() and max() over its
  * rows, optionally in groups. sql is NUL-terminated. */
-bool query_count_is_all(sqlite3 *db, const char *sql, struct query_count *count);
+bool query_count_detect(sqlite3 *db, const char *sql, struct query_count *count);
 /* Replaces count() with a version that adds the current value of *weight for each row. */
-NODISCARD int query_count_weigh(sqlite3 *db, int64_t *weight);
+NODISCARD int query_count_set_weight(sqlite3 *db, int64_t *weight);

@@ -32,7 +32,7 @@ static void a_count_of_all_rows_is_recognised(void **state)
         "WITH a AS (SELECT count(*) AS n FROM json_each('[1]')) SELECT n FROM a",
     };
     for (size_t i = 0; i < COUNT_OF(all); i++)
-        if (!query_count_is_all(db, all[i], &asked))
+        if (!query_count_detect(db, all[i], &asked))
             fail_msg("not recognised: %s", all[i]);
 }
 
@@ -57,7 +57,7 @@ static void whatever_looks_at_rows_gets_them(void **state)
         "SELECT",
     };
     for (size_t i = 0; i < COUNT_OF(others); i++)
-        if (query_count_is_all(db, others[i], &asked))
+        if (query_count_detect(db, others[i], &asked))
             fail_msg("counts more than rows: %s", others[i]);
 }
 
@@ -65,7 +65,7 @@ static void rows_have_weight(void **state)
 {
     int64_t weight = 21;
     sqlite3_stmt *statement;
-    assert_int_equal(query_count_weigh(db, &weight), SQLITE_OK);
+    assert_int_equal(query_count_set_weight(db, &weight), SQLITE_OK);
     const char *sql = "SELECT count(*), count(1), count(NULL) FROM json_each('[1, 2]')";
     assert_int_equal(sqlite3_prepare_v2(db, sql, -1, &statement, NULL), SQLITE_OK);
     assert_int_equal(sqlite3_step(statement), SQLITE_ROW);

@@ -35,8 +35,8 @@ static void wanted_free(struct query_cursor *cursor)
 {
     free((void *)cursor->wanted.fields);
     free(cursor->wanted.values);
-    free(cursor->places);
-    cursor->places = NULL;
+    free(cursor->positions);
+    cursor->positions = NULL;
     cursor->wanted = (struct query_wanted){0};
 }
 
@@ -83,7 +83,7 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
         .range = {MAX(span->low, plan->offsets.low), MIN(span->high, plan->offsets.high),
                   plan->offsets.time_min_ms},
         .is_backward = plan->order & QUERY_PLAN_BACKWARD,
-        .kept = query_topic_kept(cursor->topic, partition),
+        .cache = query_topic_cache(cursor->topic, partition),
         .is_counting = (engine->is_counting || !(plan->columns & ~known)) && !cursor->has_key,
         .counts_times = engine->is_counting && engine->counts_times,
     };
@@ -98,7 +98,7 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
     return err;
 }
 
-static bool part_fits(struct query_cursor *cursor, const struct query_cursor_part *part)
+static bool part_matches(struct query_cursor *cursor, const struct query_cursor_part *part)
 {
     if (!cursor->has_key)
         return true;
@@ -112,7 +112,7 @@ static enum err part_next(struct query_cursor *cursor, struct query_cursor_part 
     enum err err;
     do
         err = query_reader_next(&part->reader);
-    while (!err && !part_fits(cursor, part));
+    while (!err && !part_matches(cursor, part));
     return err;
 }
 
@@ -124,7 +124,7 @@ static uint32_t partition_end(const struct query_cursor *cursor)
 
 /* --- sequential scan -------------------------------------------------------------------------- */
 
-static enum err next_in_turn(struct query_cursor *cursor)
+static enum err next_sequential(struct query_cursor *cursor)
 {
     struct query_cursor_part *part = &cursor->parts[0];
     for (;;) {
@@ -146,12 +146,12 @@ static enum err next_in_turn(struct query_cursor *cursor)
 
 /* Keys are compared here, not in the reader, because a schema may have to decode them. */
 static enum err part_count(struct query_cursor *cursor, struct query_cursor_part *part,
-                           struct query_reader_tally *out)
+                           struct query_reader_totals *out)
 {
     enum err err;
     if (!cursor->has_key)
         return query_reader_count(&part->reader, out);
-    *out = (struct query_reader_tally){.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
+    *out = (struct query_reader_totals){.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
     while (!(err = part_next(cursor, part))) {
         out->count++;
         out->oldest_ms = MIN(out->oldest_ms, part->reader.timestamp_ms);
@@ -165,14 +165,14 @@ static enum err next_counted(struct query_cursor *cursor)
 {
     struct query_cursor_part *part = &cursor->parts[0];
     struct query_engine *engine = cursor->topic->engine;
-    struct query_reader_tally tally = {.count = 0};
+    struct query_reader_totals totals = {.count = 0};
     engine->row_count = 0;
     cursor->at = part;
     cursor->time_ms = cursor->newest_ms;
     cursor->newest_ms = INT64_MIN;
     if (cursor->time_ms > INT64_MIN)
         return ERR_OK;
-    while (tally.count == 0) {
+    while (totals.count == 0) {
         if (part->is_open)
             query_reader_close(&part->reader);
         part->is_open = false;
@@ -180,13 +180,13 @@ static enum err next_counted(struct query_cursor *cursor)
             return ERR_NOT_FOUND;
         enum err err = part_open(cursor, part, cursor->partition++);
         if (!err)
-            err = part_count(cursor, part, &tally);
+            err = part_count(cursor, part, &totals);
         if (err)
             return err;
     }
-    engine->row_count = tally.count;
-    cursor->time_ms = tally.oldest_ms;
-    cursor->newest_ms = engine->counts_times ? tally.newest_ms : INT64_MIN;
+    engine->row_count = totals.count;
+    cursor->time_ms = totals.oldest_ms;
+    cursor->newest_ms = engine->counts_times ? totals.newest_ms : INT64_MIN;
     return ERR_OK;
 }
 
@@ -211,7 +211,7 @@ static enum err merge_begin(struct query_cursor *cursor)
         heap_node_init(&cursor->parts[i].node);
         err = part_open(cursor, &cursor->parts[i], cursor->partition + i);
         if (!err)
-            query_reader_begin(&cursor->parts[i].reader);
+            query_reader_prefetch(&cursor->parts[i].reader);
     }
     for (uint32_t i = 0; i < cursor->part_count && !err; i++)
         err = merge_part(cursor, &cursor->parts[i]);
@@ -245,11 +245,11 @@ static struct slice field_of(struct query_cursor *cursor, size_t index)
     if (!cursor->is_extracted)
         cursor->has_failed |= !query_fields_extract(&cursor->wanted, value_of(cursor));
     cursor->is_extracted = true;
-    return cursor->wanted.values[cursor->places[index]];
+    return cursor->wanted.values[cursor->positions[index]];
 }
 
 /* Returns false if SQLite would reject the record. SQLite rechecks the records that pass. */
-static bool field_fits(struct query_cursor *cursor)
+static bool field_matches(struct query_cursor *cursor)
 {
     struct slice value = field_of(cursor, (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
     if (!value.data || query_json_kind(value) != QUERY_JSON_TEXT)
@@ -275,11 +275,11 @@ static enum err wanted_fill(struct query_cursor *cursor)
         return ERR_OK;
     wanted->fields = calloc(fields->count, sizeof(*wanted->fields));
     wanted->values = calloc(fields->count, sizeof(*wanted->values));
-    cursor->places = calloc(fields->count, sizeof(*cursor->places));
-    if (!wanted->fields || !wanted->values || !cursor->places)
+    cursor->positions = calloc(fields->count, sizeof(*cursor->positions));
+    if (!wanted->fields || !wanted->values || !cursor->positions)
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < fields->count; i++) {
-        cursor->places[i] = (uint32_t)wanted->count;
+        cursor->positions[i] = (uint32_t)wanted->count;
         if (is_wanted(cursor->plan.columns, i))
             wanted->fields[wanted->count++] = &fields->list[i];
     }
@@ -325,11 +325,11 @@ static enum err equal_fill(struct query_cursor *cursor)
 /* --- rows from a lookup index ----------------------------------------------------------------- */
 
 /* A lookup also matches keys that are numerically equal, and SQLite might not recheck them. */
-static bool found_fits(const struct query_cursor *cursor)
+static bool found_matches(const struct query_cursor *cursor)
 {
     if (!cursor->plan.is_key_exact)
         return true;
-    int place = cursor->lookup->places[QUERY_COLUMN_KEY];
+    int place = cursor->lookup->positions[QUERY_COLUMN_KEY];
     const void *data = sqlite3_column_blob(cursor->found, place);
     size_t size = (size_t)sqlite3_column_bytes(cursor->found, place);
     return slice_equal(slice_make(data ? data : "", size), text_slice(&cursor->key));
@@ -340,7 +340,7 @@ static enum err found_next(struct query_cursor *cursor)
     int result;
     do
         result = sqlite3_step(cursor->found);
-    while (result == SQLITE_ROW && !found_fits(cursor));
+    while (result == SQLITE_ROW && !found_matches(cursor));
     cursor->is_end = result != SQLITE_ROW;
     return result == SQLITE_ROW    ? ERR_OK
            : result == SQLITE_DONE ? ERR_NOT_FOUND
@@ -425,10 +425,11 @@ enum err query_cursor_next(struct query_cursor *cursor)
         return err;
     }
     do {
-        err = cursor->plan.order & QUERY_PLAN_MERGED ? next_merged(cursor) : next_in_turn(cursor);
+        err =
+            cursor->plan.order & QUERY_PLAN_MERGED ? next_merged(cursor) : next_sequential(cursor);
         cursor->is_extracted = false;
         cursor->is_decoded = false;
-    } while (!err && cursor->has_equal && !field_fits(cursor));
+    } while (!err && cursor->has_equal && !field_matches(cursor));
     cursor->is_end = err != ERR_OK;
     return err;
 }
@@ -455,7 +456,7 @@ static bool is_text(struct slice bytes)
     return at == bytes.size || text_is_utf8(slice_make(bytes.data + at, bytes.size - at));
 }
 
-static void give_bytes(sqlite3_context *context, struct slice bytes)
+static void result_bytes(sqlite3_context *context, struct slice bytes)
 {
     if (!bytes.data)
         sqlite3_result_null(context);
@@ -466,30 +467,30 @@ static void give_bytes(sqlite3_context *context, struct slice bytes)
         sqlite3_result_blob64(context, bytes.data, bytes.size, SQLITE_TRANSIENT);
 }
 
-static void give_blob(sqlite3_context *context, struct slice bytes)
+static void result_blob(sqlite3_context *context, struct slice bytes)
 {
     if (bytes.data)
         sqlite3_result_blob64(context, bytes.data, bytes.size, SQLITE_TRANSIENT);
 }
 
-static void give_key(sqlite3_context *context, struct slice key)
+static void result_key(sqlite3_context *context, struct slice key)
 {
     if (key.data && query_plan_key_is_text(key))
         sqlite3_result_text64(context, (const char *)key.data, key.size, SQLITE_TRANSIENT,
                               SQLITE_UTF8);
     else
-        give_blob(context, key);
+        result_blob(context, key);
 }
 
-static void give_scratch(sqlite3_context *context, const struct text *scratch)
+static void result_scratch(sqlite3_context *context, const struct text *scratch)
 {
     if (scratch->failed)
         sqlite3_result_error_nomem(context);
     else
-        give_bytes(context, slice_or_empty(text_slice(scratch)));
+        result_bytes(context, slice_or_empty(text_slice(scratch)));
 }
 
-static void give_headers(struct query_cursor *cursor, sqlite3_context *context)
+static void result_headers(struct query_cursor *cursor, sqlite3_context *context)
 {
     struct record record;
     struct record_header header;
@@ -509,7 +510,7 @@ static void give_headers(struct query_cursor *cursor, sqlite3_context *context)
             text_add_json(out, header.value);
     }
     text_add_text(out, "}");
-    give_scratch(context, out);
+    result_scratch(context, out);
 }
 
 static void add_hex(struct text *out, struct slice bytes)
@@ -523,7 +524,7 @@ static void add_hex(struct text *out, struct slice bytes)
     text_add_text(out, bytes.data ? "\"" : "");
 }
 
-static void give_raw_headers(struct query_cursor *cursor, sqlite3_context *context)
+static void result_raw_headers(struct query_cursor *cursor, sqlite3_context *context)
 {
     struct record record;
     struct record_header header;
@@ -540,15 +541,15 @@ static void give_raw_headers(struct query_cursor *cursor, sqlite3_context *conte
         text_add_text(out, "]");
     }
     text_add_text(out, "]");
-    give_scratch(context, out);
+    result_scratch(context, out);
 }
 
-static void give_time_types(struct query_cursor *cursor, sqlite3_context *context)
+static void result_time_types(struct query_cursor *cursor, sqlite3_context *context)
 {
     struct slice value = value_of(cursor);
     struct slice types = query_decode_time_types(&cursor->topic->decode, &cursor->at->reader.record,
                                                  &cursor->scratch);
-    give_bytes(context, types.data && !slice_equal(types, value) ? types : SLICE_NULL);
+    result_bytes(context, types.data && !slice_equal(types, value) ? types : SLICE_NULL);
 }
 
 /* A stream stores the subject in the record key; a key-value bucket stores it without its
@@ -559,7 +560,7 @@ static struct slice stream_subject(struct query_cursor *cursor, const struct rec
     const struct query_source *source = &cursor->topic->source;
     const struct broker_topic *topic = source->topic;
     bool is_ours = cursor->at->reader.header.attributes & BATCH_DELIVERED;
-    const struct jetstream_place place = {
+    const struct jetstream_record_context place = {
         .topic = topic,
         .view_prefix = cursor->topic->engine->options->view_prefix,
         .key_prefix = topic->binding || topic->stream_config
@@ -572,7 +573,7 @@ static struct slice stream_subject(struct query_cursor *cursor, const struct rec
                : SLICE_NULL;
 }
 
-static void give_subject(struct query_cursor *cursor, sqlite3_context *context)
+static void result_subject(struct query_cursor *cursor, sqlite3_context *context)
 {
     uint8_t scratch[BROKER_SUBJECT_VIEW_SIZE_MAX];
     struct record record;
@@ -591,11 +592,11 @@ static void give_subject(struct query_cursor *cursor, sqlite3_context *context)
     struct slice subject = stream_subject(cursor, &record);
     if (!subject.data && !broker_tenant_is(cursor->topic->source.caller->principal))
         subject = broker_subject_of(&place, &record, scratch);
-    give_bytes(context, subject); /* an account's topics have subjects only if they are streams */
+    result_bytes(context, subject); /* an account's topics have subjects only if they are streams */
 }
 
 /* An unsigned 64-bit number above SQLite's integers is an id or a hash: TEXT keeps its digits. */
-static void give_number(sqlite3_context *context, struct slice value)
+static void result_number(sqlite3_context *context, struct slice value)
 {
     int64_t integer;
     uint64_t large;
@@ -603,14 +604,14 @@ static void give_number(sqlite3_context *context, struct slice value)
     if (query_json_integer(value, &integer))
         sqlite3_result_int64(context, integer);
     else if (value.size > 18 && text_parse_u64(value, &large))
-        give_bytes(context, value);
+        result_bytes(context, value);
     else if (query_json_real(value, &real))
         sqlite3_result_double(context, real);
     else
         sqlite3_result_null(context);
 }
 
-static void give_field(struct query_cursor *cursor, sqlite3_context *context, size_t index)
+static void result_field(struct query_cursor *cursor, sqlite3_context *context, size_t index)
 {
     struct slice value = field_of(cursor, index);
     if (cursor->has_failed) {
@@ -619,16 +620,16 @@ static void give_field(struct query_cursor *cursor, sqlite3_context *context, si
     }
     switch (query_json_kind(value)) {
     case QUERY_JSON_TEXT:
-        give_bytes(context, query_json_text(value, &cursor->scratch));
+        result_bytes(context, query_json_text(value, &cursor->scratch));
         break;
     case QUERY_JSON_NUMBER:
-        give_number(context, value);
+        result_number(context, value);
         break;
     case QUERY_JSON_BOOL:
         sqlite3_result_int(context, value.data[0] == 't');
         break;
     case QUERY_JSON_NESTED:
-        give_bytes(context, value);
+        result_bytes(context, value);
         break;
     default:
         sqlite3_result_null(context);
@@ -638,15 +639,16 @@ static void give_field(struct query_cursor *cursor, sqlite3_context *context, si
 void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column)
 {
     if (cursor->lookup || cursor->recent) {
-        const int *places = cursor->recent ? cursor->recent->places : cursor->lookup->places;
+        const int *positions =
+            cursor->recent ? cursor->recent->positions : cursor->lookup->positions;
         sqlite3_stmt *rows = cursor->recent ? cursor->recent->rows : cursor->found;
-        sqlite3_result_value(context, sqlite3_column_value(rows, places[column]));
+        sqlite3_result_value(context, sqlite3_column_value(rows, positions[column]));
         return;
     }
     const struct query_reader *reader = &cursor->at->reader;
     switch (column) {
     case QUERY_COLUMN_TOPIC:
-        give_bytes(context, query_source_name(&cursor->topic->source));
+        result_bytes(context, query_source_name(&cursor->topic->source));
         break;
     case QUERY_COLUMN_PARTITION:
         sqlite3_result_int(context, reader->options.partition);
@@ -659,34 +661,34 @@ void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, 
                                                                          : reader->timestamp_ms);
         break;
     case QUERY_COLUMN_KEY:
-        give_key(context,
-                 query_decode_key(&cursor->topic->decode, &reader->record, &cursor->scratch));
+        result_key(context,
+                   query_decode_key(&cursor->topic->decode, &reader->record, &cursor->scratch));
         break;
     case QUERY_COLUMN_RAW_KEY:
-        give_blob(context, reader->record.key);
+        result_blob(context, reader->record.key);
         break;
     case QUERY_COLUMN_RAW_VALUE:
-        give_blob(context, reader->record.value);
+        result_blob(context, reader->record.value);
         break;
     case QUERY_COLUMN_RAW_HEADERS:
-        give_raw_headers(cursor, context);
+        result_raw_headers(cursor, context);
         break;
     case QUERY_COLUMN_TIME_TYPES:
-        give_time_types(cursor, context);
+        result_time_types(cursor, context);
         break;
     case QUERY_COLUMN_VALUE:
-        give_bytes(context, value_of(cursor));
+        result_bytes(context, value_of(cursor));
         break;
     case QUERY_COLUMN_HEADERS:
-        give_headers(cursor, context);
+        result_headers(cursor, context);
         break;
     case QUERY_COLUMN_SUBJECT:
-        give_subject(cursor, context);
+        result_subject(cursor, context);
         break;
     case QUERY_COLUMN_SIZE:
         sqlite3_result_int64(context, (sqlite3_int64)reader->record.whole.size);
         break;
     default:
-        give_field(cursor, context, (size_t)column - QUERY_COLUMN_FIELDS);
+        result_field(cursor, context, (size_t)column - QUERY_COLUMN_FIELDS);
     }
 }

@@ -29,7 +29,7 @@ struct query_cursor {
     struct heap heap;
     struct query_cursor_part *at; /* the part that holds the current record */
     struct query_wanted wanted;
-    uint32_t *places; /* index of each field in wanted; UINT32_MAX if not wanted */
+    uint32_t *positions; /* index of each field in wanted; UINT32_MAX if not wanted */
     bool is_extracted;
     bool has_failed; /* out of memory while extracting fields */
     bool is_decoded;

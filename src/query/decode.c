@@ -10,7 +10,7 @@
 #define VALUE_HEADER "__value_schema_id"
 
 struct search {
-    struct query_errand errand;
+    struct query_core_call core_call;
     const struct query_decode *decode;
     struct schemas_reader_find find;
     struct schemas_reader *reader;
@@ -20,19 +20,19 @@ static void search_done(struct schemas_reader_find *find, struct schemas_reader 
 {
     struct search *search = CONTAINER_OF(find, struct search, find);
     search->reader = take_reader;
-    query_errand_end(&search->errand);
+    query_core_call_reply(&search->core_call);
 }
 
-static void search_run(struct core *core, struct query_errand *errand)
+static void search_run(struct core *core, struct query_core_call *core_call)
 {
-    struct search *search = CONTAINER_OF(errand, struct search, errand);
+    struct search *search = CONTAINER_OF(core_call, struct search, core_call);
     const struct query_options *options = search->decode->options;
     struct schemas *schemas =
         options->schemas_find(options->schemas_arg, search->decode->principal);
     if (schemas)
         schemas_reader_find(schemas, &search->find);
     else
-        query_errand_end(errand);
+        query_core_call_reply(core_call);
 }
 
 static struct schemas_reader *find(struct query_decode *decode, const struct schemas_decode_id *id,
@@ -48,9 +48,9 @@ static struct schemas_reader *find(struct query_decode *decode, const struct sch
         .is_key = is_key,
         .done = search_done,
     };
-    search->errand.run = search_run;
-    query_errand_send(decode->desk, &search->errand);
-    if (!query_errand_wait(&search->errand))
+    search->core_call.run = search_run;
+    query_core_call_send(decode->replies, &search->core_call);
+    if (!query_core_call_wait(&search->core_call))
         return NULL; /* the server has stopped; search must not be freed */
     struct schemas_reader *reader = search->reader;
     free(search);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "query/errand.h"
+#include "query/core_call.h"
 #include "query/query.h"
 #include "query/source.h"
 #include "record/batch.h"
@@ -30,7 +30,7 @@ struct query_decode_cache {
 struct query_decode {
     const struct query_options *options;
     const struct security_principal *principal; /* selects the registry */
-    struct query_desk *desk;
+    struct query_reply_queue *replies;
     const struct query_source *source; /* the topic's name selects the registry's context */
     struct query_decode_cache keys;
     struct query_decode_cache values;

@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "query/column_names.h"
 #include "query/count.h"
-#include "query/fault.h"
+#include "query/error.h"
 #include "query/functions.h"
-#include "query/names.h"
 #include "query/plan.h"
-#include "query/spelling.h"
 #include "query/system.h"
+#include "query/table_names.h"
 #include "query/tables.h"
 #include "query/topic.h"
 
@@ -162,15 +162,15 @@ enum err query_engine_fail(struct query_engine *engine, int result)
         diag_set(&meter->diag, "The query was cancelled.");
         return fail(engine, ERR_CANCELLED);
     default:
-        query_fault_explain(engine, sqlite3_errmsg(engine->db));
+        query_error_explain(engine, sqlite3_errmsg(engine->db));
         return fail(engine, ERR_INVALID);
     }
 }
 
 /* --- tables ----------------------------------------------------------------------------------- */
 
-static enum err make_table(struct query_engine *engine, const char *schema, const char *name,
-                           const char *module)
+static enum err create_table(struct query_engine *engine, const char *schema, const char *name,
+                             const char *module)
 {
     char *sql = sqlite3_mprintf("CREATE VIRTUAL TABLE %s.\"%w\" USING %s", schema, name, module);
     int result = sql ? execute(engine, sql) : SQLITE_NOMEM;
@@ -189,7 +189,7 @@ static const struct query_table *find_system(const struct query_engine *engine, 
     return NULL;
 }
 
-static enum err make_system(struct query_engine *engine, const char *name)
+static enum err create_system_table(struct query_engine *engine, const char *name)
 {
     const struct query_table *table = find_system(engine, name);
     if (!table) {
@@ -200,17 +200,17 @@ static enum err make_system(struct query_engine *engine, const char *name)
         return fail(engine, ERR_INVALID);
     }
     engine->systems[engine->system_count++] = table;
-    return make_table(engine, "sys", table->name, "leat_system");
+    return create_table(engine, "sys", table->name, "leat_system");
 }
 
-static enum err refuse_topic(struct query_engine *engine, enum query_source_fault fault,
+static enum err refuse_topic(struct query_engine *engine, enum query_source_status status,
                              const char *name)
 {
     char near[NAME_SIZE_MAX];
     struct query_meter *meter = engine->meter;
-    const struct query_source source = {.desk = engine->desk, .caller = engine->caller};
-    if (fault == QUERY_SOURCE_FAILED || fault == QUERY_SOURCE_FORBIDDEN)
-        return fail(engine, fault == QUERY_SOURCE_FAILED ? ERR_IO : ERR_ACCESS);
+    const struct query_source source = {.replies = engine->replies, .caller = engine->caller};
+    if (status == QUERY_SOURCE_FAILED || status == QUERY_SOURCE_FORBIDDEN)
+        return fail(engine, status == QUERY_SOURCE_FAILED ? ERR_IO : ERR_ACCESS);
     if (find_system(engine, name))
         diag_set(&meter->diag, "There is no topic %s. Did you mean sys.%s?", name, name);
     else if (query_source_suggest(&source, slice_text(name), near, sizeof(near)))
@@ -220,7 +220,7 @@ static enum err refuse_topic(struct query_engine *engine, enum query_source_faul
     return fail(engine, ERR_INVALID);
 }
 
-static bool is_made(const struct query_engine *engine, const char *name)
+static bool is_created(const struct query_engine *engine, const char *name)
 {
     for (const struct query_topic *topic = engine->topics; topic; topic = topic->next)
         if (slice_equal_text(query_source_name(&topic->source), name))
@@ -228,36 +228,36 @@ static bool is_made(const struct query_engine *engine, const char *name)
     return false;
 }
 
-static enum err make_topic(struct query_engine *engine, const char *name)
+static enum err create_topic_table(struct query_engine *engine, const char *name)
 {
     struct query_topic *topic;
     char real[NAME_SIZE_MAX];
-    size_t spelling = (uint8_t)name[0] - (size_t)QUERY_SPELLING_FIRST;
+    size_t spelling = (uint8_t)name[0] - (size_t)QUERY_TABLE_NAMES_FIRST;
     (void)snprintf(real, sizeof(real), "%s", name);
     if (spelling < engine->spelling_count)
         real[0] = engine->spellings[spelling];
-    if (is_made(engine, name)) { /* SQLite reads orders.eu as table eu in schema orders */
+    if (is_created(engine, name)) { /* SQLite reads orders.eu as table eu in schema orders */
         diag_set(&engine->meter->diag, "Put the topic name in double quotes: \"%s\".", name);
         return fail(engine, ERR_INVALID);
     }
-    enum query_source_fault fault = query_topic_open(engine, slice_text(real), name, &topic);
-    if (fault)
-        return refuse_topic(engine, fault, real);
-    query_spelling_part(engine->text, name, engine->spellings, &engine->spelling_count);
+    enum query_source_status status = query_topic_open(engine, slice_text(real), name, &topic);
+    if (status)
+        return refuse_topic(engine, status, real);
+    query_table_names_disambiguate(engine->text, name, engine->spellings, &engine->spelling_count);
     topic->next = engine->topics;
     engine->topics = topic;
-    enum err err = query_names_apply(topic);
-    return err ? err : make_table(engine, "main", name, "leat_topic");
+    enum err err = query_column_names_apply(topic);
+    return err ? err : create_table(engine, "main", name, "leat_topic");
 }
 
-static enum err remake_topic(struct query_engine *engine, struct query_topic *topic)
+static enum err recreate_topic_table(struct query_engine *engine, struct query_topic *topic)
 {
     char *sql = sqlite3_mprintf("DROP TABLE main.\"%w\"", topic->table);
     int result = sql ? execute(engine, sql) : SQLITE_NOMEM;
     sqlite3_free(sql);
     topic->is_changed = false;
-    enum err err = result ? query_engine_fail(engine, result) : query_names_apply(topic);
-    return err ? err : make_table(engine, "main", topic->table, "leat_topic");
+    enum err err = result ? query_engine_fail(engine, result) : query_column_names_apply(topic);
+    return err ? err : create_table(engine, "main", topic->table, "leat_topic");
 }
 
 /* Returns the unqualified name of the column that SQLite reports as missing, or null for any other
@@ -272,29 +272,29 @@ static struct slice missing_column(const struct query_engine *engine, const char
     }
     if (strncmp(message, missing, sizeof(missing) - 1) != 0)
         return SLICE_NULL;
-    return query_spelling_column(engine->text, message + sizeof(missing) - 1);
+    return query_table_names_column(engine->text, message + sizeof(missing) - 1);
 }
 
-static enum err make_column(struct query_engine *engine, struct slice name, int result)
+static enum err create_column(struct query_engine *engine, struct slice name, int result)
 {
-    enum err err = query_names_add(engine, name);
+    enum err err = query_column_names_add(engine, name);
     if (err)
         return query_engine_fail(engine, err == ERR_NO_MEMORY ? SQLITE_NOMEM : result);
     for (struct query_topic *topic = engine->topics; topic && !err; topic = topic->next)
         if (topic->is_changed)
-            err = remake_topic(engine, topic);
+            err = recreate_topic_table(engine, topic);
     return err;
 }
 
 /* Creates the table or column that SQLite reports as missing. Other errors fail the query. */
-static enum err make_missing(struct query_engine *engine, int result)
+static enum err create_missing(struct query_engine *engine, int result)
 {
     static const char missing[] = "no such table: ";
     const char *message = sqlite3_errmsg(engine->db);
     char name[NAME_SIZE_MAX];
     struct slice column = result == SQLITE_ERROR ? missing_column(engine, message) : SLICE_NULL;
     if (column.size > 0)
-        return make_column(engine, column, result);
+        return create_column(engine, column, result);
     if (result != SQLITE_ERROR || strncmp(message, missing, sizeof(missing) - 1) != 0)
         return query_engine_fail(engine, result);
     message += sizeof(missing) - 1;
@@ -306,8 +306,8 @@ static enum err make_missing(struct query_engine *engine, int result)
         return fail(engine, ERR_LIMIT);
     }
     memcpy(name, message, strlen(message) + 1);
-    return sqlite3_strnicmp(name, "sys.", 4) == 0 ? make_system(engine, name + 4)
-                                                  : make_topic(engine, name);
+    return sqlite3_strnicmp(name, "sys.", 4) == 0 ? create_system_table(engine, name + 4)
+                                                  : create_topic_table(engine, name);
 }
 
 /* --- the query -------------------------------------------------------------------------------- */
@@ -337,8 +337,8 @@ static bool begins_counting(struct query_engine *engine)
                engine->system_count == 0;
     struct query_count count = {.column = QUERY_COLUMN_PARTITION,
                                 .time_column = QUERY_COLUMN_TIMESTAMP};
-    engine->is_counting |= may && query_count_is_all(engine->db, engine->text, &count) &&
-                           query_count_weigh(engine->db, &engine->row_count) == SQLITE_OK;
+    engine->is_counting |= may && query_count_detect(engine->db, engine->text, &count) &&
+                           query_count_set_weight(engine->db, &engine->row_count) == SQLITE_OK;
     engine->counts_times |= may && count.has_times;
     return may && engine->is_counting;
 }
@@ -356,7 +356,7 @@ enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sql
         int result = sqlite3_prepare_v3(engine->db, (const char *)sql.data, (int)sql.size, 0,
                                         &statement, &rest);
         enum err err =
-            result ? make_missing(engine, result) : check_statement(engine, statement, rest);
+            result ? create_missing(engine, result) : check_statement(engine, statement, rest);
         if (!err && !result && !begins_counting(engine)) {
             *out = statement;
             return ERR_OK;

@@ -7,7 +7,7 @@
 #include "query/meter.h"
 #include "query/query.h"
 #include "query/source.h"
-#include "query/spelling.h"
+#include "query/table_names.h"
 
 enum query_engine_limit {
     QUERY_ENGINE_TABLES_MAX = 64, /* per query */
@@ -17,7 +17,7 @@ enum query_engine_limit {
 /* Used only on the query thread. */
 struct query_engine {
     const struct query_options *options;
-    struct query_desk *desk;
+    struct query_reply_queue *replies;
     struct query_meter *meter;
     const struct broker_caller *caller;
     bool is_tail; /* EMIT CHANGES */
@@ -25,7 +25,7 @@ struct query_engine {
     sqlite3 *db;
     char *text; /* copy of the query text; table names in it may be rewritten */
     struct slice sql;
-    char spellings[QUERY_SPELLING_MAX];
+    char spellings[QUERY_TABLE_NAMES_MAX];
     size_t spelling_count;
     size_t error_at;            /* byte offset in the text; SIZE_MAX if unknown */
     struct query_topic *topics; /* topics that the query uses, last opened first */

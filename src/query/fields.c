@@ -91,7 +91,7 @@ static bool learn_member(struct query_fields *fields, struct slice name, struct 
     return true;
 }
 
-enum err query_fields_learn(struct query_fields *fields, struct slice value)
+enum err query_fields_discover(struct query_fields *fields, struct slice value)
 {
     struct query_json_member member;
     struct text scratch;
@@ -145,7 +145,7 @@ const char *query_fields_type(const struct query_field *field)
     return field->is_compared_with_key ? types[shown].beside_key : types[shown].declared;
 }
 
-const char *query_fields_shown_type(const char *declared)
+const char *query_fields_reported_type(const char *declared)
 {
     for (size_t i = 0; i < COUNT_OF(types); i++)
         if (strcmp(declared, types[i].declared) == 0 || strcmp(declared, types[i].beside_key) == 0)

@@ -34,7 +34,7 @@ struct query_fields {
 void query_fields_deinit(struct query_fields *fields);
 /* Records the names and types of the value's members; a value that is not an object is ignored.
  * Errors: ERR_NO_MEMORY. */
-NODISCARD enum err query_fields_learn(struct query_fields *fields, struct slice value);
+NODISCARD enum err query_fields_discover(struct query_fields *fields, struct slice value);
 /* Finds a field, ignoring ASCII case as SQL does. Returns NULL if it is not found. */
 struct query_field *query_fields_find(const struct query_fields *fields, struct slice name);
 /* Adds a field, which may move the others in memory. Returns NULL if out of memory. */
@@ -45,7 +45,7 @@ struct query_field *query_fields_add(struct query_fields *fields, struct slice n
 const char *query_fields_type(const struct query_field *field);
 /* Returns the type to report to clients. For a field, it describes the sample: "INTEGER", "REAL",
  * "TEXT", or "" for mixed types. */
-const char *query_fields_shown_type(const char *declared);
+const char *query_fields_reported_type(const char *declared);
 
 /* The fields that one query uses. */
 struct query_wanted {

@@ -5,25 +5,25 @@
 #include <stdlib.h>
 
 struct find {
-    struct query_errand errand;
+    struct query_core_call core_call;
     const struct query_source *source;
     int32_t partition;
     int64_t time_ms;
     int64_t from;
-    struct broker_look look;
+    struct broker_routed_call look;
 };
 
-static void find_done(struct broker_look *look)
+static void find_done(struct broker_routed_call *look)
 {
-    query_errand_end(&CONTAINER_OF(look, struct find, look)->errand);
+    query_core_call_reply(&CONTAINER_OF(look, struct find, look)->core_call);
 }
 
-static void find_run(struct core *core, struct query_errand *errand)
+static void find_run(struct core *core, struct query_core_call *core_call)
 {
-    struct find *find = CONTAINER_OF(errand, struct find, errand);
-    query_source_look(find->source, find->partition, &find->look);
+    struct find *find = CONTAINER_OF(core_call, struct find, core_call);
+    query_source_read_init(find->source, find->partition, &find->look);
     find->look.done = find_done;
-    broker_look_time(core, &find->look, find->time_ms, find->from);
+    broker_routed_time(core, &find->look, find->time_ms, find->from);
 }
 
 enum err query_find_time(const struct query_source *source, int32_t partition, int64_t time_ms,
@@ -32,13 +32,13 @@ enum err query_find_time(const struct query_source *source, int32_t partition, i
     struct find *find = calloc(1, sizeof(*find));
     if (!find)
         return ERR_NO_MEMORY;
-    *find = (struct find){.errand.run = find_run,
+    *find = (struct find){.core_call.run = find_run,
                           .source = source,
                           .partition = partition,
                           .time_ms = time_ms,
                           .from = from};
-    query_errand_send(source->desk, &find->errand);
-    if (!query_errand_wait(&find->errand))
+    query_core_call_send(source->replies, &find->core_call);
+    if (!query_core_call_wait(&find->core_call))
         return ERR_CLOSED;
     enum err err = find->look.err;
     *out_offset = find->look.offset;

@@ -3,7 +3,8 @@
 #include "query/query_fixture.h"
 
 static const struct slice supers[] = {SLICE_LITERAL("User:admin")};
-static const struct broker_guard_options guard = {.super_users = supers, .super_user_count = 1};
+static const struct broker_authorizer_options authorizer = {.super_users = supers,
+                                                            .super_user_count = 1};
 static struct fixture *fixture;
 static struct query *query;
 
@@ -12,7 +13,7 @@ static int setup(void **state)
     fixture = fixture_new(1);
     assert_int_equal(fixture_create(fixture, 0, "orders", 1), ERR_OK);
     fixture_stop(fixture);
-    fixture->guard = &guard;
+    fixture->authorizer = &authorizer;
     fixture_start(fixture);
     query = query_fixture_open(fixture);
     return 0;
@@ -29,11 +30,11 @@ static void expect(const char *user, const char *sql, enum err err, const char *
     const struct security_principal_options options = {.login = SECURITY_LOGIN_PASSWORD,
                                                        .name = slice_text(user)};
     const struct security_principal *principal = security_principal_new(&options);
-    struct asked asked = {.query = query, .caller.principal = principal};
-    if (ask(fixture, &asked, sql) != err)
-        fail_msg("%s: %s", sql, asked.diag.text);
-    assert_string_equal(err ? asked.diag.text : (const char *)text_slice(&asked.out).data, words);
-    text_deinit(&asked.out);
+    struct run run = {.query = query, .caller.principal = principal};
+    if (run_query(fixture, &run, sql) != err)
+        fail_msg("%s: %s", sql, run.diag.text);
+    assert_string_equal(err ? run.diag.text : (const char *)text_slice(&run.out).data, words);
+    text_deinit(&run.out);
     security_principal_unref(principal);
 }
 
@@ -52,13 +53,14 @@ static void topics_of_others_are_not_there(void **state)
 
 static void a_cancelled_query_ends(void **state)
 {
-    struct asked asked = {
+    struct run run = {
         .query = query, .caller.principal = &security_principal_anonymous, .is_cancelling = true};
-    assert_int_equal(ask(fixture, &asked,
-                         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n"),
-                     ERR_CANCELLED);
-    assert_int_equal(asked.pieces, 1);
-    text_deinit(&asked.out);
+    assert_int_equal(
+        run_query(fixture, &run,
+                  "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n"),
+        ERR_CANCELLED);
+    assert_int_equal(run.pieces, 1);
+    text_deinit(&run.out);
 }
 
 static void memory_is_bounded(void **state)

@@ -30,8 +30,8 @@ static void write_texts(struct query_lookup *lookup, struct text *select, struct
     text_add_text(create, "CREATE TABLE rows(r");
     text_add_text(insert, "INSERT INTO rows VALUES(?");
     for (size_t i = 0; i < query_topic_column_count(topic); i++) {
-        lookup->places[i] = is_used(lookup, i) ? place++ : -1;
-        if (lookup->places[i] < 0)
+        lookup->positions[i] = is_used(lookup, i) ? place++ : -1;
+        if (lookup->positions[i] < 0)
             continue;
         add_name(select, query_topic_name_of(topic, i));
         text_add_format(create, ",c%zu", i);
@@ -100,17 +100,17 @@ static int fill(struct query_lookup *lookup)
 static struct query_lookup *lookup_new(struct query_topic *topic, int column, uint64_t columns)
 {
     struct query_lookup *lookup = calloc(1, sizeof(*lookup));
-    int *places = calloc(query_topic_column_count(topic), sizeof(*places));
-    if (!lookup || !places) {
+    int *positions = calloc(query_topic_column_count(topic), sizeof(*positions));
+    if (!lookup || !positions) {
         free(lookup);
-        free(places);
+        free(positions);
         return NULL;
     }
     *lookup = (struct query_lookup){.next = topic->lookups,
                                     .topic = topic,
                                     .column = column,
                                     .columns = columns,
-                                    .places = places};
+                                    .positions = positions};
     topic->lookups = lookup;
     return lookup;
 }
@@ -138,7 +138,7 @@ void query_lookup_drop(struct query_topic *topic)
         struct query_lookup *lookup = topic->lookups;
         topic->lookups = lookup->next;
         (void)sqlite3_close(lookup->db);
-        free(lookup->places);
+        free(lookup->positions);
         free(lookup);
     }
 }

@@ -18,8 +18,8 @@ struct query_lookup {
     int column;
     uint64_t columns; /* as in struct query_plan */
     unsigned scans;
-    sqlite3 *db; /* NULL until the index is built */
-    int *places; /* position of each topic column in a row; -1 if not copied */
+    sqlite3 *db;    /* NULL until the index is built */
+    int *positions; /* position of each topic column in a row; -1 if not copied */
 };
 
 /* Counts a probe of the topic. Returns the index, or NULL if the caller should scan the topic. If

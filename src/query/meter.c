@@ -11,10 +11,10 @@
 static sqlite3_mem_methods query_allocator;
 static _Thread_local struct query_meter *query_current;
 
-static bool stop(struct query_meter *meter, enum err err, const char *words)
+static bool stop(struct query_meter *meter, enum err err, const char *reason)
 {
     meter->err = err;
-    diag_set(&meter->diag, "%s", words);
+    diag_set(&meter->diag, "%s", reason);
     return false;
 }
 
@@ -64,8 +64,8 @@ bool query_meter_check(struct query_meter *meter)
     uint64_t now_ns = meter->os->ops->mono_ns(meter->os);
     if (meter->err || !is_wanted(meter, now_ns))
         return false;
-    if (meter->pulse)
-        meter->pulse(meter, now_ns);
+    if (meter->on_tick)
+        meter->on_tick(meter, now_ns);
     return follow_sqlite(meter->memory, false) ||
            stop(meter, ERR_NO_MEMORY, "The server is low on memory. Try again later.");
 }

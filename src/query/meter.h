@@ -20,7 +20,7 @@ struct query_meter {
     _Atomic bool is_cancelled; /* set by core 0 */
     uint64_t deadline_ns;      /* 0: no deadline */
     /* Called periodically while the query runs. May be NULL. */
-    void (*pulse)(struct query_meter *meter, uint64_t now_ns);
+    void (*on_tick)(struct query_meter *meter, uint64_t now_ns);
     uint64_t records; /* records scanned */
     uint64_t bytes;
     uint64_t bytes_max;

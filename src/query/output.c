@@ -102,7 +102,7 @@ void query_output_add_columns(struct query_output *output, sqlite3_stmt *stateme
         text_add_text(out, i ? ",{\"name\":" : "{\"name\":");
         text_add(out, slice_make(name->data + 1, name->size - 2));
         text_add_text(out, ",\"type\":");
-        text_add_json(out, slice_text(type ? query_fields_shown_type(type) : ""));
+        text_add_json(out, slice_text(type ? query_fields_reported_type(type) : ""));
         text_add_text(out, "}");
     }
     text_add_text(out, "]}\n");

@@ -12,10 +12,10 @@
 #define ABANDON_NS UINT64_C(2000000000) /* how long shutdown waits for cancelled queries */
 
 /* A query thread and its queries. A query never moves to another thread. */
-struct lane {
+struct worker {
     struct query *query;
-    struct query_desk desk;
-    struct os_queue *todo; /* NULL until the thread is started */
+    struct query_reply_queue replies;
+    struct os_queue *work_queue; /* NULL until the thread is started */
     uint64_t thread;
     size_t count; /* number of queries on the thread */
 };
@@ -23,7 +23,7 @@ struct lane {
 struct query {
     struct query_options options;
     struct core *core;
-    struct lane lanes[QUERY_THREADS_MAX];
+    struct worker workers[QUERY_THREADS_MAX];
     struct query_memory memory;
     struct query_sort sort;
     bool has_sqlite; /* SQLite is initialized by the first query, so an unused service is free */
@@ -47,8 +47,8 @@ enum err query_open(const struct query_options *options, struct query **out)
     query->options = *options;
     query->core = reactor_core(options->reactor, 0);
     query->memory.budget = reactor_budget(options->reactor);
-    for (size_t i = 0; i < COUNT_OF(query->lanes); i++)
-        query->lanes[i].query = query;
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
+        query->workers[i].query = query;
     list_init(&query->calls);
     core_timer_init(&query->abandon_timer, abandon);
     *out = query;
@@ -59,29 +59,30 @@ enum err query_open(const struct query_options *options, struct query **out)
 
 static void thread_main(void *arg)
 {
-    struct lane *lane = arg;
+    struct worker *worker = arg;
     struct os_work *work;
-    size_t memory_max = lane->query->memory.budget->size_max / QUERY_MEMORY_SHARE;
+    size_t memory_max = worker->query->memory.budget->size_max / QUERY_MEMORY_SHARE;
     os_priority_lower();
     (void)sqlite3_hard_heap_limit64((sqlite3_int64)memory_max);
-    while ((work = os_queue_pop(lane->todo)))
+    while ((work = os_queue_pop(worker->work_queue)))
         query_call_run(CONTAINER_OF(work, struct query_call, work));
 }
 
-static enum err lane_start(struct lane *lane)
+static enum err worker_start(struct worker *worker)
 {
-    struct core *core = lane->query->core;
+    struct core *core = worker->query->core;
     struct os *os = core_os(core);
-    enum err err = query_errand_open(&lane->desk, core);
+    enum err err = query_core_call_queue_open(&worker->replies, core);
     if (err)
         return err;
-    lane->todo = os_queue_new(os);
-    if (lane->todo && os->ops->thread_start(os, "query", thread_main, lane, &lane->thread) == 0)
+    worker->work_queue = os_queue_new(os);
+    if (worker->work_queue &&
+        os->ops->thread_start(os, "query", thread_main, worker, &worker->thread) == 0)
         return ERR_OK;
-    os_queue_free(lane->todo);
-    lane->todo = NULL;
-    query_errand_stop(&lane->desk);
-    return query_errand_close(&lane->desk) ? ERR_NO_MEMORY : ERR_BUSY;
+    os_queue_free(worker->work_queue);
+    worker->work_queue = NULL;
+    query_core_call_queue_stop(&worker->replies);
+    return query_core_call_queue_close(&worker->replies) ? ERR_NO_MEMORY : ERR_BUSY;
 }
 
 static bool sqlite_start(struct query *query)
@@ -97,19 +98,19 @@ static bool sqlite_start(struct query *query)
 
 /* Returns the thread with the fewest queries, and starts another one if all are busy. Returns NULL
  * if no thread can be started. */
-static struct lane *lane_find(struct query *query)
+static struct worker *worker_find(struct query *query)
 {
-    struct lane *best = NULL;
+    struct worker *best = NULL;
     if (!sqlite_start(query))
         return NULL;
-    for (size_t i = 0; i < COUNT_OF(query->lanes); i++) {
-        struct lane *lane = &query->lanes[i];
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++) {
+        struct worker *worker = &query->workers[i];
         if (best && best->count == 0)
             break;
-        if (!lane->todo && lane_start(lane))
+        if (!worker->work_queue && worker_start(worker))
             break;
-        if (!best || lane->count < best->count)
-            best = lane;
+        if (!best || worker->count < best->count)
+            best = worker;
     }
     return best;
 }
@@ -121,7 +122,7 @@ static void call_free(struct query_call *call)
     security_principal_unref(call->caller.principal);
     free((void *)call->request.sql.data);
     free((void *)call->request.parameters.data);
-    text_deinit(&call->piece);
+    text_deinit(&call->chunk);
     free(call);
 }
 
@@ -133,7 +134,7 @@ static void call_has_ended(struct core *core, struct core_message *message)
     list_remove(&call->node);
     if (--call->query->count == 0 && call->query->is_refusing)
         core_timer_cancel(core, &call->query->abandon_timer);
-    (*call->lane_count)--;
+    (*call->worker_count)--;
     /* A query that had finished may still have lost its last rows to the cancellation. */
     bool is_cut = call->end.err == ERR_CANCELLED || call->has_dropped_output;
     call->request.done(call->request.arg, is_cut ? &cancelled : &call->end);
@@ -157,8 +158,8 @@ static bool copy(struct slice *bytes)
 struct query_call *query_start(struct query *query, const struct query_request *request)
 {
     bool may_start = !query->is_refusing && query->count < QUERY_COUNT_MAX;
-    struct lane *lane = may_start ? lane_find(query) : NULL;
-    struct query_call *call = lane ? calloc(1, sizeof(*call)) : NULL;
+    struct worker *worker = may_start ? worker_find(query) : NULL;
+    struct query_call *call = worker ? calloc(1, sizeof(*call)) : NULL;
     if (!call)
         return NULL;
     *call = (struct query_call){
@@ -166,15 +167,15 @@ struct query_call *query_start(struct query *query, const struct query_request *
         .request = *request,
         .caller = *request->caller,
         .end_message.run = call_has_ended,
-        .todo = lane->todo,
-        .lane_count = &lane->count,
-        .desk = &lane->desk,
+        .work_queue = worker->work_queue,
+        .worker_count = &worker->count,
+        .replies = &worker->replies,
         .meter = {.os = core_os(query->core), .memory = &query->memory},
         .engine.options = &query->options,
         .left_ns = QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000),
     };
     security_principal_ref(call->caller.principal);
-    text_init(&call->piece);
+    text_init(&call->chunk);
     text_init(&call->output.text);
     bool is_copied = copy(&call->request.sql);
     is_copied &= copy(&call->request.parameters);
@@ -184,19 +185,19 @@ struct query_call *query_start(struct query *query, const struct query_request *
     }
     list_push_back(&query->calls, &call->node);
     query->count++;
-    lane->count++;
+    worker->count++;
     broker_hold(query->core);
-    os_queue_push(lane->todo, &call->work);
+    os_queue_push(worker->work_queue, &call->work);
     return call;
 }
 
 void query_continue(struct query_call *call)
 {
-    if (!call->has_piece_arrived) /* a chunk in transit must not be reused */
+    if (!call->has_chunk_arrived) /* a chunk in transit must not be reused */
         return;
-    call->has_piece_arrived = false;
-    if (atomic_exchange(&call->piece_state, QUERY_CALL_FREE) == QUERY_CALL_AWAITED)
-        os_queue_push(call->todo, &call->work);
+    call->has_chunk_arrived = false;
+    if (atomic_exchange(&call->chunk_state, QUERY_CALL_FREE) == QUERY_CALL_AWAITED)
+        os_queue_push(call->work_queue, &call->work);
 }
 
 void query_cancel(struct query_call *call)
@@ -212,14 +213,14 @@ void query_cancel(struct query_call *call)
 static void abandon(struct core *core, struct core_timer *timer)
 {
     struct query *query = CONTAINER_OF(timer, struct query, abandon_timer);
-    for (size_t i = 0; i < COUNT_OF(query->lanes); i++)
-        if (query->lanes[i].desk.running_count > 0) { /* the broker is still in use */
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
+        if (query->workers[i].replies.running_count > 0) { /* the broker is still in use */
             core_timer_set(core, timer, core_now_ns(core) + ABANDON_NS);
             return;
         }
     query->is_abandoned = true;
-    for (size_t i = 0; i < COUNT_OF(query->lanes); i++)
-        query->lanes[i].desk.is_abandoned = true;
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
+        query->workers[i].replies.is_abandoned = true;
     for (struct list *node = query->calls.next; node != &query->calls; node = node->next) {
         const struct query_call *call = CONTAINER_OF(node, struct query_call, node);
         call->request.done(call->request.arg, &cancelled);
@@ -247,16 +248,16 @@ void query_refuse(struct query *query)
 }
 
 /* Returns false if the thread's memory is still in use. */
-static bool lane_stop(struct lane *lane)
+static bool worker_stop(struct worker *worker)
 {
-    struct os *os = core_os(lane->query->core);
-    if (!lane->todo)
+    struct os *os = core_os(worker->query->core);
+    if (!worker->work_queue)
         return true;
-    query_errand_stop(&lane->desk);
-    os_queue_close(lane->todo);
-    os->ops->thread_join(os, lane->thread);
-    os_queue_free(lane->todo);
-    return query_errand_close(&lane->desk);
+    query_core_call_queue_stop(&worker->replies);
+    os_queue_close(worker->work_queue);
+    os->ops->thread_join(os, worker->thread);
+    os_queue_free(worker->work_queue);
+    return query_core_call_queue_close(&worker->replies);
 }
 
 void query_close(struct query *query)
@@ -267,8 +268,8 @@ void query_close(struct query *query)
     cancel_all(query);
     if (core_timer_is_set(&query->abandon_timer))
         core_timer_cancel(query->core, &query->abandon_timer);
-    for (size_t i = 0; i < COUNT_OF(query->lanes); i++)
-        may_free &= lane_stop(&query->lanes[i]);
+    for (size_t i = 0; i < COUNT_OF(query->workers); i++)
+        may_free &= worker_stop(&query->workers[i]);
     budget_release(query->memory.budget, atomic_load(&query->memory.sqlite));
     query_sort_close(&query->sort);
     if (query->has_sqlite)

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "broker/guard.h"
+#include "broker/authorizer.h"
 #include "schemas/schemas.h"
 
 struct query;      /* the query service; all functions run on core 0 */
@@ -33,7 +33,7 @@ struct query_table {
 const struct broker_caller *query_rows_caller(const struct query_rows *rows);
 /* Returns true if the server is polling the table for its own use; expensive values may then be
  * omitted. */
-bool query_rows_is_look(const struct query_rows *rows);
+bool query_rows_is_snapshot(const struct query_rows *rows);
 /* copies text; null adds NULL */
 void query_rows_add_text(struct query_rows *rows, struct slice text);
 /* Adds the stored name of a topic or group, in the form that the caller sees. */
@@ -48,19 +48,19 @@ void query_rows_note(struct query_rows *rows, struct slice words);
 void query_rows_fail(struct query_rows *rows);
 void query_rows_end(struct query_rows *rows);
 
-/* Reads a system table without SQL, on core 0. done is called once, possibly before query_look()
- * returns; the rows are valid only during that call. */
-typedef void (*query_look_fn)(void *arg, const struct query_rows *rows);
-void query_look(const struct query_table *table, struct core *core,
-                const struct broker_caller *caller, query_look_fn done, void *arg);
+/* Reads a system table without SQL, on core 0. done is called once, possibly before
+ * query_snapshot() returns; the rows are valid only during that call. */
+typedef void (*query_snapshot_fn)(void *arg, const struct query_rows *rows);
+void query_snapshot(const struct query_table *table, struct core *core,
+                    const struct broker_caller *caller, query_snapshot_fn done, void *arg);
 /* Returns true if memory ran out; the result then has no rows. */
-bool query_look_failed(const struct query_rows *rows);
-size_t query_look_count(const struct query_rows *rows);
+bool query_snapshot_failed(const struct query_rows *rows);
+size_t query_snapshot_count(const struct query_rows *rows);
 /* Columns are numbered from 0 and must have the requested type. NULL is returned as a null
  * slice. */
-struct slice query_look_text(const struct query_rows *rows, size_t row, size_t column);
+struct slice query_snapshot_text(const struct query_rows *rows, size_t row, size_t column);
 /* -1 for NULL */
-int64_t query_look_integer(const struct query_rows *rows, size_t row, size_t column);
+int64_t query_snapshot_integer(const struct query_rows *rows, size_t row, size_t column);
 
 /* --- The query service --- */
 

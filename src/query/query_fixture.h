@@ -5,7 +5,7 @@
 #include "broker/broker_fixture.h"
 #include "query/query.h"
 
-struct asked {
+struct run {
     struct query *query;
     struct query_request request;
     struct query_call *call;
@@ -19,54 +19,54 @@ struct asked {
     sem_t done;
 };
 
-static inline void asked_output(void *arg, struct slice bytes)
+static inline void run_output(void *arg, struct slice bytes)
 {
-    struct asked *asked = arg;
-    text_add(&asked->out, bytes);
-    asked->pieces++;
-    if (asked->is_cancelling)
-        query_cancel(asked->call);
+    struct run *run = arg;
+    text_add(&run->out, bytes);
+    run->pieces++;
+    if (run->is_cancelling)
+        query_cancel(run->call);
     else
-        query_continue(asked->call);
+        query_continue(run->call);
 }
 
-static inline void asked_done(void *arg, const struct query_end *end)
+static inline void run_done(void *arg, const struct query_end *end)
 {
-    struct asked *asked = arg;
-    asked->err = end->err;
-    asked->offset = end->offset;
+    struct run *run = arg;
+    run->err = end->err;
+    run->offset = end->offset;
     if (end->err)
-        diag_set(&asked->diag, "%s", end->message);
-    sem_post(&asked->done);
+        diag_set(&run->diag, "%s", end->message);
+    sem_post(&run->done);
 }
 
-static inline void asked_start(struct core *core, void *arg)
+static inline void run_start(struct core *core, void *arg)
 {
-    struct asked *asked = arg;
-    asked->call = query_start(asked->query, &asked->request);
-    CHECK(asked->call);
+    struct run *run = arg;
+    run->call = query_start(run->query, &run->request);
+    CHECK(run->call);
 }
 
 /* Runs a query to completion and collects its output in the member out. */
-static inline enum err ask(struct fixture *f, struct asked *asked, const char *sql)
+static inline enum err run_query(struct fixture *f, struct run *run, const char *sql)
 {
-    if (!asked->caller.principal)
-        asked->caller.principal = &security_principal_anonymous;
-    text_deinit(&asked->out);
-    text_init(&asked->out);
-    asked->diag.text[0] = 0;
-    asked->pieces = 0;
-    asked->request.sql = slice_text(sql);
-    asked->request.caller = &asked->caller;
-    asked->request.output = asked_output;
-    asked->request.done = asked_done;
-    asked->request.arg = asked;
-    sem_init(&asked->done, 0, 0);
-    fixture_on(f, 0, asked_start, asked);
-    while (sem_wait(&asked->done) != 0) {
+    if (!run->caller.principal)
+        run->caller.principal = &security_principal_anonymous;
+    text_deinit(&run->out);
+    text_init(&run->out);
+    run->diag.text[0] = 0;
+    run->pieces = 0;
+    run->request.sql = slice_text(sql);
+    run->request.caller = &run->caller;
+    run->request.output = run_output;
+    run->request.done = run_done;
+    run->request.arg = run;
+    sem_init(&run->done, 0, 0);
+    fixture_on(f, 0, run_start, run);
+    while (sem_wait(&run->done) != 0) {
     }
-    sem_destroy(&asked->done);
-    return asked->err;
+    sem_destroy(&run->done);
+    return run->err;
 }
 
 static inline struct query *query_fixture_open(struct fixture *f)

@@ -38,19 +38,19 @@ static int teardown(void **state)
 
 static void expect(const char *sql, const char *rows)
 {
-    struct asked asked = {.query = query};
-    if (ask(fixture, &asked, sql) != ERR_OK)
-        fail_msg("%s: %s", sql, asked.diag.text);
-    assert_string_equal(text_slice(&asked.out).data, rows);
-    text_deinit(&asked.out);
+    struct run run = {.query = query};
+    if (run_query(fixture, &run, sql) != ERR_OK)
+        fail_msg("%s: %s", sql, run.diag.text);
+    assert_string_equal(text_slice(&run.out).data, rows);
+    text_deinit(&run.out);
 }
 
 static void expect_error(const char *sql, enum err err, const char *message)
 {
-    struct asked asked = {.query = query};
-    assert_int_equal(ask(fixture, &asked, sql), err);
-    assert_string_equal(asked.diag.text, message);
-    text_deinit(&asked.out);
+    struct run run = {.query = query};
+    assert_int_equal(run_query(fixture, &run, sql), err);
+    assert_string_equal(run.diag.text, message);
+    text_deinit(&run.out);
 }
 
 static void fields_are_columns(void **state)

@@ -10,44 +10,46 @@
 #include "query/skim.h"
 
 #define UNPACKED_SIZE_MAX ((size_t)1 << 30)
-#define KEPT_SIZE_MAX     ((size_t)1 << 20)
+#define CACHE_SIZE_MAX    ((size_t)1 << 20)
 #define STEP_MIN          64
 #define STEP_MAX          65536
 
 /* --- fetches ---------------------------------------------------------------------------------- */
 
-static void fetch_is_read(struct broker_look *look)
+static void fetch_is_read(struct broker_routed_call *look)
 {
     struct query_reader_fetch *fetch = CONTAINER_OF(look, struct query_reader_fetch, look);
     fetch->is_held = !look->err;
-    query_errand_end(&fetch->errand);
+    query_core_call_reply(&fetch->core_call);
 }
 
-static void fetch_run(struct core *core, struct query_errand *errand)
+static void fetch_run(struct core *core, struct query_core_call *core_call)
 {
-    struct query_reader_fetch *fetch = CONTAINER_OF(errand, struct query_reader_fetch, errand);
+    struct query_reader_fetch *fetch =
+        CONTAINER_OF(core_call, struct query_reader_fetch, core_call);
     if (fetch->is_held)
         broker_read_release(&fetch->look.read);
     fetch->is_held = false;
     if (!query_source_is_allowed(core, fetch->source)) {
         fetch->look.err = ERR_ACCESS;
         fetch->look.leader = -1; /* the local node denied access */
-        query_errand_end(errand);
+        query_core_call_reply(core_call);
         return;
     }
-    query_source_look(fetch->source, fetch->partition, &fetch->look);
+    query_source_read_init(fetch->source, fetch->partition, &fetch->look);
     fetch->look.done = fetch_is_read;
     fetch->look.read.offset = fetch->offset;
     fetch->look.read.size_max = fetch->size_max;
     fetch->look.read.want_one = true;
-    broker_look_read(core, &fetch->look, fetch->source->spans[fetch->partition].high);
+    broker_routed_read(core, &fetch->look, fetch->source->spans[fetch->partition].high);
 }
 
 /* No reply is needed: messages from the query thread reach core 0 before the query's end does. */
 static void fetches_free(struct core *core, struct core_message *message)
 {
-    struct query_errand *errand = CONTAINER_OF(message, struct query_errand, message);
-    struct query_reader_fetch *fetches = CONTAINER_OF(errand, struct query_reader_fetch, errand);
+    struct query_core_call *core_call = CONTAINER_OF(message, struct query_core_call, message);
+    struct query_reader_fetch *fetches =
+        CONTAINER_OF(core_call, struct query_reader_fetch, core_call);
     for (unsigned i = 0; i < 2; i++)
         if (fetches[i].is_held)
             broker_read_release(&fetches[i].look.read);
@@ -61,20 +63,20 @@ static void fetch_send(struct query_reader *reader, unsigned number, int64_t off
     fetch->partition = reader->options.partition;
     fetch->offset = offset;
     fetch->size_max = reader->size_max;
-    fetch->errand.run = fetch_run;
-    query_errand_send(reader->options.source->desk, &fetch->errand);
+    fetch->core_call.run = fetch_run;
+    query_core_call_send(reader->options.source->replies, &fetch->core_call);
 }
 
 static enum err reader_fail(struct query_reader *reader, enum err err)
 {
     struct query_meter *meter = reader->options.meter;
-    struct broker_look look = {.err = err, .leader = -1};
+    struct broker_routed_call look = {.err = err, .leader = -1};
     struct diag why;
     if (!meter->err) {
         if (reader->fetches[reader->current].look.err == err)
             look.leader = reader->fetches[reader->current].look.leader;
         meter->err = err;
-        broker_look_explain(&look, &why);
+        broker_routed_explain(&look, &why);
         diag_set(&meter->diag, "Partition %d cannot be read at offset %lld: %s.",
                  reader->options.partition, (long long)reader->next, why.text);
     }
@@ -109,7 +111,7 @@ static enum err fetch_finish(struct query_reader *reader)
 {
     struct query_reader_fetch *fetch = &reader->fetches[reader->current];
     for (;;) {
-        if (!query_errand_wait(&fetch->errand))
+        if (!query_core_call_wait(&fetch->core_call))
             return reader_fail(reader, ERR_CLOSED);
         if (!query_meter_check(reader->options.meter))
             return reader->options.meter->err;
@@ -165,34 +167,34 @@ static enum err skip_old(struct query_reader *reader)
         return ERR_OK;
     }
     reader->next = offset;
-    reader->size_max = QUERY_READER_PIECE_MIN;
+    reader->size_max = QUERY_READER_FETCH_MIN;
     return ERR_OK;
 }
 
 static enum err fetch_forward(struct query_reader *reader)
 {
     const int64_t high = reader->options.range.high;
-    if (reader->is_ahead)
+    if (reader->is_prefetching)
         reader->current ^= 1;
     else if (reader->next < high)
         fetch_send(reader, reader->current, reader->next);
     else
         return ERR_NOT_FOUND;
-    reader->is_ahead = false;
+    reader->is_prefetching = false;
     enum err err = fetch_finish(reader);
     if (err)
         return err;
     const struct store_read *store = &reader->fetches[reader->current].look.read.store;
     if (store->size == 0)
         return ERR_NOT_FOUND;
-    bool is_long = reader->size_max > QUERY_READER_PIECE_MIN;
+    bool is_long = reader->size_max > QUERY_READER_FETCH_MIN;
     reader->next = store->offset_next;
-    reader->size_max = MIN(reader->size_max * 4, (size_t)QUERY_READER_PIECE_MAX);
+    reader->size_max = MIN(reader->size_max * 4, (size_t)QUERY_READER_FETCH_MAX);
     reader->batch = 0;
     err = skip_old(reader);
     if (!err && is_long && reader->next < high) {
         fetch_send(reader, reader->current ^ 1, reader->next);
-        reader->is_ahead = true;
+        reader->is_prefetching = true;
     }
     return err;
 }
@@ -208,11 +210,11 @@ static enum err fetch_backward(struct query_reader *reader)
     struct query_range *range = &reader->options.range;
     int64_t from = backward_from(reader);
     while (range->high > range->low) {
-        if (reader->is_ahead)
+        if (reader->is_prefetching)
             reader->current ^= 1;
         else
             fetch_send(reader, reader->current, from);
-        reader->is_ahead = false;
+        reader->is_prefetching = false;
         enum err err = fetch_finish(reader);
         if (err == ERR_NOT_FOUND) {
             range->high = from;
@@ -223,14 +225,14 @@ static enum err fetch_backward(struct query_reader *reader)
             return err;
         const struct store_read *store = &reader->fetches[reader->current].look.read.store;
         if (store->size > 0 && store->offset_next < range->high) {
-            if (reader->size_max < QUERY_READER_PIECE_MAX)
+            if (reader->size_max < QUERY_READER_FETCH_MAX)
                 reader->size_max *= 2;
             else
                 from = store->offset_next;
             reader->step = MAX(reader->step / 2, 1);
             continue;
         }
-        if (reader->size_max < QUERY_READER_PIECE_MAX)
+        if (reader->size_max < QUERY_READER_FETCH_MAX)
             reader->step = MIN(reader->step * 2, STEP_MAX);
         reader->next = MAX(range->low, MIN(from, reader->batches.first_base));
         reader->batch = reader->batches.count;
@@ -241,28 +243,28 @@ static enum err fetch_backward(struct query_reader *reader)
 
 /* --- records ---------------------------------------------------------------------------------- */
 
-static bool places_reserve(struct query_reader *reader, size_t count)
+static bool positions_reserve(struct query_reader *reader, size_t count)
 {
-    if (count <= reader->place_capacity)
+    if (count <= reader->position_capacity)
         return true;
-    uint32_t *grown = reallocarray(reader->places, count, sizeof(*grown));
+    uint32_t *grown = reallocarray(reader->positions, count, sizeof(*grown));
     if (!grown)
         return false;
-    reader->places = grown;
-    reader->place_capacity = count;
+    reader->positions = grown;
+    reader->position_capacity = count;
     return true;
 }
 
 /* Finds the start of each record in the batch, so that the records can be read in reverse. */
-static enum err places_fill(struct query_reader *reader)
+static enum err positions_fill(struct query_reader *reader)
 {
     const uint8_t *at = reader->rest.data, *end = at + reader->rest.size;
     size_t count = (size_t)reader->header.record_count;
     int64_t size;
-    if (reader->rest.size > UINT32_MAX || !places_reserve(reader, count))
+    if (reader->rest.size > UINT32_MAX || !positions_reserve(reader, count))
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < count; i++) {
-        reader->places[i] = (uint32_t)(at - reader->rest.data);
+        reader->positions[i] = (uint32_t)(at - reader->rest.data);
         if (!query_skim_number(&at, end, &size) || size < 1 || size > end - at)
             return ERR_CORRUPT;
         at += size;
@@ -272,59 +274,59 @@ static enum err places_fill(struct query_reader *reader)
 }
 
 /* Returns the newest batch of the range if another reader cached it, which saves a fetch. */
-static const struct query_reader_kept *kept_next(const struct query_reader *reader)
+static const struct query_reader_cache *cache_next(const struct query_reader *reader)
 {
-    const struct query_reader_kept *kept = reader->options.kept;
+    const struct query_reader_cache *cache = reader->options.cache;
     const struct query_range *range = &reader->options.range;
-    bool is_next = reader->options.is_backward && !reader->is_ahead && kept && kept->places &&
-                   range->high > kept->header.base_offset && range->high <= kept->end &&
-                   range->low <= batch_last_offset(&kept->header) &&
-                   range->time_min_ms <= kept->header.max_timestamp_ms;
-    return is_next ? kept : NULL;
+    bool is_next = reader->options.is_backward && !reader->is_prefetching && cache &&
+                   cache->positions && range->high > cache->header.base_offset &&
+                   range->high <= cache->end && range->low <= batch_last_offset(&cache->header) &&
+                   range->time_min_ms <= cache->header.max_timestamp_ms;
+    return is_next ? cache : NULL;
 }
 
 /* Takes the batch from the cache. Returns true if another reader had already decompressed it. */
-static bool kept_take(struct query_reader *reader)
+static bool cache_take(struct query_reader *reader)
 {
-    struct query_reader_kept *kept = reader->options.kept;
+    struct query_reader_cache *cache = reader->options.cache;
     const struct batch_header *header = &reader->header;
-    if (!reader->options.is_backward || !kept || !kept->places ||
-        kept->header.base_offset != header->base_offset || kept->header.crc != header->crc)
+    if (!reader->options.is_backward || !cache || !cache->positions ||
+        cache->header.base_offset != header->base_offset || cache->header.crc != header->crc)
         return false;
     codec_output_deinit(&reader->unpacked);
-    free(reader->places);
-    reader->unpacked = kept->unpacked;
-    reader->places = kept->places;
-    reader->place_capacity = kept->place_capacity;
+    free(reader->positions);
+    reader->unpacked = cache->unpacked;
+    reader->positions = cache->positions;
+    reader->position_capacity = cache->position_capacity;
     reader->rest = slice_make(reader->unpacked.data, reader->unpacked.size);
     reader->left = (size_t)header->record_count;
-    *kept = (struct query_reader_kept){0};
+    *cache = (struct query_reader_cache){0};
     return true;
 }
 
-static void kept_give(struct query_reader *reader)
+static void cache_give(struct query_reader *reader)
 {
-    struct query_reader_kept *kept = reader->options.kept;
-    if (!reader->options.is_backward || !kept || !reader->rest.data ||
-        reader->rest.data != reader->unpacked.data || reader->unpacked.capacity > KEPT_SIZE_MAX)
+    struct query_reader_cache *cache = reader->options.cache;
+    if (!reader->options.is_backward || !cache || !reader->rest.data ||
+        reader->rest.data != reader->unpacked.data || reader->unpacked.capacity > CACHE_SIZE_MAX)
         return;
     /* With a time limit, the reader may have skipped batches that are too old. */
     int64_t end = reader->options.range.time_min_ms == INT64_MIN ? reader->end : 0;
-    query_reader_kept_deinit(kept);
-    *kept = (struct query_reader_kept){.unpacked = reader->unpacked,
-                                       .places = reader->places,
-                                       .place_capacity = reader->place_capacity,
-                                       .header = reader->header,
-                                       .end = MAX(end, batch_last_offset(&reader->header) + 1)};
+    query_reader_cache_deinit(cache);
+    *cache = (struct query_reader_cache){.unpacked = reader->unpacked,
+                                         .positions = reader->positions,
+                                         .position_capacity = reader->position_capacity,
+                                         .header = reader->header,
+                                         .end = MAX(end, batch_last_offset(&reader->header) + 1)};
     codec_output_init(&reader->unpacked, UNPACKED_SIZE_MAX);
-    reader->places = NULL;
+    reader->positions = NULL;
 }
 
-void query_reader_kept_deinit(struct query_reader_kept *kept)
+void query_reader_cache_deinit(struct query_reader_cache *cache)
 {
-    codec_output_deinit(&kept->unpacked);
-    free(kept->places);
-    *kept = (struct query_reader_kept){0};
+    codec_output_deinit(&cache->unpacked);
+    free(cache->positions);
+    *cache = (struct query_reader_cache){0};
 }
 
 /* Returns true if all records of the open batch are in the range. */
@@ -347,11 +349,11 @@ static enum err batch_open(struct query_reader *reader, const struct query_batch
         reader->left = (size_t)batch->header.record_count;
         return ERR_OK;
     }
-    if (kept_take(reader))
+    if (cache_take(reader))
         return ERR_OK;
     enum err err = codec_batch_records(batch->bytes, &reader->unpacked, &reader->rest);
     if (!err && reader->options.is_backward)
-        err = places_fill(reader);
+        err = positions_fill(reader);
     if (err)
         reader->rest = SLICE_NULL;
     return err ? reader_fail(reader, err) : ERR_OK;
@@ -363,9 +365,9 @@ static enum err batch_next(struct query_reader *reader)
     if (reader->options.is_backward) {
         while (reader->batch == 0) {
             reader->options.range.high = MIN(reader->options.range.high, reader->next);
-            const struct query_reader_kept *kept = kept_next(reader);
-            if (kept) {
-                const struct query_batch batch = {.header = kept->header};
+            const struct query_reader_cache *cache = cache_next(reader);
+            if (cache) {
+                const struct query_batch batch = {.header = cache->header};
                 reader->next = batch.header.base_offset;
                 return count_bytes(reader, batch.header.size) ? batch_open(reader, &batch)
                                                               : ERR_LIMIT;
@@ -391,7 +393,7 @@ static enum err record_take(struct query_reader *reader)
         return query_skim_record(&reader->rest, &reader->record);
     if (reader->left == 0)
         return ERR_NOT_FOUND;
-    uint32_t place = reader->places[--reader->left];
+    uint32_t place = reader->positions[--reader->left];
     struct slice rest = slice_make(reader->rest.data + place, reader->rest.size - place);
     return query_skim_record(&rest, &reader->record);
 }
@@ -438,16 +440,16 @@ enum err query_reader_next(struct query_reader *reader)
     }
 }
 
-static void tally_add(struct query_reader_tally *tally, int64_t count, int64_t oldest_ms,
-                      int64_t newest_ms)
+static void totals_add(struct query_reader_totals *totals, int64_t count, int64_t oldest_ms,
+                       int64_t newest_ms)
 {
-    tally->count += count;
-    tally->oldest_ms = MIN(tally->oldest_ms, oldest_ms);
-    tally->newest_ms = MAX(tally->newest_ms, newest_ms);
+    totals->count += count;
+    totals->oldest_ms = MIN(totals->oldest_ms, oldest_ms);
+    totals->newest_ms = MAX(totals->newest_ms, newest_ms);
 }
 
 /* Counts the rest of the open batch. Timestamps may be out of order, so each record is examined. */
-static enum err tally_rest(struct query_reader *reader, struct query_reader_tally *tally)
+static enum err totals_rest(struct query_reader *reader, struct query_reader_totals *totals)
 {
     const uint8_t *at = reader->rest.data, *end = at + reader->rest.size;
     int64_t size, delta_ms, first_ms = INT64_MAX, last_ms = INT64_MIN, count = 0;
@@ -465,30 +467,30 @@ static enum err tally_rest(struct query_reader *reader, struct query_reader_tall
     reader->rest = slice_make(end, 0);
     reader->options.meter->records += (uint64_t)count;
     if (count > 0)
-        tally_add(tally, count, reader->header.base_timestamp_ms + first_ms,
-                  reader->header.base_timestamp_ms + last_ms);
+        totals_add(totals, count, reader->header.base_timestamp_ms + first_ms,
+                   reader->header.base_timestamp_ms + last_ms);
     return ERR_OK;
 }
 
-enum err query_reader_count(struct query_reader *reader, struct query_reader_tally *out)
+enum err query_reader_count(struct query_reader *reader, struct query_reader_totals *out)
 {
     enum err err;
-    struct query_reader_tally tally = {.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
+    struct query_reader_totals totals = {.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
     while (!(err = query_reader_next(reader))) {
         if (!reader->rest.data) { /* the batch header is sufficient */
-            tally_add(&tally, (int64_t)reader->left + 1, reader->header.max_timestamp_ms,
-                      reader->header.max_timestamp_ms);
+            totals_add(&totals, (int64_t)reader->left + 1, reader->header.max_timestamp_ms,
+                       reader->header.max_timestamp_ms);
             reader->options.meter->records += reader->left;
             reader->left = 0;
             continue;
         }
-        tally_add(&tally, 1, reader->timestamp_ms, reader->timestamp_ms);
+        totals_add(&totals, 1, reader->timestamp_ms, reader->timestamp_ms);
         if (!reader->options.is_backward && batch_is_inside(reader))
-            err = tally_rest(reader, &tally);
+            err = totals_rest(reader, &totals);
         if (err)
             return reader_fail(reader, err);
     }
-    *out = tally;
+    *out = totals;
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
@@ -497,7 +499,7 @@ enum err query_reader_count(struct query_reader *reader, struct query_reader_tal
 enum err query_reader_open(struct query_reader *reader, const struct query_reader_options *options)
 {
     *reader = (struct query_reader){.options = *options,
-                                    .size_max = QUERY_READER_PIECE_MIN,
+                                    .size_max = QUERY_READER_FETCH_MIN,
                                     .step = STEP_MIN,
                                     .empty_max = 1,
                                     .next = options->range.low};
@@ -508,14 +510,14 @@ enum err query_reader_open(struct query_reader *reader, const struct query_reade
     return reader->fetches ? ERR_OK : ERR_NO_MEMORY;
 }
 
-void query_reader_begin(struct query_reader *reader)
+void query_reader_prefetch(struct query_reader *reader)
 {
     const struct query_range *range = &reader->options.range;
-    if (range->low >= range->high || kept_next(reader))
+    if (range->low >= range->high || cache_next(reader))
         return;
     fetch_send(reader, reader->current ^ 1,
                reader->options.is_backward ? backward_from(reader) : reader->next);
-    reader->is_ahead = true;
+    reader->is_prefetching = true;
 }
 
 /* Frees the fetches, unless the server has stopped while one is in flight. */
@@ -523,23 +525,23 @@ static void fetches_close(struct query_reader *reader)
 {
     struct query_reader_fetch *fetches = reader->fetches;
     for (unsigned i = 0; i < 2; i++)
-        if (fetches[i].errand.is_out && !query_errand_wait(&fetches[i].errand))
+        if (fetches[i].core_call.is_in_flight && !query_core_call_wait(&fetches[i].core_call))
             return;
     if (!fetches[0].is_held && !fetches[1].is_held) {
         free(fetches);
         return;
     }
-    fetches->errand.message = (struct core_message){.run = fetches_free};
-    core_send_from_outside(reader->options.source->desk->core, &fetches->errand.message);
+    fetches->core_call.message = (struct core_message){.run = fetches_free};
+    core_send_from_outside(reader->options.source->replies->core, &fetches->core_call.message);
 }
 
 void query_reader_close(struct query_reader *reader)
 {
     if (reader->fetches)
         fetches_close(reader);
-    kept_give(reader);
+    cache_give(reader);
     query_batches_deinit(&reader->batches);
     codec_output_deinit(&reader->unpacked);
-    free(reader->places);
+    free(reader->positions);
     *reader = (struct query_reader){0};
 }

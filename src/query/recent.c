@@ -153,7 +153,7 @@ static bool time_at(const struct query_recent *recent, uint32_t partition, int64
         .partition = (int32_t)partition,
         .range = {end - recent->window, end, INT64_MIN},
         .is_backward = recent->window <= WALKED_MAX, /* the batch opened for this stays cached */
-        .kept = query_topic_kept(topic, partition),
+        .cache = query_topic_cache(topic, partition),
     };
     struct query_reader reader;
     bool is_there = false;
@@ -190,7 +190,7 @@ static void peaks_find(struct query_recent *recent, int64_t oldest)
         int64_t offset;
         if (query_find_time(source, (int32_t)i, oldest, span->low, &offset) || offset < 0 ||
             span->high - offset <= recent->window + PEAK_MIN ||
-            query_find_time(source, (int32_t)i, BROKER_LOOK_NEWEST, span->low, &offset))
+            query_find_time(source, (int32_t)i, BROKER_ROUTED_NEWEST, span->low, &offset))
             continue;
         recent->peaks[i] = offset >= 0 && offset < span->high ? offset + 1 : 0;
     }
@@ -264,7 +264,7 @@ static int prepare(struct query_recent *recent, const char *text, int count, sql
     recent->window = strtoll(sql, &sql, 10);
     int place = 1; /* column 0 is the row id */
     for (size_t i = 0; i < query_topic_column_count(recent->topic); i++)
-        recent->places[i] = is_used(columns, i) ? place++ : -1;
+        recent->positions[i] = is_used(columns, i) ? place++ : -1;
     engine->is_trusted = true;
     int result = sqlite3_prepare_v2(engine->db, sql, -1, &recent->rows, NULL);
     engine->is_trusted = false;
@@ -277,17 +277,17 @@ struct query_recent *query_recent_open(struct query_topic *topic, const char *te
                                        sqlite3_value **values, enum err *out_err)
 {
     struct query_recent *recent = calloc(1, sizeof(*recent));
-    int *places = calloc(query_topic_column_count(topic), sizeof(*places));
+    int *positions = calloc(query_topic_column_count(topic), sizeof(*positions));
     int64_t *peaks = calloc(topic->source.topic->partition_count, sizeof(*peaks));
     *out_err = ERR_NO_MEMORY;
-    if (!recent || !places || !peaks) {
+    if (!recent || !positions || !peaks) {
         free(recent);
-        free(places);
+        free(positions);
         free(peaks);
         return NULL;
     }
     *recent = (struct query_recent){
-        .topic = topic, .places = places, .peaks = peaks, .newest_ms = INT64_MAX};
+        .topic = topic, .positions = positions, .peaks = peaks, .newest_ms = INT64_MAX};
     int result = prepare(recent, text, count, values);
     *out_err = result ? query_engine_fail(topic->engine, result) : slice_begin(recent);
     if (!*out_err)
@@ -301,7 +301,7 @@ void query_recent_close(struct query_recent *recent)
     if (!recent)
         return;
     sqlite3_finalize(recent->rows);
-    free(recent->places);
+    free(recent->positions);
     free(recent->peaks);
     free(recent);
 }

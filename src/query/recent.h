@@ -11,7 +11,7 @@
 struct query_recent {
     struct query_topic *topic;
     sqlite3_stmt *rows; /* statement that returns the rows of a slice */
-    int *places;        /* position of each topic column in rows */
+    int *positions;     /* position of each topic column in rows */
     int64_t *peaks;     /* one per partition; see recent.c */
     int64_t newest_ms;  /* upper time bound of the next slice */
     int64_t window;     /* target number of records per partition in the next slice */

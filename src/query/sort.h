@@ -14,7 +14,7 @@ struct query_sort {
     sqlite3_vfs vfs; /* SQLite's default VFS, except for opening temporary files */
     sqlite3_vfs *base;
     struct os *os;
-    char *folder;          /* NULL: there is no directory, and such sorts fail */
+    char *directory;       /* NULL: there is no directory, and such sorts fail */
     _Atomic uint64_t size; /* total size of all files */
     _Atomic uint64_t size_max;
     _Atomic uint64_t number; /* counter for file names */

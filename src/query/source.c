@@ -9,22 +9,23 @@
 #include "base/nearest.h"
 
 struct source_open {
-    struct query_errand errand;
+    struct query_core_call core_call;
     struct query_source *source;
     struct slice name;
-    enum query_source_fault fault;
+    enum query_source_status status;
     /* subject that the caller lacks; empty if an ACL denied access */
-    uint8_t missing[BROKER_GUARD_SUBJECT_SIZE];
+    uint8_t missing[BROKER_AUTHORIZER_SUBJECT_SIZE];
     size_t missing_size;
-    bool is_going_on;
-    struct broker_looks looks;
+    bool is_advancing;
+    struct broker_routed_batch looks;
     struct diag why; /* set with QUERY_SOURCE_FAILED */
 };
 
 static bool may_read(const struct core *core, const struct query_source *source, struct slice name)
 {
     return broker_tenant_has_topic(source->caller->principal, name) &&
-           broker_guard_allows(core, source->caller, SECURITY_ACL_TOPIC, SECURITY_ACL_READ, name);
+           broker_authorizer_allows(core, source->caller, SECURITY_ACL_TOPIC, SECURITY_ACL_READ,
+                                    name);
 }
 
 bool query_source_is_allowed(const struct core *core, const struct query_source *source)
@@ -46,11 +47,11 @@ static bool differs_in_case(struct slice a, struct slice b)
 static const struct broker_topic *find(struct core *core, const struct query_source *source,
                                        struct slice name)
 {
-    const struct broker_topic *found = broker_look_topic(core, name);
+    const struct broker_topic *found = broker_routed_topic(core, name);
     const struct broker_topic *topic = NULL;
     if (found)
         return found;
-    while ((topic = broker_look_topic_after(core, topic ? topic->name : SLICE_NULL))) {
+    while ((topic = broker_routed_topic_after(core, topic ? topic->name : SLICE_NULL))) {
         if (!differs_in_case(topic->name, name) || !may_read(core, source, topic->name))
             continue;
         if (found)
@@ -62,68 +63,69 @@ static const struct broker_topic *find(struct core *core, const struct query_sou
 
 /* --- partition offsets ------------------------------------------------------------------------ */
 
-void query_source_look(const struct query_source *source, int32_t partition,
-                       struct broker_look *look)
+void query_source_read_init(const struct query_source *source, int32_t partition,
+                            struct broker_routed_call *look)
 {
-    *look = (struct broker_look){.topic = source->topic,
-                                 .partition = partition,
-                                 .is_committed = true,
-                                 .is_patient = true,
-                                 .is_cancelled = source->is_cancelled};
+    *look = (struct broker_routed_call){.topic = source->topic,
+                                        .partition = partition,
+                                        .is_committed = true,
+                                        .may_retry = true,
+                                        .is_cancelled = source->is_cancelled};
 }
 
 /* Returns false if out of memory. */
-static bool looks_make(const struct query_source *source, struct broker_looks *looks)
+static bool looks_make(const struct query_source *source, struct broker_routed_batch *looks)
 {
     looks->count = source->topic->partition_count;
     looks->list = calloc(looks->count, sizeof(*looks->list));
     for (size_t i = 0; looks->list && i < looks->count; i++)
-        query_source_look(source, (int32_t)i, &looks->list[i]);
+        query_source_read_init(source, (int32_t)i, &looks->list[i]);
     return looks->list != NULL;
 }
 
 static void fail(struct source_open *open, enum err err)
 {
-    open->fault = QUERY_SOURCE_FAILED;
+    open->status = QUERY_SOURCE_FAILED;
     diag_set(&open->why, "%s", err_text(err));
 }
 
-static void spans_are_known(struct broker_looks *looks)
+static void spans_are_known(struct broker_routed_batch *looks)
 {
     struct source_open *open = CONTAINER_OF(looks, struct source_open, looks);
-    for (size_t i = 0; i < looks->count && !open->fault; i++) {
-        const struct broker_look *look = &looks->list[i];
+    for (size_t i = 0; i < looks->count && !open->status; i++) {
+        const struct broker_routed_call *look = &looks->list[i];
         struct query_span *span = &open->source->spans[i];
         if (look->err) {
             struct diag why;
-            broker_look_explain(look, &why);
+            broker_routed_explain(look, &why);
             fail(open, ERR_OK);
             diag_set(&open->why, "Partition %zu of the topic cannot be read: %s.", i, why.text);
             break;
         }
-        span->low = open->is_going_on ? span->high : look->log_start;
+        span->low = open->is_advancing ? span->high : look->log_start;
         span->high = MAX(look->end, span->low);
     }
     free(looks->list);
-    query_errand_end(&open->errand);
+    query_core_call_reply(&open->core_call);
 }
 
-static void spans_ask(struct core *core, struct source_open *open)
+static void spans_request(struct core *core, struct source_open *open)
 {
     open->looks.done = spans_are_known;
     if (looks_make(open->source, &open->looks)) {
-        broker_look_all_ends(core, &open->looks);
+        broker_routed_all_ends(core, &open->looks);
         return;
     }
     fail(open, ERR_NO_MEMORY);
-    query_errand_end(&open->errand);
+    query_core_call_reply(&open->core_call);
 }
 
 static void forbid(const struct core *core, struct source_open *open, struct slice name)
 {
-    uint8_t memory[BROKER_GUARD_SUBJECT_SIZE];
-    struct slice subject = broker_guard_subject_missing(core, open->source->caller, name, memory);
-    open->fault = QUERY_SOURCE_FORBIDDEN;
+    uint8_t memory[BROKER_AUTHORIZER_SUBJECT_SIZE];
+    struct slice subject =
+        broker_authorizer_subject_missing(core, open->source->caller, name, memory);
+    open->status = QUERY_SOURCE_FORBIDDEN;
     open->missing_size = MIN(subject.size, sizeof(open->missing));
     if (open->missing_size > 0)
         memcpy(open->missing, subject.data, open->missing_size);
@@ -147,23 +149,23 @@ static const struct broker_topic *look_up(struct core *core, struct source_open 
         fail(open, ERR_LOADING);
         diag_set(&open->why, "This node has not loaded the topics of its cluster yet.");
     } else if (!topic) {
-        open->fault = QUERY_SOURCE_UNKNOWN;
+        open->status = QUERY_SOURCE_UNKNOWN;
     }
     arena_deinit(&arena);
     return topic;
 }
 
-static void open_run(struct core *core, struct query_errand *errand)
+static void open_run(struct core *core, struct query_core_call *core_call)
 {
-    struct source_open *open = CONTAINER_OF(errand, struct source_open, errand);
+    struct source_open *open = CONTAINER_OF(core_call, struct source_open, core_call);
     struct query_source *source = open->source;
-    if (open->is_going_on) {
-        spans_ask(core, open);
+    if (open->is_advancing) {
+        spans_request(core, open);
         return;
     }
     const struct broker_topic *topic = look_up(core, open);
-    if (open->fault) {
-        query_errand_end(errand);
+    if (open->status) {
+        query_core_call_reply(core_call);
         return;
     }
     struct slice name = broker_tenant_plain(source->caller->principal, topic->name, source->name);
@@ -172,15 +174,15 @@ static void open_run(struct core *core, struct query_errand *errand)
     source->topic = broker_topic_ref(topic);
     source->spans = calloc(topic->partition_count, sizeof(*source->spans));
     if (source->spans) {
-        spans_ask(core, open);
+        spans_request(core, open);
         return;
     }
     fail(open, ERR_NO_MEMORY);
-    query_errand_end(errand);
+    query_core_call_reply(core_call);
 }
 
-static enum query_source_fault ask(struct query_source *source, struct slice name, bool is_going_on,
-                                   struct diag *diag)
+static enum query_source_status open_or_advance(struct query_source *source, struct slice name,
+                                                bool is_advancing, struct diag *diag)
 {
     struct source_open *open = calloc(1, sizeof(*open));
     struct slice user = source->caller->principal->name;
@@ -189,56 +191,56 @@ static enum query_source_fault ask(struct query_source *source, struct slice nam
         return QUERY_SOURCE_FAILED;
     }
     *open = (struct source_open){
-        .errand.run = open_run, .source = source, .name = name, .is_going_on = is_going_on};
-    query_errand_send(source->desk, &open->errand);
-    if (!query_errand_wait(&open->errand)) {
+        .core_call.run = open_run, .source = source, .name = name, .is_advancing = is_advancing};
+    query_core_call_send(source->replies, &open->core_call);
+    if (!query_core_call_wait(&open->core_call)) {
         diag_set(diag, "The server is stopping.");
         return QUERY_SOURCE_FAILED;
     }
-    enum query_source_fault fault = open->fault;
-    if (fault == QUERY_SOURCE_FAILED)
+    enum query_source_status status = open->status;
+    if (status == QUERY_SOURCE_FAILED)
         *diag = open->why;
-    if (fault == QUERY_SOURCE_FORBIDDEN)
+    if (status == QUERY_SOURCE_FORBIDDEN)
         diag_set(diag, "%.*s may not read the topic %.*s%s%.*s.", (int)user.size,
                  (const char *)user.data, (int)name.size, (const char *)name.data,
                  open->missing_size > 0 ? ": that requires permission to subscribe to " : "",
                  (int)open->missing_size, (const char *)open->missing);
     free(open);
-    return fault;
+    return status;
 }
 
-enum query_source_fault query_source_open(struct query_source *source, struct slice name,
-                                          struct diag *diag)
+enum query_source_status query_source_open(struct query_source *source, struct slice name,
+                                           struct diag *diag)
 {
-    return ask(source, name, false, diag);
+    return open_or_advance(source, name, false, diag);
 }
 
-enum err query_source_go_on(struct query_source *source, struct diag *diag)
+enum err query_source_advance(struct query_source *source, struct diag *diag)
 {
-    return ask(source, SLICE_NULL, true, diag) ? ERR_IO : ERR_OK;
+    return open_or_advance(source, SLICE_NULL, true, diag) ? ERR_IO : ERR_OK;
 }
 
 /* --- closing ---------------------------------------------------------------------------------- */
 
 struct source_close {
-    struct query_errand errand;
+    struct query_core_call core_call;
     const struct broker_topic *topic;
 };
 
-static void close_run(struct core *core, struct query_errand *errand)
+static void close_run(struct core *core, struct query_core_call *core_call)
 {
-    struct source_close *closing = CONTAINER_OF(errand, struct source_close, errand);
+    struct source_close *closing = CONTAINER_OF(core_call, struct source_close, core_call);
     broker_topic_unref(closing->topic);
-    query_errand_end(errand);
+    query_core_call_reply(core_call);
 }
 
 void query_source_close(struct query_source *source)
 {
     struct source_close *closing = source->topic ? calloc(1, sizeof(*closing)) : NULL;
     if (closing) {
-        *closing = (struct source_close){.errand.run = close_run, .topic = source->topic};
-        query_errand_send(source->desk, &closing->errand);
-        if (query_errand_wait(&closing->errand))
+        *closing = (struct source_close){.core_call.run = close_run, .topic = source->topic};
+        query_core_call_send(source->replies, &closing->core_call);
+        if (query_core_call_wait(&closing->core_call))
             free(closing);
     }
     free(source->spans);
@@ -249,13 +251,13 @@ void query_source_close(struct query_source *source)
 /* --- size ------------------------------------------------------------------------------------- */
 
 struct source_size {
-    struct query_errand errand;
+    struct query_core_call core_call;
     const struct query_source *source;
-    struct broker_looks looks;
+    struct broker_routed_batch looks;
     uint64_t bytes;
 };
 
-static void sizes_are_known(struct broker_looks *looks)
+static void sizes_are_known(struct broker_routed_batch *looks)
 {
     struct source_size *size = CONTAINER_OF(looks, struct source_size, looks);
     bool is_whole = true;
@@ -265,20 +267,20 @@ static void sizes_are_known(struct broker_looks *looks)
     }
     size->bytes = is_whole ? size->bytes : 0;
     free(looks->list);
-    query_errand_end(&size->errand);
+    query_core_call_reply(&size->core_call);
 }
 
-static void size_run(struct core *core, struct query_errand *errand)
+static void size_run(struct core *core, struct query_core_call *core_call)
 {
-    struct source_size *size = CONTAINER_OF(errand, struct source_size, errand);
+    struct source_size *size = CONTAINER_OF(core_call, struct source_size, core_call);
     size->looks.done = sizes_are_known;
     if (!looks_make(size->source, &size->looks)) {
-        query_errand_end(errand);
+        query_core_call_reply(core_call);
         return;
     }
     for (size_t i = 0; i < size->looks.count; i++)
-        size->looks.list[i].is_committed = size->looks.list[i].is_patient = false;
-    broker_look_all_ends(core, &size->looks);
+        size->looks.list[i].is_committed = size->looks.list[i].may_retry = false;
+    broker_routed_all_ends(core, &size->looks);
 }
 
 uint64_t query_source_size(const struct query_source *source)
@@ -286,9 +288,9 @@ uint64_t query_source_size(const struct query_source *source)
     struct source_size *size = calloc(1, sizeof(*size));
     if (!size)
         return 0;
-    *size = (struct source_size){.errand.run = size_run, .source = source};
-    query_errand_send(source->desk, &size->errand);
-    if (!query_errand_wait(&size->errand))
+    *size = (struct source_size){.core_call.run = size_run, .source = source};
+    query_core_call_send(source->replies, &size->core_call);
+    if (!query_core_call_wait(&size->core_call))
         return 0;
     uint64_t bytes = size->bytes;
     free(size);
@@ -298,7 +300,7 @@ uint64_t query_source_size(const struct query_source *source)
 /* --- suggestions ------------------------------------------------------------------------------ */
 
 struct source_suggest {
-    struct query_errand errand;
+    struct query_core_call core_call;
     const struct query_source *source;
     struct slice name;
     char *out;
@@ -306,9 +308,9 @@ struct source_suggest {
     bool is_found;
 };
 
-static void suggest_run(struct core *core, struct query_errand *errand)
+static void suggest_run(struct core *core, struct query_core_call *core_call)
 {
-    struct source_suggest *suggest = CONTAINER_OF(errand, struct source_suggest, errand);
+    struct source_suggest *suggest = CONTAINER_OF(core_call, struct source_suggest, core_call);
     const struct broker_topic *topic = NULL;
     const struct security_principal *principal = suggest->source->caller->principal;
     uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
@@ -316,7 +318,7 @@ static void suggest_run(struct core *core, struct query_errand *errand)
     struct arena arena;
     arena_init(&arena, 0);
     nearest_init(&nearest, suggest->name);
-    while ((topic = broker_look_topic_after(core, topic ? topic->name : SLICE_NULL))) {
+    while ((topic = broker_routed_topic_after(core, topic ? topic->name : SLICE_NULL))) {
         if (!may_read(core, suggest->source, topic->name))
             continue;
         struct slice name = broker_tenant_plain(principal, topic->name, memory);
@@ -329,7 +331,7 @@ static void suggest_run(struct core *core, struct query_errand *errand)
         (void)snprintf(suggest->out, suggest->out_size, "%.*s", (int)nearest.best.size,
                        (const char *)nearest.best.data);
     arena_deinit(&arena);
-    query_errand_end(errand);
+    query_core_call_reply(core_call);
 }
 
 bool query_source_suggest(const struct query_source *source, struct slice name, char *out,
@@ -338,13 +340,13 @@ bool query_source_suggest(const struct query_source *source, struct slice name, 
     struct source_suggest *suggest = calloc(1, sizeof(*suggest));
     if (!suggest)
         return false;
-    *suggest = (struct source_suggest){.errand.run = suggest_run,
+    *suggest = (struct source_suggest){.core_call.run = suggest_run,
                                        .source = source,
                                        .name = name,
                                        .out = out,
                                        .out_size = out_size};
-    query_errand_send(source->desk, &suggest->errand);
-    if (!query_errand_wait(&suggest->errand))
+    query_core_call_send(source->replies, &suggest->core_call);
+    if (!query_core_call_wait(&suggest->core_call))
         return false;
     bool is_found = suggest->is_found;
     free(suggest);

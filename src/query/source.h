@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "broker/look.h"
+#include "broker/routed.h"
 #include "broker/tenant.h"
-#include "query/errand.h"
+#include "query/core_call.h"
 
 struct query_span {
     int64_t low;
@@ -12,7 +12,7 @@ struct query_span {
 };
 
 struct query_source {
-    struct query_desk *desk;
+    struct query_reply_queue *replies;
     const struct broker_caller *caller;
     const _Atomic bool *is_cancelled; /* the query's cancellation flag */
     const struct broker_topic *topic; /* holds a reference */
@@ -21,7 +21,7 @@ struct query_source {
     size_t name_size;
 };
 
-enum query_source_fault {
+enum query_source_status {
     QUERY_SOURCE_OK,
     QUERY_SOURCE_UNKNOWN,
     QUERY_SOURCE_FORBIDDEN,
@@ -30,10 +30,10 @@ enum query_source_fault {
 
 /* Opens a topic; runs on the query thread. A name that differs only in case matches if it is
  * unambiguous. */
-enum query_source_fault query_source_open(struct query_source *source, struct slice name,
-                                          struct diag *diag);
+enum query_source_status query_source_open(struct query_source *source, struct slice name,
+                                           struct diag *diag);
 /* Advances each span to start at its previous end and to end at the newest committed record. */
-NODISCARD enum err query_source_go_on(struct query_source *source, struct diag *diag);
+NODISCARD enum err query_source_advance(struct query_source *source, struct diag *diag);
 void query_source_close(struct query_source *source);
 /* Returns the topic's name as the caller sees it. */
 struct slice query_source_name(const struct query_source *source);
@@ -46,5 +46,5 @@ bool query_source_suggest(const struct query_source *source, struct slice name, 
 /* --- On core 0 --- */
 bool query_source_is_allowed(const struct core *core, const struct query_source *source);
 /* Initializes a read_committed request for a partition, with retries if its leader is down. */
-void query_source_look(const struct query_source *source, int32_t partition,
-                       struct broker_look *look);
+void query_source_read_init(const struct query_source *source, int32_t partition,
+                            struct broker_routed_call *look);

@@ -19,7 +19,7 @@ struct value {
 };
 
 struct query_rows {
-    struct query_errand errand;
+    struct query_core_call core_call;
     const struct query_table *table;
     const struct broker_caller *caller;
     struct arena arena;
@@ -27,9 +27,9 @@ struct query_rows {
     size_t count;
     size_t width; /* values per row */
     bool failed;
-    struct slice note;  /* reason why rows are missing, or null */
-    query_look_fn look; /* NULL if a query is waiting for the core call */
-    void *look_arg;
+    struct slice note;             /* reason why rows are missing, or null */
+    query_snapshot_fn on_snapshot; /* NULL if a query is waiting for the core call */
+    void *snapshot_arg;
 };
 
 static size_t width_of(const struct query_table *table)
@@ -54,9 +54,9 @@ const struct broker_caller *query_rows_caller(const struct query_rows *rows)
     return rows->caller;
 }
 
-bool query_rows_is_look(const struct query_rows *rows)
+bool query_rows_is_snapshot(const struct query_rows *rows)
 {
-    return rows->look != NULL;
+    return rows->on_snapshot != NULL;
 }
 
 static void rows_add(struct query_rows *rows, const struct value *value)
@@ -117,24 +117,24 @@ void query_rows_fail(struct query_rows *rows)
 
 void query_rows_end(struct query_rows *rows)
 {
-    if (!rows->look) {
-        query_errand_end(&rows->errand);
+    if (!rows->on_snapshot) {
+        query_core_call_reply(&rows->core_call);
         return;
     }
-    rows->look(rows->look_arg, rows);
+    rows->on_snapshot(rows->snapshot_arg, rows);
     rows_free(rows);
 }
 
-static void rows_run(struct core *core, struct query_errand *errand)
+static void rows_run(struct core *core, struct query_core_call *core_call)
 {
-    struct query_rows *rows = CONTAINER_OF(errand, struct query_rows, errand);
+    struct query_rows *rows = CONTAINER_OF(core_call, struct query_rows, core_call);
     rows->table->fill(rows->table->arg, core, rows);
 }
 
 /* --- without a query -------------------------------------------------------------------------- */
 
-void query_look(const struct query_table *table, struct core *core,
-                const struct broker_caller *caller, query_look_fn done, void *arg)
+void query_snapshot(const struct query_table *table, struct core *core,
+                    const struct broker_caller *caller, query_snapshot_fn done, void *arg)
 {
     static const struct query_rows none = {.width = 1, .failed = true};
     struct query_rows *rows = calloc(1, sizeof(*rows));
@@ -142,29 +142,32 @@ void query_look(const struct query_table *table, struct core *core,
         done(arg, &none);
         return;
     }
-    *rows = (struct query_rows){
-        .table = table, .caller = caller, .width = width_of(table), .look = done, .look_arg = arg};
+    *rows = (struct query_rows){.table = table,
+                                .caller = caller,
+                                .width = width_of(table),
+                                .on_snapshot = done,
+                                .snapshot_arg = arg};
     arena_init(&rows->arena, ROWS_SIZE_MAX);
     table->fill(table->arg, core, rows);
 }
 
-bool query_look_failed(const struct query_rows *rows)
+bool query_snapshot_failed(const struct query_rows *rows)
 {
     return rows->failed;
 }
 
-size_t query_look_count(const struct query_rows *rows)
+size_t query_snapshot_count(const struct query_rows *rows)
 {
     return rows->failed ? 0 : rows->count / rows->width;
 }
 
-struct slice query_look_text(const struct query_rows *rows, size_t row, size_t column)
+struct slice query_snapshot_text(const struct query_rows *rows, size_t row, size_t column)
 {
     const struct value *value = &rows->values[row * rows->width + column];
     return value->kind == SQLITE_TEXT ? value->text : SLICE_NULL;
 }
 
-int64_t query_look_integer(const struct query_rows *rows, size_t row, size_t column)
+int64_t query_snapshot_integer(const struct query_rows *rows, size_t row, size_t column)
 {
     return rows->values[row * rows->width + column].integer;
 }
@@ -236,13 +239,13 @@ static int table_fill(struct system_table *table)
     struct query_rows *rows = calloc(1, sizeof(*rows));
     if (!rows)
         return SQLITE_NOMEM;
-    *rows = (struct query_rows){.errand.run = rows_run,
+    *rows = (struct query_rows){.core_call.run = rows_run,
                                 .table = table->table,
                                 .caller = table->engine->caller,
                                 .width = width_of(table->table)};
     arena_init(&rows->arena, ROWS_SIZE_MAX);
-    query_errand_send(table->engine->desk, &rows->errand);
-    if (!query_errand_wait(&rows->errand))
+    query_core_call_send(table->engine->replies, &rows->core_call);
+    if (!query_core_call_wait(&rows->core_call))
         return SQLITE_INTERRUPT;
     table->rows = rows;
     if (rows->note.data)

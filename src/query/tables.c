@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
-#include "broker/look.h"
+#include "broker/routed.h"
 #include "broker/tenant.h"
 
 #define STEP_PARTITIONS 256
@@ -14,7 +14,8 @@ static bool may_describe(const struct core *core, const struct query_rows *rows,
                          enum security_acl_operation operation)
 {
     return broker_tenant_has_topic(query_rows_caller(rows)->principal, name) &&
-           broker_guard_allows(core, query_rows_caller(rows), SECURITY_ACL_TOPIC, operation, name);
+           broker_authorizer_allows(core, query_rows_caller(rows), SECURITY_ACL_TOPIC, operation,
+                                    name);
 }
 
 /* --- topics and partitions -------------------------------------------------------------------- */
@@ -27,7 +28,7 @@ struct walk {
     uint8_t name[BROKER_TOPIC_NAME_SIZE_MAX]; /* current topic */
     size_t name_size;
     uint32_t partition; /* next partition of that topic; 0: continue with the next topic */
-    struct broker_looks looks;
+    struct broker_routed_batch looks;
     int64_t records; /* running totals of the current topic */
     int64_t size;
     int64_t written;
@@ -58,14 +59,14 @@ static void add_ids(struct query_rows *rows, const int32_t *ids, size_t count)
     text_deinit(&text);
 }
 
-static void add_partition(const struct walk *walk, const struct broker_look *look)
+static void add_partition(const struct walk *walk, const struct broker_routed_call *look)
 {
     struct query_rows *rows = walk->rows;
-    struct broker_look_nodes nodes = {.leader = -1};
+    struct broker_routed_nodes nodes = {.leader = -1};
     struct arena arena;
     arena_init(&arena, 0);
-    if (!broker_look_nodes(walk->core, look->topic, look->partition, &arena, &nodes))
-        nodes = (struct broker_look_nodes){.leader = -1};
+    if (!broker_routed_nodes(walk->core, look->topic, look->partition, &arena, &nodes))
+        nodes = (struct broker_routed_nodes){.leader = -1};
     query_rows_add_name(rows, look->topic->name);
     query_rows_add_integer(rows, look->partition);
     query_rows_add_integer(rows, look->is_offline ? -1 : nodes.leader);
@@ -90,10 +91,10 @@ static void add_topic(const struct walk *walk, const struct broker_topic *topic)
     query_rows_add_integer(rows, topic->internal);
     query_rows_add_text(rows, topic->binding ? slice_text(topic->binding->text) : SLICE_NULL);
     add_number(rows, walk->written, walk->has_unknown);
-    query_rows_add_integer(rows, broker_look_is_of_cluster(walk->core, topic));
+    query_rows_add_integer(rows, broker_routed_is_cluster_topic(walk->core, topic));
 }
 
-static void add_look(struct walk *walk, const struct broker_look *look)
+static void add_look(struct walk *walk, const struct broker_routed_call *look)
 {
     if (walk->has_partitions) {
         add_partition(walk, look);
@@ -116,7 +117,7 @@ static void add_look(struct walk *walk, const struct broker_look *look)
 
 static void walk_step(struct walk *walk);
 
-static void step_is_done(struct broker_looks *looks)
+static void step_is_done(struct broker_routed_batch *looks)
 {
     struct walk *walk = CONTAINER_OF(looks, struct walk, looks);
     for (size_t i = 0; i < looks->count; i++) {
@@ -132,12 +133,12 @@ static const struct broker_topic *walk_topic(struct walk *walk)
 {
     struct slice name = walk->name_size > 0 ? slice_make(walk->name, walk->name_size) : SLICE_NULL;
     const struct broker_topic *topic =
-        walk->partition > 0 ? broker_look_topic(walk->core, name) : NULL;
+        walk->partition > 0 ? broker_routed_topic(walk->core, name) : NULL;
     if (topic && walk->partition < topic->partition_count)
         return topic;
     walk->partition = 0;
     do {
-        topic = broker_look_topic_after(walk->core, name);
+        topic = broker_routed_topic_after(walk->core, name);
         name = topic ? topic->name : SLICE_NULL;
     } while (topic && !may_describe(walk->core, walk->rows, name, SECURITY_ACL_DESCRIBE));
     if (topic) {
@@ -149,14 +150,14 @@ static const struct broker_topic *walk_topic(struct walk *walk)
 
 static void walk_step(struct walk *walk)
 {
-    struct broker_looks *looks = &walk->looks;
+    struct broker_routed_batch *looks = &walk->looks;
     const struct broker_topic *topic;
     while (looks->count < STEP_PARTITIONS && (topic = walk_topic(walk))) {
-        looks->list[looks->count++] = (struct broker_look){.topic = broker_topic_ref(topic),
-                                                           .partition = (int32_t)walk->partition++};
+        looks->list[looks->count++] = (struct broker_routed_call){
+            .topic = broker_topic_ref(topic), .partition = (int32_t)walk->partition++};
     }
     if (looks->count > 0) {
-        broker_look_all_ends(walk->core, looks);
+        broker_routed_all_ends(walk->core, looks);
         return;
     }
     query_rows_end(walk->rows);
@@ -167,7 +168,7 @@ static void walk_step(struct walk *walk)
 static void walk_start(struct core *core, struct query_rows *rows, bool has_partitions)
 {
     struct walk *walk = calloc(1, sizeof(*walk));
-    struct broker_look *list = calloc(STEP_PARTITIONS, sizeof(*list));
+    struct broker_routed_call *list = calloc(STEP_PARTITIONS, sizeof(*list));
     if (!walk || !list) {
         free(walk);
         free(list);
@@ -179,7 +180,7 @@ static void walk_start(struct core *core, struct query_rows *rows, bool has_part
         .core = core,
         .rows = rows,
         .has_partitions = has_partitions,
-        .looks = {.done = step_is_done, .list = list, .has_sizes = !query_rows_is_look(rows)}};
+        .looks = {.done = step_is_done, .list = list, .has_sizes = !query_rows_is_snapshot(rows)}};
     walk_step(walk);
 }
 
@@ -213,7 +214,7 @@ static void add_setting(void *arg, const struct config_entry *entry)
 static void fill_settings(void *arg, struct core *core, struct query_rows *rows)
 {
     struct setting_rows to = {.rows = rows};
-    while ((to.topic = broker_look_topic_after(core, to.topic ? to.topic->name : SLICE_NULL)))
+    while ((to.topic = broker_routed_topic_after(core, to.topic ? to.topic->name : SLICE_NULL)))
         if (may_describe(core, rows, to.topic->name, SECURITY_ACL_DESCRIBE_CONFIGS))
             broker_topic_config_each(core, to.topic, add_setting, &to);
     query_rows_end(rows);

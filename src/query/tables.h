@@ -5,5 +5,5 @@
 #include "query/query.h"
 
 enum query_tables_limit { QUERY_TABLES_COUNT = 3 };
-enum query_tables_place { QUERY_TABLES_TOPICS }; /* indexes in query_tables */
+enum query_tables_index { QUERY_TABLES_TOPICS }; /* indexes in query_tables */
 extern const struct query_table query_tables[QUERY_TABLES_COUNT];

@@ -8,7 +8,7 @@
 #include "query/lookup.h"
 #include "query/topic.h"
 
-#define FAR_NS UINT64_C(200000000) /* interval for polling the end offsets on other nodes */
+#define REMOTE_NS UINT64_C(200000000) /* interval for polling the end offsets on other nodes */
 
 struct tail_watch {
     struct broker_watch watch;
@@ -22,10 +22,10 @@ struct query_tail {
     struct tail_watch *watches; /* for the partitions that this node leads */
     size_t count;
     size_t armed;
-    struct broker_looks far; /* for the partitions that other nodes lead */
-    int64_t *far_highs;      /* their end offsets in the last round */
-    struct core_timer far_timer;
-    bool is_asking; /* a poll of their end offsets is in flight */
+    struct broker_routed_batch remote; /* for the partitions that other nodes lead */
+    int64_t *remote_highs;             /* their end offsets in the last round */
+    struct core_timer remote_timer;
+    bool is_polling; /* a poll of their end offsets is in flight */
     _Atomic bool is_waking;
 };
 
@@ -49,7 +49,7 @@ static bool take_word(struct slice *text, const char *word)
     return true;
 }
 
-bool query_tail_take(struct slice *sql)
+bool query_tail_strip(struct slice *sql)
 {
     struct slice rest = *sql;
     drop_blanks(&rest);
@@ -85,10 +85,10 @@ static bool needs_all(struct query_call *call)
     return is_found;
 }
 
-static enum err refuse(struct query_call *call, const char *words)
+static enum err refuse(struct query_call *call, const char *reason)
 {
     call->meter.err = ERR_INVALID;
-    diag_set(&call->meter.diag, "%s", words);
+    diag_set(&call->meter.diag, "%s", reason);
     return ERR_INVALID;
 }
 
@@ -112,8 +112,8 @@ static void tail_free(struct query_tail *tail)
     if (!tail)
         return;
     free(tail->watches);
-    free(tail->far.list);
-    free(tail->far_highs);
+    free(tail->remote.list);
+    free(tail->remote_highs);
     free(tail);
 }
 
@@ -121,21 +121,21 @@ static void tail_free(struct query_tail *tail)
 static void tail_end(struct query_tail *tail)
 {
     struct query_call *call = tail->call;
-    if (!tail->is_waking || tail->armed > 0 || tail->is_asking)
+    if (!tail->is_waking || tail->armed > 0 || tail->is_polling)
         return;
     call->tail = NULL;
     tail_free(tail);
-    os_queue_push(call->todo, &call->work);
+    os_queue_push(call->work_queue, &call->work);
 }
 
 /* The caller must call tail_end() afterwards. */
 static void tail_wake(struct query_tail *tail)
 {
-    struct core *core = tail->call->desk->core;
+    struct core *core = tail->call->replies->core;
     if (tail->is_waking)
         return;
     tail->is_waking = true;
-    core_timer_cancel(core, &tail->far_timer);
+    core_timer_cancel(core, &tail->remote_timer);
     for (size_t i = 0; i < tail->count; i++)
         broker_watch_disarm(core, &tail->watches[i].watch);
 }
@@ -149,35 +149,35 @@ static void watch_done(struct broker_call *done)
 }
 
 /* A partition whose leader is unavailable counts as having no new records. */
-static void far_told(struct broker_looks *looks)
+static void remote_poll_done(struct broker_routed_batch *looks)
 {
-    struct query_tail *tail = CONTAINER_OF(looks, struct query_tail, far);
-    struct core *core = tail->call->desk->core;
-    bool has_news = false;
+    struct query_tail *tail = CONTAINER_OF(looks, struct query_tail, remote);
+    struct core *core = tail->call->replies->core;
+    bool has_records = false;
     for (size_t i = 0; i < looks->count; i++) {
-        const struct broker_look *look = &looks->list[i];
-        has_news |= look->err ? look->err == ERR_NOT_FOUND || look->err == ERR_ACCESS
-                              : look->end > tail->far_highs[i];
+        const struct broker_routed_call *look = &looks->list[i];
+        has_records |= look->err ? look->err == ERR_NOT_FOUND || look->err == ERR_ACCESS
+                                 : look->end > tail->remote_highs[i];
     }
-    tail->is_asking = false;
-    if (has_news)
+    tail->is_polling = false;
+    if (has_records)
         tail_wake(tail);
     else if (!tail->is_waking)
-        core_timer_set(core, &tail->far_timer, core_now_ns(core) + FAR_NS);
+        core_timer_set(core, &tail->remote_timer, core_now_ns(core) + REMOTE_NS);
     tail_end(tail);
 }
 
-static void far_ask(struct core *core, struct core_timer *timer)
+static void remote_poll(struct core *core, struct core_timer *timer)
 {
-    struct query_tail *tail = CONTAINER_OF(timer, struct query_tail, far_timer);
-    tail->is_asking = true;
-    broker_look_all_ends(core, &tail->far);
+    struct query_tail *tail = CONTAINER_OF(timer, struct query_tail, remote_timer);
+    tail->is_polling = true;
+    broker_routed_all_ends(core, &tail->remote);
 }
 
-static void partition_rest(struct core *core, struct query_tail *tail,
-                           const struct query_source *source, uint32_t index)
+static void partition_watch(struct core *core, struct query_tail *tail,
+                            const struct query_source *source, uint32_t index)
 {
-    const struct broker_topic *now = broker_look_topic_with_id(core, &source->topic->id);
+    const struct broker_topic *now = broker_routed_topic_with_id(core, &source->topic->id);
     struct broker_partition *partition =
         broker_partition_at(now ? now : source->topic, (int32_t)index);
     int64_t high = source->spans[index].high;
@@ -190,11 +190,11 @@ static void partition_rest(struct core *core, struct query_tail *tail,
         broker_watch_arm(core, partition, &watch->watch);
         return;
     }
-    struct broker_look *look = &tail->far.list[tail->far.count];
-    query_source_look(source, (int32_t)index, look);
-    look->is_patient = false;
+    struct broker_routed_call *look = &tail->remote.list[tail->remote.count];
+    query_source_read_init(source, (int32_t)index, look);
+    look->may_retry = false;
     look->is_cancelled = &tail->is_waking;
-    tail->far_highs[tail->far.count++] = high;
+    tail->remote_highs[tail->remote.count++] = high;
 }
 
 static void tail_arrives(struct core *core, struct core_message *message)
@@ -202,13 +202,13 @@ static void tail_arrives(struct core *core, struct core_message *message)
     struct query_tail *tail = CONTAINER_OF(message, struct query_tail, message);
     struct query_call *call = tail->call;
     call->tail = tail;
-    tail->far.done = far_told;
-    core_timer_init(&tail->far_timer, far_ask);
+    tail->remote.done = remote_poll_done;
+    core_timer_init(&tail->remote_timer, remote_poll);
     for (struct query_topic *topic = call->engine.topics; topic; topic = topic->next)
         for (uint32_t i = 0; i < topic->source.topic->partition_count; i++)
-            partition_rest(core, tail, &topic->source, i);
-    if (tail->far.count > 0)
-        core_timer_set(core, &tail->far_timer, core_now_ns(core) + FAR_NS);
+            partition_watch(core, tail, &topic->source, i);
+    if (tail->remote.count > 0)
+        core_timer_set(core, &tail->remote_timer, core_now_ns(core) + REMOTE_NS);
     if (atomic_load(&call->meter.is_cancelled))
         query_tail_wake(call);
 }
@@ -223,7 +223,7 @@ void query_tail_wake(struct query_call *call)
 
 /* --- rounds, on the query's thread ------------------------------------------------------------ */
 
-void query_tail_rest(struct query_call *call)
+void query_tail_suspend(struct query_call *call)
 {
     struct query_tail *tail = calloc(1, sizeof(*tail));
     size_t count = 0;
@@ -232,23 +232,23 @@ void query_tail_rest(struct query_call *call)
         count += topic->source.topic->partition_count;
     if (tail) {
         tail->watches = calloc(count, sizeof(*tail->watches));
-        tail->far.list = calloc(count, sizeof(*tail->far.list));
-        tail->far_highs = calloc(count, sizeof(*tail->far_highs));
-        is_whole = tail->watches && tail->far.list && tail->far_highs;
+        tail->remote.list = calloc(count, sizeof(*tail->remote.list));
+        tail->remote_highs = calloc(count, sizeof(*tail->remote_highs));
+        is_whole = tail->watches && tail->remote.list && tail->remote_highs;
     }
     if (!is_whole) {
         tail_free(tail);
         call->meter.err = ERR_NO_MEMORY;
         diag_set(&call->meter.diag, "%s", err_text(ERR_NO_MEMORY));
-        os_queue_push(call->todo, &call->work);
+        os_queue_push(call->work_queue, &call->work);
         return;
     }
     tail->message.run = tail_arrives;
     tail->call = call;
-    core_send_from_outside(call->desk->core, &tail->message);
+    core_send_from_outside(call->replies->core, &tail->message);
 }
 
-enum err query_tail_go_on(struct query_call *call)
+enum err query_tail_resume(struct query_call *call)
 {
     struct query_meter *meter = &call->meter;
     if (!query_meter_check(meter))
@@ -256,7 +256,7 @@ enum err query_tail_go_on(struct query_call *call)
     (void)sqlite3_reset(call->statement);
     for (struct query_topic *topic = call->engine.topics; topic; topic = topic->next) {
         query_lookup_drop(topic);
-        enum err err = query_source_go_on(&topic->source, &meter->diag);
+        enum err err = query_source_advance(&topic->source, &meter->diag);
         if (err) {
             meter->err = err;
             return err;

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "query/advice.h"
 #include "query/cursor.h"
+#include "query/hints.h"
 #include "query/lookup.h"
 #include "query/recent.h"
 
@@ -65,9 +65,9 @@ const char *query_topic_type_of(const struct query_topic *topic, size_t column)
 
 /* --- opening ---------------------------------------------------------------------------------- */
 
-struct query_reader_kept *query_topic_kept(struct query_topic *topic, uint32_t partition)
+struct query_reader_cache *query_topic_cache(struct query_topic *topic, uint32_t partition)
 {
-    return partition < COUNT_OF(topic->kept) ? &topic->kept[partition] : NULL;
+    return partition < COUNT_OF(topic->cache) ? &topic->cache[partition] : NULL;
 }
 
 /* The newest records of a partition. */
@@ -86,15 +86,15 @@ static bool sample_begin(struct query_topic *topic, uint32_t partition, struct s
                                                  .partition = (int32_t)partition,
                                                  .range = {span->low, span->high, INT64_MIN},
                                                  .is_backward = true,
-                                                 .kept = query_topic_kept(topic, partition)};
+                                                 .cache = query_topic_cache(topic, partition)};
     sample->meter = (struct query_meter){.os = meter->os, .memory = meter->memory};
     if (query_reader_open(&sample->reader, &options))
         return false;
-    query_reader_begin(&sample->reader);
+    query_reader_prefetch(&sample->reader);
     return true;
 }
 
-static void sample_learn(struct query_topic *topic, struct sample *sample)
+static void sample_discover(struct query_topic *topic, struct sample *sample)
 {
     struct text scratch;
     enum err err = ERR_OK;
@@ -102,7 +102,7 @@ static void sample_learn(struct query_topic *topic, struct sample *sample)
     for (unsigned i = 0; i < SAMPLE_RECORDS && !err; i++) {
         err = query_reader_next(&sample->reader);
         if (!err)
-            err = query_fields_learn(
+            err = query_fields_discover(
                 &topic->fields,
                 query_decode_value(&topic->decode, &sample->reader.record, &scratch));
     }
@@ -111,7 +111,7 @@ static void sample_learn(struct query_topic *topic, struct sample *sample)
 }
 
 /* Discovers the fields. The sampled partitions are read concurrently. */
-static void learn(struct query_topic *topic)
+static void discover_fields(struct query_topic *topic)
 {
     struct sample samples[SAMPLE_PARTITIONS];
     unsigned count = 0;
@@ -122,7 +122,7 @@ static void learn(struct query_topic *topic)
             count += sample_begin(topic, i, &samples[count]);
     }
     for (unsigned i = 0; i < count; i++)
-        sample_learn(topic, &samples[i]);
+        sample_discover(topic, &samples[i]);
 }
 
 static enum query_topic_search sample_search(struct query_topic *topic, struct sample *sample,
@@ -172,8 +172,8 @@ enum query_topic_search query_topic_search(struct query_topic *topic, struct sli
     return result;
 }
 
-enum query_source_fault query_topic_open(struct query_engine *engine, struct slice name,
-                                         const char *table, struct query_topic **out)
+enum query_source_status query_topic_open(struct query_engine *engine, struct slice name,
+                                          const char *table, struct query_topic **out)
 {
     struct query_topic *topic = calloc(1, sizeof(*topic));
     if (!topic)
@@ -181,17 +181,17 @@ enum query_source_fault query_topic_open(struct query_engine *engine, struct sli
     topic->engine = engine;
     topic->decode = (struct query_decode){.options = engine->options,
                                           .principal = engine->caller->principal,
-                                          .desk = engine->desk,
+                                          .replies = engine->replies,
                                           .source = &topic->source};
-    topic->source = (struct query_source){.desk = engine->desk,
+    topic->source = (struct query_source){.replies = engine->replies,
                                           .caller = engine->caller,
                                           .is_cancelled = &engine->meter->is_cancelled};
-    enum query_source_fault fault = query_source_open(&topic->source, name, &engine->meter->diag);
-    if (fault) {
+    enum query_source_status status = query_source_open(&topic->source, name, &engine->meter->diag);
+    if (status) {
         query_topic_close(topic);
-        return fault;
+        return status;
     }
-    learn(topic);
+    discover_fields(topic);
     topic->table = strdup(table);
     if (!topic->table) {
         query_topic_close(topic);
@@ -204,8 +204,8 @@ enum query_source_fault query_topic_open(struct query_engine *engine, struct sli
 void query_topic_close(struct query_topic *topic)
 {
     query_lookup_drop(topic);
-    for (size_t i = 0; i < COUNT_OF(topic->kept); i++)
-        query_reader_kept_deinit(&topic->kept[i]);
+    for (size_t i = 0; i < COUNT_OF(topic->cache); i++)
+        query_reader_cache_deinit(&topic->cache[i]);
     query_source_close(&topic->source);
     free(topic->table);
     query_fields_deinit(&topic->fields);
@@ -310,7 +310,7 @@ static int refuse_text_time(const struct query_topic *topic)
 {
     struct query_meter *meter = topic->engine->meter;
     meter->err = ERR_INVALID;
-    diag_set(&meter->diag, "_timestamp is a number, not a string. " QUERY_ADVICE_TIME);
+    diag_set(&meter->diag, "_timestamp is a number, not a string. " QUERY_HINTS_TIME);
     return SQLITE_ERROR;
 }
 

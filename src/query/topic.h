@@ -7,7 +7,7 @@
 #include "query/fields.h"
 #include "query/reader.h"
 
-#define QUERY_TOPIC_KEPT 8 /* number of partitions with a batch cache */
+#define QUERY_TOPIC_CACHE 8 /* number of partitions with a batch cache */
 
 enum query_topic_search { QUERY_TOPIC_ABSENT, QUERY_TOPIC_FOUND, QUERY_TOPIC_UNKNOWN };
 
@@ -24,18 +24,18 @@ struct query_topic {
     bool is_recent;                 /* query/recent.h is reading it, so any order will do */
     bool is_changed;                /* fields were added since the table was created */
     enum query_topic_search search; /* the result for the last missing field */
-    struct query_reader_kept kept[QUERY_TOPIC_KEPT];
+    struct query_reader_cache cache[QUERY_TOPIC_CACHE];
 };
 
 /* Opens the topic and discovers its fields in a sample of its newest records. */
-enum query_source_fault query_topic_open(struct query_engine *engine, struct slice name,
-                                         const char *table, struct query_topic **out);
+enum query_source_status query_topic_open(struct query_engine *engine, struct slice name,
+                                          const char *table, struct query_topic **out);
 void query_topic_close(struct query_topic *topic);
 /* Searches for a record that has the field. Returns QUERY_TOPIC_UNKNOWN if the topic is too large
  * or cannot be read. */
 enum query_topic_search query_topic_search(struct query_topic *topic, struct slice name);
 /* Returns the batch cache for readers of the partition, or NULL if it has no cache. */
-struct query_reader_kept *query_topic_kept(struct query_topic *topic, uint32_t partition);
+struct query_reader_cache *query_topic_cache(struct query_topic *topic, uint32_t partition);
 /* Returns the name of a built-in column, or NULL if index is past the last one. */
 const char *query_topic_column(size_t index);
 bool query_topic_is_column(struct slice name);

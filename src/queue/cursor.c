@@ -9,7 +9,7 @@
 /* An in-flight batch comes whole so often at least. */
 #define THROTTLE_MIN 2
 
-void queue_cursor_init(struct cursor *cursor, struct budget *budget, int64_t start,
+void share_cursor_init(struct cursor *cursor, struct budget *budget, int64_t start,
                        const struct cursor_limits *limits)
 {
     *cursor = (struct cursor){.start = start,
@@ -19,7 +19,7 @@ void queue_cursor_init(struct cursor *cursor, struct budget *budget, int64_t sta
                               .count_max = limits->count_max};
 }
 
-void queue_cursor_deinit(struct cursor *cursor)
+void share_cursor_deinit(struct cursor *cursor)
 {
     if (cursor->runs)
         budget_release(cursor->budget, cursor->run_capacity * sizeof(*cursor->runs));
@@ -133,7 +133,7 @@ static void unlock(const struct cursor *cursor, struct cursor_run *run)
 
 /* --- delivering --- */
 
-int64_t queue_cursor_wanted(const struct cursor *cursor, int64_t from)
+int64_t share_cursor_wanted(const struct cursor *cursor, int64_t from)
 {
     for (size_t i = find(cursor, from); i < cursor->run_count; i++)
         if (cursor->runs[i].state == CURSOR_FREE)
@@ -227,7 +227,7 @@ static int64_t run_lock(struct cursor *cursor, size_t index, int64_t until,
     return until;
 }
 
-enum err queue_cursor_lock(struct cursor *cursor, struct cursor_lock *lock)
+enum err share_cursor_lock(struct cursor *cursor, struct cursor_lock *lock)
 {
     lock->count = 0;
     enum err err = reserve(cursor, 5);
@@ -259,7 +259,7 @@ enum err queue_cursor_lock(struct cursor *cursor, struct cursor_lock *lock)
     return lock->count > 0 ? ERR_OK : err;
 }
 
-enum err queue_cursor_kill(struct cursor *cursor, int64_t first, int64_t next)
+enum err share_cursor_kill(struct cursor *cursor, int64_t first, int64_t next)
 {
     if (next <= cursor->start || next <= first)
         return ERR_OK;
@@ -278,7 +278,7 @@ enum err queue_cursor_kill(struct cursor *cursor, int64_t first, int64_t next)
     return ERR_OK;
 }
 
-enum err queue_cursor_trim(struct cursor *cursor, int64_t start)
+enum err share_cursor_trim(struct cursor *cursor, int64_t start)
 {
     if (start <= cursor->start)
         return ERR_OK;
@@ -297,7 +297,7 @@ enum err queue_cursor_trim(struct cursor *cursor, int64_t start)
 
 /* --- acknowledging --- */
 
-bool queue_cursor_holds(const struct cursor *cursor, uint64_t owner, int64_t first, int64_t next)
+bool share_cursor_holds(const struct cursor *cursor, uint64_t owner, int64_t first, int64_t next)
 {
     if (first >= next)
         return false;
@@ -372,7 +372,7 @@ static size_t runs_added(const struct cursor_ack *acks, size_t count)
     return added;
 }
 
-enum err queue_cursor_acknowledge(struct cursor *cursor, const struct cursor_ack *acks,
+enum err share_cursor_acknowledge(struct cursor *cursor, const struct cursor_ack *acks,
                                   size_t count, int64_t deadline_ms)
 {
     size_t added = runs_added(acks, count), before = cursor->run_count;
@@ -402,7 +402,7 @@ enum err queue_cursor_acknowledge(struct cursor *cursor, const struct cursor_ack
     return ERR_OK;
 }
 
-bool queue_cursor_release(struct cursor *cursor, uint64_t owner)
+bool share_cursor_release(struct cursor *cursor, uint64_t owner)
 {
     bool is_changed = false;
     for (size_t i = 0; i < cursor->run_count; i++) {
@@ -416,7 +416,7 @@ bool queue_cursor_release(struct cursor *cursor, uint64_t owner)
     return is_changed;
 }
 
-bool queue_cursor_expire(struct cursor *cursor, int64_t now_ms)
+bool share_cursor_expire(struct cursor *cursor, int64_t now_ms)
 {
     bool is_changed = false;
     for (size_t i = 0; i < cursor->run_count; i++) {
@@ -430,7 +430,7 @@ bool queue_cursor_expire(struct cursor *cursor, int64_t now_ms)
     return is_changed;
 }
 
-int64_t queue_cursor_over(const struct cursor *cursor)
+int64_t share_cursor_over(const struct cursor *cursor)
 {
     int64_t count = 0;
     for (size_t i = 0; i < cursor->run_count; i++)
@@ -439,7 +439,7 @@ int64_t queue_cursor_over(const struct cursor *cursor)
     return count;
 }
 
-int64_t queue_cursor_deadline_ms(const struct cursor *cursor)
+int64_t share_cursor_deadline_ms(const struct cursor *cursor)
 {
     int64_t deadline_ms = CURSOR_NEVER_MS;
     for (size_t i = 0; i < cursor->run_count; i++)
@@ -456,7 +456,7 @@ static bool is_later(const struct cursor_run *run, const struct cursor_run *know
     return run->count > known->count || (run->count == known->count && run->state > known->state);
 }
 
-enum err queue_cursor_restore(struct cursor *cursor, const struct cursor_run *run)
+enum err share_cursor_restore(struct cursor *cursor, const struct cursor_run *run)
 {
     bool is_state =
         run->state == CURSOR_FREE || run->state == CURSOR_DONE || run->state == CURSOR_DEAD;
@@ -484,7 +484,7 @@ enum err queue_cursor_restore(struct cursor *cursor, const struct cursor_run *ru
     return ERR_OK;
 }
 
-void queue_cursor_restored(struct cursor *cursor)
+void share_cursor_restored(struct cursor *cursor)
 {
     tidy(cursor);
 }

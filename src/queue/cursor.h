@@ -54,13 +54,13 @@ struct cursor_limits {
     int16_t count_max;
 };
 
-void queue_cursor_init(struct cursor *cursor, struct budget *budget, int64_t start,
+void share_cursor_init(struct cursor *cursor, struct budget *budget, int64_t start,
                        const struct cursor_limits *limits);
-void queue_cursor_deinit(struct cursor *cursor);
+void share_cursor_deinit(struct cursor *cursor);
 /* The first deliverable offset at or after from; -1: none until a lock ends. */
-int64_t queue_cursor_wanted(const struct cursor *cursor, int64_t from);
+int64_t share_cursor_wanted(const struct cursor *cursor, int64_t from);
 
-/* The offsets given to one reader by several calls of queue_cursor_lock. Zeroed at first. */
+/* The offsets given to one reader by several calls of share_cursor_lock. Zeroed at first. */
 struct cursor_delivery {
     int64_t count;       /* offsets locked */
     int64_t left;        /* while is_throttled: offsets that may follow */
@@ -84,13 +84,13 @@ struct cursor_lock {
 };
 /* Locks the free offsets of the range within the window and the delivery; offsets between end and
  * first become free. ERR_NO_MEMORY: unchanged. */
-NODISCARD enum err queue_cursor_lock(struct cursor *cursor, struct cursor_lock *lock);
+NODISCARD enum err share_cursor_lock(struct cursor *cursor, struct cursor_lock *lock);
 /* Marks free offsets of the range DEAD. ERR_NO_MEMORY: unchanged. */
-NODISCARD enum err queue_cursor_kill(struct cursor *cursor, int64_t first, int64_t next);
+NODISCARD enum err share_cursor_kill(struct cursor *cursor, int64_t first, int64_t next);
 /* Applies a new start of the log: earlier offsets are finished. ERR_NO_MEMORY: unchanged. */
-NODISCARD enum err queue_cursor_trim(struct cursor *cursor, int64_t start);
+NODISCARD enum err share_cursor_trim(struct cursor *cursor, int64_t start);
 /* Whether owner has locked all offsets of the range, apart from those before the cursor's start. */
-bool queue_cursor_holds(const struct cursor *cursor, uint64_t owner, int64_t first, int64_t next);
+bool share_cursor_holds(const struct cursor *cursor, uint64_t owner, int64_t first, int64_t next);
 /* An acknowledgement of offsets first to next - 1: one verb for all, or one for each. */
 struct cursor_ack {
     int64_t first;
@@ -98,21 +98,21 @@ struct cursor_ack {
     const int8_t *verbs; /* enum cursor_verb */
     size_t verb_count;
 };
-/* Applies all acknowledgements in order, or none; check each with queue_cursor_holds() first.
+/* Applies all acknowledgements in order, or none; check each with share_cursor_holds() first.
  * deadline_ms is for RENEW. ERR_NO_MEMORY: unchanged. */
-NODISCARD enum err queue_cursor_acknowledge(struct cursor *cursor, const struct cursor_ack *acks,
+NODISCARD enum err share_cursor_acknowledge(struct cursor *cursor, const struct cursor_ack *acks,
                                             size_t count, int64_t deadline_ms);
 /* Releases all locks of a disconnected client. This counts as a delivery, because a record may have
  * crashed the reader (KAFKA-19972). Returns true if there were locks. */
-bool queue_cursor_release(struct cursor *cursor, uint64_t owner);
+bool share_cursor_release(struct cursor *cursor, uint64_t owner);
 /* Releases the locks with a deadline up to now_ms. Returns true if there were any. */
-bool queue_cursor_expire(struct cursor *cursor, int64_t now_ms);
+bool share_cursor_expire(struct cursor *cursor, int64_t now_ms);
 /* Number of finished offsets at or after start. */
-int64_t queue_cursor_over(const struct cursor *cursor);
+int64_t share_cursor_over(const struct cursor *cursor);
 /* The earliest deadline of a lock. */
-int64_t queue_cursor_deadline_ms(const struct cursor *cursor);
+int64_t share_cursor_deadline_ms(const struct cursor *cursor);
 /* Adds a durable run, in any order; where others were added before, the one with more deliveries
- * counts. start moves only in queue_cursor_restored(). ERR_CORRUPT: an invalid run; ERR_NO_MEMORY.
+ * counts. start moves only in share_cursor_restored(). ERR_CORRUPT: an invalid run; ERR_NO_MEMORY.
  */
-NODISCARD enum err queue_cursor_restore(struct cursor *cursor, const struct cursor_run *run);
-void queue_cursor_restored(struct cursor *cursor);
+NODISCARD enum err share_cursor_restore(struct cursor *cursor, const struct cursor_run *run);
+void share_cursor_restored(struct cursor *cursor);

@@ -121,7 +121,7 @@ static int64_t model_lock(struct model *model, const struct cursor_lock *lock, i
 static void step_lock(struct model *model)
 {
     int64_t told = 0;
-    int64_t first = queue_cursor_wanted(&model->cursor, model->start);
+    int64_t first = share_cursor_wanted(&model->cursor, model->start);
     if (first < 0)
         return;
     int64_t wanted = first;
@@ -141,7 +141,7 @@ static void step_lock(struct model *model)
                                .arg = &told};
     if (first >= next)
         return;
-    assert_int_equal(queue_cursor_lock(&model->cursor, &lock), ERR_OK);
+    assert_int_equal(share_cursor_lock(&model->cursor, &lock), ERR_OK);
     for (; model->end < first; model->end++)
         model->places[model->end].state = CURSOR_FREE;
     first = MAX(first, model->start);
@@ -170,11 +170,11 @@ static void step_acknowledge(struct model *model)
     bool holds = next <= model->end;
     for (int64_t i = first; i < next && holds; i++)
         holds = model->places[i].state == CURSOR_LOCKED && model->places[i].owner == owner;
-    assert_int_equal(queue_cursor_holds(&model->cursor, owner, first, next), holds);
+    assert_int_equal(share_cursor_holds(&model->cursor, owner, first, next), holds);
     if (!holds)
         return;
     int64_t deadline_ms = model->now_ms + 30;
-    assert_int_equal(queue_cursor_acknowledge(&model->cursor, acks, 2, deadline_ms), ERR_OK);
+    assert_int_equal(share_cursor_acknowledge(&model->cursor, acks, 2, deadline_ms), ERR_OK);
     for (int64_t i = first; i < next; i++) {
         struct place *place = &model->places[i];
         int8_t verb = i < middle ? verbs[i - first] : last;
@@ -202,8 +202,8 @@ static void step_time(struct model *model)
         model_unlock(place);
         changed = true;
     }
-    assert_int_equal(queue_cursor_deadline_ms(&model->cursor), due_ms);
-    assert_int_equal(queue_cursor_expire(&model->cursor, model->now_ms), changed);
+    assert_int_equal(share_cursor_deadline_ms(&model->cursor), due_ms);
+    assert_int_equal(share_cursor_expire(&model->cursor, model->now_ms), changed);
 }
 
 static void step_release(struct model *model)
@@ -217,7 +217,7 @@ static void step_release(struct model *model)
         model_unlock(place);
         changed = true;
     }
-    assert_int_equal(queue_cursor_release(&model->cursor, owner), changed);
+    assert_int_equal(share_cursor_release(&model->cursor, owner), changed);
 }
 
 static void step_gone(struct model *model)
@@ -227,7 +227,7 @@ static void step_gone(struct model *model)
     if (first > model->end || first >= next)
         return;
     if (pick(model, 2) == 0) {
-        assert_int_equal(queue_cursor_kill(&model->cursor, first, next), ERR_OK);
+        assert_int_equal(share_cursor_kill(&model->cursor, first, next), ERR_OK);
         for (; model->end < next; model->end++)
             model->places[model->end].state = CURSOR_FREE;
         for (int64_t i = first; i < next; i++)
@@ -236,7 +236,7 @@ static void step_gone(struct model *model)
         return;
     }
     first = model->start + pick(model, 5);
-    assert_int_equal(queue_cursor_trim(&model->cursor, first), ERR_OK);
+    assert_int_equal(share_cursor_trim(&model->cursor, first), ERR_OK);
     model->start = MAX(model->start, first);
     model->end = MAX(model->end, first);
 }
@@ -245,22 +245,22 @@ static void step_gone(struct model *model)
 static void step_restart(struct model *model)
 {
     struct cursor again;
-    queue_cursor_init(&again, &model->budget, model->start, &limits);
+    share_cursor_init(&again, &model->budget, model->start, &limits);
     for (size_t i = model->cursor.run_count; i-- > 0;) {
         struct cursor_run run = model->cursor.runs[i];
         if (run.state == CURSOR_LOCKED) {
             run.state = CURSOR_FREE;
             run.count--;
         }
-        assert_int_equal(queue_cursor_restore(&again, &run), ERR_OK);
+        assert_int_equal(share_cursor_restore(&again, &run), ERR_OK);
         for (int64_t at = run.first; at < run.next; at++) {
             model->places[at].count = run.count;
             model->places[at].batch_first = run.count > 0 ? run.first : 0;
             model->places[at].batch_next = run.count > 0 ? run.next : 0;
         }
     }
-    queue_cursor_restored(&again);
-    queue_cursor_deinit(&model->cursor);
+    share_cursor_restored(&again);
+    share_cursor_deinit(&model->cursor);
     model->cursor = again;
     for (int64_t i = model->start; i < model->end; i++)
         if (model->places[i].state == CURSOR_LOCKED)
@@ -272,7 +272,7 @@ static void test_model(void **state)
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct model model = {.seed = seed};
         budget_init(&model.budget, (size_t)1 << 20);
-        queue_cursor_init(&model.cursor, &model.budget, 0, &limits);
+        share_cursor_init(&model.cursor, &model.budget, 0, &limits);
         for (int step = 0; step < STEPS && model.end + 64 < OFFSETS; step++) {
             static void (*const steps[])(struct model *) = {
                 step_lock, step_acknowledge, step_lock,    step_acknowledge,
@@ -284,7 +284,7 @@ static void test_model(void **state)
             model_front(&model);
             model_check(&model);
         }
-        queue_cursor_deinit(&model.cursor);
+        share_cursor_deinit(&model.cursor);
         assert_int_equal(budget_used(&model.budget), 0);
     }
 }
@@ -296,7 +296,7 @@ static void test_poison(void **state)
     struct cursor cursor;
     int64_t told = 0;
     budget_init(&budget, 1 << 16);
-    queue_cursor_init(&cursor, &budget, 7, &limits);
+    share_cursor_init(&cursor, &budget, 7, &limits);
     for (int i = 0; i < COUNTS; i++) {
         struct cursor_delivery delivery = {0};
         struct cursor_lock lock = {.delivery = &delivery,
@@ -307,15 +307,15 @@ static void test_poison(void **state)
                                    .count_max = 5,
                                    .locked = locked,
                                    .arg = &told};
-        assert_int_equal(queue_cursor_wanted(&cursor, 0), 7);
-        assert_int_equal(queue_cursor_lock(&cursor, &lock), ERR_OK);
-        assert_int_equal(queue_cursor_deadline_ms(&cursor), i);
-        assert_true(queue_cursor_expire(&cursor, i));
+        assert_int_equal(share_cursor_wanted(&cursor, 0), 7);
+        assert_int_equal(share_cursor_lock(&cursor, &lock), ERR_OK);
+        assert_int_equal(share_cursor_deadline_ms(&cursor), i);
+        assert_true(share_cursor_expire(&cursor, i));
     }
     assert_int_equal(told, COUNTS);
     assert_int_equal(cursor.start, 8);
-    assert_int_equal(queue_cursor_wanted(&cursor, 0), 8);
-    queue_cursor_deinit(&cursor);
+    assert_int_equal(share_cursor_wanted(&cursor, 0), 8);
+    share_cursor_deinit(&cursor);
 }
 
 /* A reader that cannot process one record of a batch and releases all that it was given with it. */
@@ -339,7 +339,7 @@ static void bad_read(struct cursor *cursor, int64_t step, const int64_t *sizes, 
 {
     struct bad_reader reader = {.bad = 3};
     int64_t count = 100, wanted;
-    while ((wanted = queue_cursor_wanted(cursor, 0)) < count && wanted >= 0) {
+    while ((wanted = share_cursor_wanted(cursor, 0)) < count && wanted >= 0) {
         struct cursor_delivery delivery = {0};
         reader.next = 0;
         for (int64_t first = wanted / step * step; first < count && !delivery.is_over;
@@ -353,7 +353,7 @@ static void bad_read(struct cursor *cursor, int64_t step, const int64_t *sizes, 
                                        .split = 500,
                                        .locked = bad_told,
                                        .arg = &reader};
-            assert_int_equal(queue_cursor_lock(cursor, &lock), ERR_OK);
+            assert_int_equal(share_cursor_lock(cursor, &lock), ERR_OK);
         }
         if ((size_t)reader.deliveries < size_count)
             assert_int_equal(delivery.count, sizes[reader.deliveries]);
@@ -362,7 +362,7 @@ static void bad_read(struct cursor *cursor, int64_t step, const int64_t *sizes, 
         reader.accepted += is_bad ? 0 : delivery.count;
         const int8_t verb = is_bad ? CURSOR_RELEASE : CURSOR_ACCEPT;
         const struct cursor_ack ack = {reader.first, reader.next, &verb, 1};
-        assert_int_equal(queue_cursor_acknowledge(cursor, &ack, 1, 0), ERR_OK);
+        assert_int_equal(share_cursor_acknowledge(cursor, &ack, 1, 0), ERR_OK);
     }
     assert_int_equal(cursor->start, count);
     assert_int_equal(reader.accepted, count - 1); /* only the bad one was given up */
@@ -377,9 +377,9 @@ static void test_one_bad_record_is_isolated(void **state)
     budget_init(&budget, 1 << 20);
     for (int64_t step = 1; step <= 100; step += 99) { /* batches of the log delivered together */
         struct cursor cursor;
-        queue_cursor_init(&cursor, &budget, 0, &five);
+        share_cursor_init(&cursor, &budget, 0, &five);
         bad_read(&cursor, step, sizes, COUNT_OF(sizes));
-        queue_cursor_deinit(&cursor);
+        share_cursor_deinit(&cursor);
     }
 }
 
@@ -390,7 +390,7 @@ static void test_no_memory(void **state)
     struct cursor cursor;
     int64_t told = 0;
     budget_init(&budget, 8);
-    queue_cursor_init(&cursor, &budget, 0, &limits);
+    share_cursor_init(&cursor, &budget, 0, &limits);
     struct cursor_delivery delivery = {0};
     struct cursor_lock lock = {.delivery = &delivery,
                                .first = 0,
@@ -398,12 +398,12 @@ static void test_no_memory(void **state)
                                .count_max = 9,
                                .locked = locked,
                                .arg = &told};
-    assert_int_equal(queue_cursor_lock(&cursor, &lock), ERR_NO_MEMORY);
-    assert_int_equal(queue_cursor_kill(&cursor, 0, 5), ERR_NO_MEMORY);
+    assert_int_equal(share_cursor_lock(&cursor, &lock), ERR_NO_MEMORY);
+    assert_int_equal(share_cursor_kill(&cursor, 0, 5), ERR_NO_MEMORY);
     const struct cursor_run run = {.first = 2, .next = 4, .state = CURSOR_LOCKED};
-    assert_int_equal(queue_cursor_restore(&cursor, &run), ERR_CORRUPT);
+    assert_int_equal(share_cursor_restore(&cursor, &run), ERR_CORRUPT);
     assert_int_equal(cursor.end, 0);
-    queue_cursor_deinit(&cursor);
+    share_cursor_deinit(&cursor);
 }
 
 /* Acknowledgements for which there is no memory leave all records held, and what needs none works
@@ -414,7 +414,7 @@ static void test_acknowledged_together_or_not_at_all(void **state)
     struct cursor cursor;
     int64_t told = 0;
     budget_init(&budget, 10 * sizeof(struct cursor_run));
-    queue_cursor_init(&cursor, &budget, 0, &limits);
+    share_cursor_init(&cursor, &budget, 0, &limits);
     struct cursor_delivery delivery = {0};
     struct cursor_lock lock = {.delivery = &delivery,
                                .owner = 1,
@@ -423,18 +423,18 @@ static void test_acknowledged_together_or_not_at_all(void **state)
                                .count_max = 12,
                                .locked = locked,
                                .arg = &told};
-    assert_int_equal(queue_cursor_lock(&cursor, &lock), ERR_OK);
+    assert_int_equal(share_cursor_lock(&cursor, &lock), ERR_OK);
     const int8_t verbs[] = {CURSOR_ACCEPT,  CURSOR_ACCEPT, CURSOR_RELEASE, CURSOR_ACCEPT,
                             CURSOR_RELEASE, CURSOR_ACCEPT, CURSOR_RELEASE, CURSOR_ACCEPT,
                             CURSOR_RELEASE, CURSOR_ACCEPT, CURSOR_RELEASE, CURSOR_ACCEPT};
     const struct cursor_ack each[] = {{0, 2, verbs, 1}, {2, 12, verbs + 2, 10}};
-    assert_int_equal(queue_cursor_acknowledge(&cursor, each, 2, 0), ERR_NO_MEMORY);
+    assert_int_equal(share_cursor_acknowledge(&cursor, each, 2, 0), ERR_NO_MEMORY);
     assert_int_equal(cursor.start, 0);
-    assert_true(queue_cursor_holds(&cursor, 1, 0, 12));
+    assert_true(share_cursor_holds(&cursor, 1, 0, 12));
     const struct cursor_ack all = {0, 12, verbs, 1};
-    assert_int_equal(queue_cursor_acknowledge(&cursor, &all, 1, 0), ERR_OK);
+    assert_int_equal(share_cursor_acknowledge(&cursor, &all, 1, 0), ERR_OK);
     assert_int_equal(cursor.start, 12);
-    queue_cursor_deinit(&cursor);
+    share_cursor_deinit(&cursor);
 }
 
 int main(void)

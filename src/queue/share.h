@@ -8,7 +8,7 @@
 #include "queue/cursor.h"
 
 /* For broker_options.modules, after group_module. */
-extern const struct broker_module queue_module;
+extern const struct broker_module share_module;
 
 /* Calls are served on core 0. Slices stay valid until done. */
 
@@ -33,7 +33,7 @@ struct share_call_part {
     enum err err; /* NOT_FOUND: no such partition; INVALID: not initialised for the group; also the
                      errors of broker_read */
     enum err ack_err; /* ACCESS: not locked by this member; INVALID; also the errors of an append */
-    struct broker_read read; /* valid while lock_count > 0; free with queue_share_release */
+    struct broker_read read; /* valid while lock_count > 0; free with share_call_release */
     struct share_lock *locks;
     size_t lock_count;
     /* private to the broker */
@@ -50,7 +50,7 @@ struct share_call {
                                 PROTOCOL (not a share group), GROUP_ID, LIMIT, LOADING */
     struct slice group_id;
     struct slice member_id;
-    uint64_t client; /* owner of the session, which ends with queue_share_gone() */
+    uint64_t client; /* owner of the session, which ends with share_client_gone() */
     int32_t epoch;   /* of the session; 0: open, -1: close */
     bool is_fetch;
     bool is_exact; /* at most record_max records; else whole batches */
@@ -84,9 +84,9 @@ struct share_call {
     bool is_final;
 };
 /* Applies the acknowledgements; with is_fetch then fetches records, and waits for them. */
-void queue_share_call(struct core *core, struct share_call *call);
+void share_serve(struct core *core, struct share_call *call);
 /* Releases the records read. */
-void queue_share_release(struct share_call *call);
+void share_call_release(struct share_call *call);
 
 /* A client has disconnected: closes its sessions, releases its locks and ends its waiting calls. */
 struct share_gone {
@@ -94,7 +94,7 @@ struct share_gone {
     uint64_t client;
     bool is_stop; /* the server is stopping: released locks do not count as failed deliveries */
 };
-void queue_share_gone(struct core *core, struct share_gone *gone);
+void share_client_gone(struct core *core, struct share_gone *gone);
 
 /* --- For administrators: offsets of share groups --- */
 
@@ -125,8 +125,8 @@ struct share_start_call {
     enum err failed;
     size_t pending;
 };
-void queue_share_starts(struct core *core, struct share_start_call *describe);
-void queue_share_starts_set(struct core *core, struct share_start_call *alter);
+void share_describe_offsets(struct core *core, struct share_start_call *describe);
+void share_alter_offsets(struct core *core, struct share_start_call *alter);
 
 /* Deletes the group's offsets of whole topics. */
 struct share_forget_topic {
@@ -139,11 +139,11 @@ struct share_forget {
     struct share_forget_topic *topics;
     size_t topic_count;
 };
-void queue_share_forget(struct core *core, struct share_forget *forget);
+void share_delete_offsets(struct core *core, struct share_forget *forget);
 
 /* --- For brokers of a cluster: the share state that this node coordinates --- */
 
-struct share_keep {
+struct share_state_call {
     /* err: see cluster/shares.h; also NOT_FOUND (no such partition), MOVED, LOADING, and the errors
      * of an append */
     struct broker_call call;
@@ -151,6 +151,6 @@ struct share_keep {
     struct arena arena;          /* for the response; owned by the caller */
     /* private to the broker */
     struct broker_append append;
-    struct share_kept_partition *partition;
+    struct share_state_partition *partition;
 };
-void queue_keeper_ask(struct core *core, struct share_keep *keep);
+void share_state_coordinator_serve(struct core *core, struct share_state_call *keep);

@@ -19,7 +19,7 @@ static bool enter(struct core *core, struct broker_call *call, struct slice grou
         broker_call_finish(core, call, ERR_GROUP_ID);
         return false;
     }
-    return queue_share_coordinator_enter(core, call) &&
+    return share_coordinator_enter(core, call) &&
            group_coordinator_enter(core, call, group_id, create, out) == STATELOG_GO;
 }
 
@@ -45,7 +45,7 @@ static enum err group_find_empty(struct core *core, struct broker_call *call, st
 /* --- at a member of a cluster the state is with its coordinators --- */
 
 struct admin_ask {
-    struct share_ask ask;
+    struct share_state_request ask;
     struct shares *shares;
     size_t size;
     void *arg;
@@ -53,7 +53,7 @@ struct admin_ask {
 
 /* False: no memory. done gets the ask, and frees it with admin_ask_free(). */
 static bool admin_ask(struct shares *shares, const struct cluster_share *share,
-                      void (*done)(struct share_ask *ask), void *arg)
+                      void (*done)(struct share_state_request *ask), void *arg)
 {
     if (!budget_charge(shares->budget, sizeof(struct admin_ask)))
         return false;
@@ -66,12 +66,12 @@ static bool admin_ask(struct shares *shares, const struct cluster_share *share,
     asked->arg = arg;
     asked->ask.done = done;
     asked->ask.share = *share;
-    queue_share_ask(shares, &asked->ask);
+    share_state_request_send(shares, &asked->ask);
     return true;
 }
 
 /* Returns arg. */
-static void *admin_ask_free(struct share_ask *ask)
+static void *admin_ask_free(struct share_state_request *ask)
 {
     struct admin_ask *asked = CONTAINER_OF(ask, struct admin_ask, ask);
     void *arg = asked->arg;
@@ -95,11 +95,11 @@ static void start_end_found(struct broker_call *find_call)
     struct core *core = find_call->origin;
     part->err = find_call->err;
     const struct share_group *group =
-        queue_share_coordinator_group(queue_share_coordinator(core), call->group_id, false);
+        share_coordinator_group(share_coordinator_get(core), call->group_id, false);
     const struct share_cursor *cursor =
-        group ? queue_share_cursor_find(group, &part->topic_id, part->index) : NULL;
+        group ? share_cursor_find(group, &part->topic_id, part->index) : NULL;
     if (part->err == ERR_OK && cursor && cursor->is_ready) {
-        int64_t over = queue_cursor_over(&cursor->cursor);
+        int64_t over = share_cursor_over(&cursor->cursor);
         part->start = cursor->cursor.start;
         part->lag = MAX(part->find.offset - part->start - over, (int64_t)0);
     }
@@ -126,7 +126,7 @@ static void start_lag_told(struct broker_call *call)
     start_lag_end(part, call->origin, call->err, part->state.high_watermark);
 }
 
-static void start_summed(struct share_ask *ask)
+static void start_summed(struct share_state_request *ask)
 {
     const struct cluster_share share = ask->share;
     struct core *core = ask->shares->core;
@@ -164,7 +164,7 @@ static void start_sum(struct core *core, struct share_start_call *call, struct s
     if (!topic || part->index < 0 || (uint32_t)part->index >= topic->partition_count)
         return;
     call->pending++;
-    if (!admin_ask(queue_share_coordinator(core), &share, start_summed, part)) {
+    if (!admin_ask(share_coordinator_get(core), &share, start_summed, part)) {
         part->err = ERR_NO_MEMORY;
         call->pending--;
     }
@@ -174,10 +174,10 @@ static void start_describe(struct core *core, struct share_start_call *call,
                            struct share_start *part)
 {
     const struct share_group *group =
-        queue_share_coordinator_group(queue_share_coordinator(core), call->group_id, false);
+        share_coordinator_group(share_coordinator_get(core), call->group_id, false);
     const struct broker_topic *topic = broker_topic_find_id(core, &part->topic_id);
     const struct share_cursor *cursor =
-        group ? queue_share_cursor_find(group, &part->topic_id, part->index) : NULL;
+        group ? share_cursor_find(group, &part->topic_id, part->index) : NULL;
     part->call = call;
     part->start = part->lag = -1;
     part->err = ERR_OK;
@@ -217,7 +217,7 @@ static void starts_serve(struct core *core, struct broker_call *broker_call)
         call->failed = starts_all(call, entry);
     call->pending = 1;
     for (size_t i = 0; i < call->part_count && !call->failed; i++) {
-        if (queue_share_coordinator(core)->is_member)
+        if (share_coordinator_get(core)->is_member)
             start_sum(core, call, &call->parts[i]);
         else
             start_describe(core, call, &call->parts[i]);
@@ -225,7 +225,7 @@ static void starts_serve(struct core *core, struct broker_call *broker_call)
     start_finish(call, core);
 }
 
-void queue_share_starts(struct core *core, struct share_start_call *describe)
+void share_describe_offsets(struct core *core, struct share_start_call *describe)
 {
     broker_call_to_owner(core, &describe->call, starts_serve);
 }
@@ -250,7 +250,7 @@ struct share_change {
 static struct share_change *change_new(struct core *core, struct broker_call *call,
                                        struct slice group_id, size_t parts)
 {
-    struct budget *budget = queue_share_coordinator(core)->budget;
+    struct budget *budget = share_coordinator_get(core)->budget;
     size_t size = sizeof(struct share_change) + parts * sizeof(struct share_wait);
     bool is_charged = budget_charge(budget, size);
     struct share_change *change = is_charged ? calloc(1, size) : NULL;
@@ -280,14 +280,14 @@ static void change_step(struct share_change *change, enum err err)
         broker_call_finish(change->core, change->call, change->err);
     else
         change->then(change);
-    budget_release(queue_share_coordinator(change->core)->budget, change->size);
+    budget_release(share_coordinator_get(change->core)->budget, change->size);
     free(change->topics.ids);
     free(change);
 }
 
-bool queue_share_admin_is_erasing(struct core *core, struct slice group_id)
+bool share_admin_is_erasing(struct core *core, struct slice group_id)
 {
-    const struct shares *shares = queue_share_coordinator(core);
+    const struct shares *shares = share_coordinator_get(core);
     list_for_each (node, &shares->erasing)
         if (slice_equal(LIST_ENTRY(node, struct share_change, node)->group_id, group_id))
             return true;
@@ -299,7 +299,7 @@ static void change_written(struct share_wait *wait, enum err err)
     change_step(wait->arg, err);
 }
 
-static void change_answered(struct share_ask *ask)
+static void change_answered(struct share_state_request *ask)
 {
     enum err err = ask->share.err;
     change_step(admin_ask_free(ask), err);
@@ -317,7 +317,7 @@ static void change_ask(struct share_change *change, enum cluster_share_verb verb
                                             entry && entry->share ? entry->share->epoch : 0,
                                         .start = start};
     change->pending++;
-    if (!admin_ask(queue_share_coordinator(change->core), &share, change_answered, change))
+    if (!admin_ask(share_coordinator_get(change->core), &share, change_answered, change))
         change_step(change, ERR_NO_MEMORY);
 }
 
@@ -327,9 +327,9 @@ static void change_reset(struct share_change *change, struct share_cursor *curso
     struct share_wait *wait = &change->waits[change->wait_count++];
     *wait = (struct share_wait){.done = change_written, .arg = change};
     change->pending++;
-    queue_share_cursor_reset(cursor, start);
-    queue_share_cursor_write(cursor, wait);
-    queue_share_cursor_wake(cursor);
+    share_cursor_reset(cursor, start);
+    share_cursor_write(cursor, wait);
+    share_cursor_wake(cursor);
 }
 
 /* The answer leaves when the records of the group are durable. */
@@ -386,8 +386,8 @@ static void starts_then(struct share_change *change)
 /* The group's state is made with the first partition that there is. */
 static void start_set(struct share_change *change, struct share_start *part)
 {
-    struct shares *shares = queue_share_coordinator(change->core);
-    const struct broker_topic *topic = queue_share_coordinator_topic(shares, &part->topic_id);
+    struct shares *shares = share_coordinator_get(change->core);
+    const struct broker_topic *topic = share_coordinator_topic(shares, &part->topic_id);
     bool is_there = topic && part->index >= 0 && (uint32_t)part->index < topic->partition_count;
     part->err = is_there ? ERR_OK : ERR_NOT_FOUND;
     if (part->err)
@@ -397,15 +397,15 @@ static void start_set(struct share_change *change, struct share_start *part)
         change_ask(change, CLUSTER_SHARE_INITIALIZE, &of, part->start);
         return;
     }
-    struct share_group *group = queue_share_coordinator_group(shares, change->group_id, true);
+    struct share_group *group = share_coordinator_group(shares, change->group_id, true);
     struct share_cursor *cursor =
-        group ? queue_share_cursor_get(group, &part->topic_id, part->index) : NULL;
+        group ? share_cursor_get(group, &part->topic_id, part->index) : NULL;
     if (cursor)
         change_reset(change, cursor, part->start);
     else
         change->err = ERR_NO_MEMORY;
     if (group && !cursor)
-        queue_share_coordinator_tidy(group);
+        share_coordinator_tidy(group);
 }
 
 static void starts_set_serve(struct core *core, struct broker_call *broker_call)
@@ -430,7 +430,7 @@ static void starts_set_serve(struct core *core, struct broker_call *broker_call)
     change_step(change, ERR_OK);
 }
 
-void queue_share_starts_set(struct core *core, struct share_start_call *alter)
+void share_alter_offsets(struct core *core, struct share_start_call *alter)
 {
     broker_call_to_owner(core, &alter->call, starts_set_serve);
 }
@@ -461,7 +461,7 @@ static void erase_remote(struct share_change *change)
 /* The cursors whose state goes: of the change's topics, or all. */
 static void erase(struct share_change *change, struct share_group *group)
 {
-    struct shares *shares = queue_share_coordinator(change->core);
+    struct shares *shares = share_coordinator_get(change->core);
     list_push_back(&shares->erasing, &change->node);
     if (shares->is_member) {
         erase_remote(change);
@@ -511,7 +511,7 @@ static void forget_serve(struct core *core, struct broker_call *broker_call)
         forget->topics[i].was_there = membership_share_has_topic(entry->share, &ids[i]);
     }
     struct share_group *group =
-        queue_share_coordinator_group(queue_share_coordinator(core), forget->group_id, false);
+        share_coordinator_group(share_coordinator_get(core), forget->group_id, false);
     struct share_change *change =
         change_new(core, broker_call, forget->group_id, cursor_count(group));
     if (!change) {
@@ -525,7 +525,7 @@ static void forget_serve(struct core *core, struct broker_call *broker_call)
     change_step(change, ERR_OK);
 }
 
-void queue_share_forget(struct core *core, struct share_forget *forget)
+void share_delete_offsets(struct core *core, struct share_forget *forget)
 {
     broker_call_to_owner(core, &forget->call, forget_serve);
 }
@@ -548,10 +548,10 @@ static void delete_then(struct share_change *change)
     change_answer(change, entry, ERR_OK);
 }
 
-void queue_share_admin_delete(struct core *core, struct group_delete *call)
+void share_admin_delete(struct core *core, struct group_delete *call)
 {
     struct group_entry *entry;
-    if (!queue_share_coordinator_enter(core, &call->call))
+    if (!share_coordinator_enter(core, &call->call))
         return;
     enum err err = group_find_empty(core, &call->call, call->group_id, &entry);
     if (err) {
@@ -559,7 +559,7 @@ void queue_share_admin_delete(struct core *core, struct group_delete *call)
         return;
     }
     struct share_group *group =
-        queue_share_coordinator_group(queue_share_coordinator(core), call->group_id, false);
+        share_coordinator_group(share_coordinator_get(core), call->group_id, false);
     struct share_change *change =
         change_new(core, &call->call, call->group_id, cursor_count(group));
     if (!change)

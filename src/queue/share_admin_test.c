@@ -1,7 +1,7 @@
 // Tests of the administration of share groups: what is asked in vain leaves nothing behind.
 // SPDX-License-Identifier: Apache-2.0
 #include "queue/share.h"
-#define FIXTURE_MODULES &group_module, &queue_module
+#define FIXTURE_MODULES &group_module, &share_module
 #include "group/fixture.h"
 #include "queue/share_state.h"
 
@@ -18,12 +18,12 @@ static void is_set(struct broker_call *call)
 static void set_fn(struct core *core, void *arg)
 {
     struct setting *setting = arg;
-    queue_share_starts_set(core, &setting->call);
+    share_alter_offsets(core, &setting->call);
 }
 
 static void look_fn(struct core *core, void *arg)
 {
-    *(bool *)arg = list_empty(&queue_share_coordinator(core)->groups);
+    *(bool *)arg = list_empty(&share_coordinator_get(core)->groups);
 }
 
 static void a_start_nowhere_makes_no_group(void **state)
@@ -83,7 +83,7 @@ static void meeting_set_fn(struct core *core, void *arg)
                                        .group_id = SLICE_LITERAL("g"),
                                        .parts = &m->part,
                                        .part_count = 1};
-    queue_share_starts_set(core, &m->set);
+    share_alter_offsets(core, &m->set);
 }
 
 static void meeting_join_fn(struct core *core, void *arg)
@@ -109,7 +109,7 @@ static void meeting_fn(struct core *core, void *arg)
                                       .group_id = SLICE_LITERAL("g"),
                                       .topics = &m->topic,
                                       .topic_count = 1};
-    queue_share_forget(core, &m->forget);
+    share_delete_offsets(core, &m->forget);
     meeting_join_fn(core, m);
 }
 
@@ -160,9 +160,9 @@ struct squeeze {
 static struct share_cursor *squeeze_cursor(struct core *core, const struct squeeze *s)
 {
     struct share_group *group =
-        queue_share_coordinator_group(queue_share_coordinator(core), SLICE_LITERAL("g"), false);
+        share_coordinator_group(share_coordinator_get(core), SLICE_LITERAL("g"), false);
     assert_non_null(group);
-    struct share_cursor *cursor = queue_share_cursor_find(group, &s->topic_id, 0);
+    struct share_cursor *cursor = share_cursor_find(group, &s->topic_id, 0);
     assert_non_null(cursor);
     return cursor;
 }
@@ -182,16 +182,15 @@ static void squeeze_fn(struct core *core, void *arg)
     struct codec_output value;
     codec_output_init(&value, 4096);
     cursor->cursor.start = cursor->cursor.end = 10;
-    assert_int_equal(queue_cursor_restore(&cursor->cursor, &done), ERR_OK);
-    assert_int_equal(queue_share_record_value(&value, cursor, 1), ERR_OK);
-    assert_int_equal(queue_share_cursor_restore(cursor, slice_make(value.data, value.size)),
-                     ERR_OK);
+    assert_int_equal(share_cursor_restore(&cursor->cursor, &done), ERR_OK);
+    assert_int_equal(share_record_write_value(&value, cursor, 1), ERR_OK);
+    assert_int_equal(share_cursor_load(cursor, slice_make(value.data, value.size)), ERR_OK);
     codec_output_deinit(&value);
-    queue_share_cursor_reset(cursor, 30); /* needs less than what is durable */
+    share_cursor_reset(cursor, 30); /* needs less than what is durable */
     s->taken = (256 << 20) - budget_used(&s->f->budget);
     budget_charge_always(&s->f->budget, s->taken);
     s->wait = (struct share_wait){.done = squeeze_written, .arg = s};
-    queue_share_cursor_write(cursor, &s->wait);
+    share_cursor_write(cursor, &s->wait);
 }
 
 static void squeeze_look_fn(struct core *core, void *arg)

@@ -14,12 +14,12 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
                           const struct broker_topic *after);
 static void tidying_run(struct core *core, struct core_task *task);
 
-int64_t queue_share_coordinator_now_ms(const struct shares *shares)
+int64_t share_coordinator_now_ms(const struct shares *shares)
 {
     return (int64_t)(core_now_ns(shares->core) / NS_PER_MS);
 }
 
-struct shares *queue_share_coordinator(struct core *core)
+struct shares *share_coordinator_get(struct core *core)
 {
     struct shares *shares = core_slot_get(core, CORE_SLOT_SHARE);
     CHECK(shares);
@@ -35,12 +35,12 @@ static enum err part_open(struct core *core)
     shares->budget = reactor_budget(core_reactor(core));
     statelog_init(&shares->log, &log_ops, core,
                   broker_settings_now(core)->share_coordinator_state_topic_num_partitions);
-    queue_keeper_open(shares);
+    share_state_coordinator_open(shares);
     map_init(&shares->by_id, core_random(core));
     list_init(&shares->groups);
     list_init(&shares->calls);
     list_init(&shares->erasing);
-    list_init(&shares->beginnings);
+    list_init(&shares->initializations);
     list_init(&shares->untidy);
     core_task_init(&shares->tidying, tidying_run);
     core_timer_init(&shares->sweep, sweep_timer);
@@ -48,9 +48,9 @@ static enum err part_open(struct core *core)
     broker_topic_listen(core, &shares->topic_listener);
     core_slot_set(core, CORE_SLOT_SHARE, shares);
     struct group_above *above = group_coordinator_above(core);
-    above->is_erasing = queue_share_admin_is_erasing;
-    above->erase = queue_share_admin_delete;
-    above->begin = queue_share_begin;
+    above->is_erasing = share_admin_is_erasing;
+    above->erase = share_admin_delete;
+    above->begin = share_initialize;
     return ERR_OK;
 }
 
@@ -58,9 +58,9 @@ static void group_free(struct share_group *group)
 {
     struct shares *shares = group->shares;
     list_for_each_safe (node, following, &group->sessions)
-        queue_share_session_free(group, LIST_ENTRY(node, struct share_session, node));
+        share_session_free(group, LIST_ENTRY(node, struct share_session, node));
     list_for_each_safe (node, following, &group->cursors)
-        queue_share_cursor_free(LIST_ENTRY(node, struct share_cursor, node));
+        share_cursor_free(LIST_ENTRY(node, struct share_cursor, node));
     map_deinit(&group->parts);
     map_remove(&shares->by_id, group->id);
     list_remove(&group->untidy_node);
@@ -83,18 +83,17 @@ static void part_close(struct core *core)
     list_remove(&shares->topic_listener.node);
     core_timer_cancel(shares->core, &shares->sweep);
     core_task_cancel(&shares->tidying);
-    queue_share_begin_close(shares);
-    queue_keeper_close(shares);
+    share_initialize_close(shares);
+    share_state_coordinator_close(shares);
     statelog_deinit(&shares->log);
     map_deinit(&shares->by_id);
     free(shares);
     core_slot_set(core, CORE_SLOT_SHARE, NULL);
 }
 
-const struct broker_module queue_module = {.open = part_open, .close = part_close};
+const struct broker_module share_module = {.open = part_open, .close = part_close};
 
-struct share_group *queue_share_coordinator_group(struct shares *shares, struct slice id,
-                                                  bool create)
+struct share_group *share_coordinator_group(struct shares *shares, struct slice id, bool create)
 {
     struct share_group *group = map_get(&shares->by_id, id);
     if (group || !create)
@@ -137,8 +136,8 @@ static void tidy(struct share_group *group)
         group->has_erased = !is_quiet;
         list_for_each_safe (node, following, &group->cursors) {
             struct share_cursor *cursor = LIST_ENTRY(node, struct share_cursor, node);
-            if (is_quiet && queue_share_cursor_is_idle(cursor))
-                queue_share_cursor_free(cursor);
+            if (is_quiet && share_cursor_is_idle(cursor))
+                share_cursor_free(cursor);
             else if (cursor->is_erased)
                 group->has_erased = true;
         }
@@ -155,21 +154,21 @@ static void tidying_run(struct core *core, struct core_task *task)
         tidy(LIST_ENTRY(node, struct share_group, untidy_node));
 }
 
-void queue_share_coordinator_tidy(struct share_group *group)
+void share_coordinator_tidy(struct share_group *group)
 {
     if (list_empty(&group->untidy_node))
         list_push_back(&group->shares->untidy, &group->untidy_node);
     core_task_post(group->shares->core, &group->shares->tidying);
 }
 
-const struct broker_topic *queue_share_coordinator_topic(const struct shares *shares,
-                                                         const struct uuid *id)
+const struct broker_topic *share_coordinator_topic(const struct shares *shares,
+                                                   const struct uuid *id)
 {
     return shares->is_member ? broker_cluster_topic_with_id(shares->core, id)
                              : broker_topic_find_id(shares->core, id);
 }
 
-enum err queue_share_coordinator_absence(const struct broker_topic *topic, int32_t index)
+enum err share_coordinator_absence(const struct broker_topic *topic, int32_t index)
 {
     bool is_led_elsewhere = topic && index >= 0 && (uint32_t)index < topic->partition_count;
     return is_led_elsewhere ? ERR_MOVED : ERR_NOT_FOUND;
@@ -184,12 +183,12 @@ static bool sweep_group(struct shares *shares, struct share_group *group)
     list_for_each (node, &group->cursors) {
         struct share_cursor *cursor = LIST_ENTRY(node, struct share_cursor, node);
         if (cursor->is_erased || !broker_cluster_is_known(shares->core) ||
-            queue_share_coordinator_topic(shares, &cursor->part.topic))
+            share_coordinator_topic(shares, &cursor->part.topic))
             continue;
         is_found = true;
-        queue_share_cursor_reset(cursor, -1);
-        queue_share_cursor_write(cursor, NULL);
-        queue_share_cursor_wake(cursor);
+        share_cursor_reset(cursor, -1);
+        share_cursor_write(cursor, NULL);
+        share_cursor_wake(cursor);
     }
     if (!is_found || !entry || !entry->share)
         return is_found;
@@ -205,7 +204,7 @@ static void sweep_timer(struct core *core, struct core_timer *timer)
     list_for_each_safe (node, following, &shares->groups) {
         struct share_group *group = LIST_ENTRY(node, struct share_group, node);
         if (sweep_group(shares, group))
-            queue_share_coordinator_tidy(group);
+            share_coordinator_tidy(group);
     }
 }
 
@@ -230,24 +229,23 @@ static enum err load_record(struct statelog_partition *partition, const struct b
 {
     struct shares *shares = CONTAINER_OF(partition->statelog, struct shares, log);
     struct share_record_key key;
-    enum err err = queue_share_record_read_key(record->key, &key);
+    enum err err = share_record_read_key(record->key, &key);
     if (!err && key.is_update)
         err = ERR_UNSUPPORTED; /* nobody writes them here */
     if (err)
         return err;
     struct share_group *group =
-        queue_share_coordinator_group(shares, key.group_id, record->value.data != NULL);
+        share_coordinator_group(shares, key.group_id, record->value.data != NULL);
     if (record->value.data) {
         struct share_cursor *found =
-            group ? queue_share_cursor_get(group, &key.topic_id, key.index) : NULL;
-        return found ? queue_share_cursor_restore(found, record->value) : ERR_NO_MEMORY;
+            group ? share_cursor_get(group, &key.topic_id, key.index) : NULL;
+        return found ? share_cursor_load(found, record->value) : ERR_NO_MEMORY;
     }
-    struct share_cursor *cursor =
-        group ? queue_share_cursor_find(group, &key.topic_id, key.index) : NULL;
+    struct share_cursor *cursor = group ? share_cursor_find(group, &key.topic_id, key.index) : NULL;
     if (cursor)
-        queue_share_cursor_free(cursor);
+        share_cursor_free(cursor);
     if (group)
-        queue_share_coordinator_tidy(group);
+        share_coordinator_tidy(group);
     return ERR_OK;
 }
 
@@ -277,9 +275,9 @@ static const struct statelog_ops log_ops = {.topic = SHARE_TOPIC,
                                             .loaded = load_end,
                                             .loaded_all = loaded_all};
 
-bool queue_share_coordinator_enter(struct core *core, struct broker_call *call)
+bool share_coordinator_enter(struct core *core, struct broker_call *call)
 {
-    struct shares *shares = queue_share_coordinator(core);
+    struct shares *shares = share_coordinator_get(core);
     shares->is_member = broker_cluster_is_on(core);
     return shares->is_member || statelog_enter_all(&shares->log, call, true) == STATELOG_GO;
 }

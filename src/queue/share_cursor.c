@@ -41,8 +41,8 @@ static struct share_cursor *cursor_new(struct share_group *group, const struct g
     return NULL;
 }
 
-struct share_cursor *queue_share_cursor_get(struct share_group *group, const struct uuid *topic_id,
-                                            int32_t index)
+struct share_cursor *share_cursor_get(struct share_group *group, const struct uuid *topic_id,
+                                      int32_t index)
 {
     const struct group_part part = {.topic = *topic_id, .index = index};
     struct share_cursor *cursor = map_get(&group->parts, part_key(&part));
@@ -56,7 +56,7 @@ struct share_cursor *queue_share_cursor_get(struct share_group *group, const str
     cursor->snapshot_epoch = -1;
     cursor->timer_ms = CURSOR_NEVER_MS;
     struct cursor_limits limits = limits_now(group);
-    queue_cursor_init(&cursor->cursor, group->shares->budget, 0, &limits);
+    share_cursor_init(&cursor->cursor, group->shares->budget, 0, &limits);
     list_init(&cursor->answers);
     list_init(&cursor->sent);
     list_init(&cursor->waiters);
@@ -67,24 +67,23 @@ struct share_cursor *queue_share_cursor_get(struct share_group *group, const str
     return cursor;
 }
 
-bool queue_share_cursor_is_idle(const struct share_cursor *cursor)
+bool share_cursor_is_idle(const struct share_cursor *cursor)
 {
     const struct share_group *group = cursor->group;
     bool is_kept_elsewhere = group->shares->is_member && list_empty(&group->sessions);
     return (!cursor->is_ready || is_kept_elsewhere) && cursor->durable.size == 0 &&
            !cursor->is_starting && !cursor->is_writing && !cursor->is_dirty && !cursor->reader &&
-           list_empty(&cursor->waiters) && !cursor->watch.armed &&
-           !queue_share_remote_is_busy(cursor);
+           list_empty(&cursor->waiters) && !cursor->watch.armed && !share_remote_is_busy(cursor);
 }
 
-void queue_share_cursor_free(struct share_cursor *cursor)
+void share_cursor_free(struct share_cursor *cursor)
 {
     struct shares *shares = cursor->group->shares;
     core_timer_cancel(shares->core, &cursor->timer);
     list_remove(&cursor->node);
     map_remove(&cursor->group->parts, part_key(&cursor->part));
-    queue_share_remote_free(cursor);
-    queue_cursor_deinit(&cursor->cursor);
+    share_remote_free(cursor);
+    share_cursor_deinit(&cursor->cursor);
     codec_output_deinit(&cursor->durable);
     codec_output_deinit(&cursor->writing);
     if (cursor->topic)
@@ -96,37 +95,37 @@ void queue_share_cursor_free(struct share_cursor *cursor)
 static enum err cursor_from(struct share_cursor *cursor, struct slice value)
 {
     struct cursor_limits limits = limits_now(cursor->group);
-    queue_cursor_deinit(&cursor->cursor);
-    queue_cursor_init(&cursor->cursor, cursor->group->shares->budget, 0, &limits);
-    enum err err = queue_share_record_read_value(value, cursor);
+    share_cursor_deinit(&cursor->cursor);
+    share_cursor_init(&cursor->cursor, cursor->group->shares->budget, 0, &limits);
+    enum err err = share_record_read_value(value, cursor);
     cursor->is_ready = !err;
     cursor->is_erased = false;
     cursor->limit = -1;
     return err;
 }
 
-enum err queue_share_cursor_revive(struct share_cursor *cursor)
+enum err share_cursor_revive(struct share_cursor *cursor)
 {
     if (cursor->is_ready || cursor->is_writing || cursor->durable.size == 0)
         return ERR_OK;
     return cursor_from(cursor, slice_make(cursor->durable.data, cursor->durable.size));
 }
 
-struct share_cursor *queue_share_cursor_find(const struct share_group *group,
-                                             const struct uuid *topic_id, int32_t index)
+struct share_cursor *share_cursor_find(const struct share_group *group, const struct uuid *topic_id,
+                                       int32_t index)
 {
     const struct group_part part = {.topic = *topic_id, .index = index};
     struct share_cursor *cursor = map_get(&group->parts, part_key(&part));
     if (cursor)
-        (void)queue_share_cursor_revive(cursor); /* else it is not ready, as who asks will see */
+        (void)share_cursor_revive(cursor); /* else it is not ready, as who asks will see */
     return cursor;
 }
 
-void queue_share_cursor_clear(struct share_cursor *cursor, int64_t start)
+void share_cursor_clear(struct share_cursor *cursor, int64_t start)
 {
     struct cursor_limits limits = limits_now(cursor->group);
-    queue_cursor_deinit(&cursor->cursor);
-    queue_cursor_init(&cursor->cursor, cursor->group->shares->budget, MAX(start, (int64_t)0),
+    share_cursor_deinit(&cursor->cursor);
+    share_cursor_init(&cursor->cursor, cursor->group->shares->budget, MAX(start, (int64_t)0),
                       &limits);
     cursor->is_ready = false;
     cursor->is_overtaken = cursor->is_starting;
@@ -134,12 +133,12 @@ void queue_share_cursor_clear(struct share_cursor *cursor, int64_t start)
     cursor->limit = -1;
 }
 
-void queue_share_cursor_reset(struct share_cursor *cursor, int64_t start)
+void share_cursor_reset(struct share_cursor *cursor, int64_t start)
 {
     const struct shares *shares = cursor->group->shares;
     const struct group_entry *entry =
         shares->is_member ? NULL : group_coordinator_find(shares->core, cursor->group->id);
-    queue_share_cursor_clear(cursor, start);
+    share_cursor_clear(cursor, start);
     cursor->is_erased = start < 0;
     if (entry && entry->share)
         cursor->state_epoch = entry->share->epoch;
@@ -147,7 +146,7 @@ void queue_share_cursor_reset(struct share_cursor *cursor, int64_t start)
         cursor->group->has_erased = true;
 }
 
-enum err queue_share_cursor_restore(struct share_cursor *cursor, struct slice value)
+enum err share_cursor_load(struct share_cursor *cursor, struct slice value)
 {
     cursor->durable.size = 0;
     enum err err = codec_output_add(&cursor->durable, value);
@@ -160,34 +159,34 @@ enum err queue_share_cursor_restore(struct share_cursor *cursor, struct slice va
 
 /* --- waiting --- */
 
-void queue_share_cursor_wake(struct share_cursor *cursor)
+void share_cursor_wake(struct share_cursor *cursor)
 {
     struct list here;
     struct list *node;
     list_init(&here);
     list_splice_back(&here, &cursor->waiters);
     while ((node = list_pop_front(&here)) != NULL)
-        queue_share_fetch_retry(LIST_ENTRY(node, struct share_call_part, waiting)->call);
+        share_fetch_retry(LIST_ENTRY(node, struct share_call_part, waiting)->call);
 }
 
-void queue_share_cursor_fail(struct share_cursor *cursor, enum err err)
+void share_cursor_fail(struct share_cursor *cursor, enum err err)
 {
     list_for_each (node, &cursor->waiters) {
         struct share_call_part *part = LIST_ENTRY(node, struct share_call_part, waiting);
         part->err = err;
         part->call->is_over = true;
     }
-    queue_share_cursor_wake(cursor);
+    share_cursor_wake(cursor);
 }
 
 static void cursor_watched(struct broker_call *call)
 {
     struct share_cursor *cursor = CONTAINER_OF(call, struct share_cursor, watch.call);
     cursor->limit = -1;
-    queue_share_cursor_wake(cursor);
+    share_cursor_wake(cursor);
 }
 
-void queue_share_cursor_watch(struct share_cursor *cursor)
+void share_cursor_watch(struct share_cursor *cursor)
 {
     struct core *core = cursor->group->shares->core;
     bool is_wanted = cursor->limit >= 0 && !list_empty(&cursor->waiters);
@@ -201,9 +200,9 @@ void queue_share_cursor_watch(struct share_cursor *cursor)
     broker_watch_arm(core, broker_partition_at(cursor->topic, cursor->part.index), &cursor->watch);
 }
 
-void queue_share_cursor_settle(struct share_cursor *cursor)
+void share_cursor_settle(struct share_cursor *cursor)
 {
-    int64_t due_ms = queue_cursor_deadline_ms(&cursor->cursor);
+    int64_t due_ms = share_cursor_deadline_ms(&cursor->cursor);
     if (due_ms >= cursor->timer_ms)
         return; /* the timer looks again when it fires */
     cursor->timer_ms = due_ms;
@@ -213,14 +212,14 @@ void queue_share_cursor_settle(struct share_cursor *cursor)
 static void cursor_timer(struct core *core, struct core_timer *timer)
 {
     struct share_cursor *cursor = CONTAINER_OF(timer, struct share_cursor, timer);
-    int64_t now_ms = queue_share_coordinator_now_ms(cursor->group->shares);
+    int64_t now_ms = share_coordinator_now_ms(cursor->group->shares);
     cursor->timer_ms = CURSOR_NEVER_MS;
-    bool is_changed = queue_cursor_expire(&cursor->cursor, now_ms);
-    queue_share_cursor_settle(cursor);
+    bool is_changed = share_cursor_expire(&cursor->cursor, now_ms);
+    share_cursor_settle(cursor);
     if (!is_changed)
         return;
-    queue_share_cursor_write(cursor, NULL);
-    queue_share_cursor_wake(cursor);
+    share_cursor_write(cursor, NULL);
+    share_cursor_wake(cursor);
 }
 
 /* --- writing --- */
@@ -251,7 +250,7 @@ static void cursor_void(struct share_cursor *cursor, enum err err)
     cursor->is_ready = false;
     cursor->is_erased = value.size == 0;
     if (cursor->group->shares->is_member)
-        queue_share_cursor_clear(cursor, 0);
+        share_cursor_clear(cursor, 0);
     if (value.size > 0 && cursor_from(cursor, value) != ERR_OK)
         log_warn(core_logger(cursor->group->shares->core), "broker",
                  "out of memory: the share group's state will be restored later");
@@ -261,7 +260,7 @@ static void cursor_void(struct share_cursor *cursor, enum err err)
 
 /* Until all have heard of it the cursor counts as being written: who hears may end a call, and with
  * it all that nobody uses. */
-void queue_share_cursor_written(struct share_cursor *cursor, enum err err)
+void share_cursor_written(struct share_cursor *cursor, enum err err)
 {
     bool is_first = !cursor->is_ready;
     if (err) {
@@ -277,11 +276,11 @@ void queue_share_cursor_written(struct share_cursor *cursor, enum err err)
     if (cursor->is_dirty)
         cursor_send(cursor);
     if (err)
-        queue_share_cursor_fail(cursor, err);
+        share_cursor_fail(cursor, err);
     else if (is_first && !list_empty(&cursor->waiters))
-        queue_share_cursor_wake(cursor);
+        share_cursor_wake(cursor);
     else if (cursor->is_erased || cursor->group->shares->is_member)
-        queue_share_coordinator_tidy(cursor->group);
+        share_coordinator_tidy(cursor->group);
 }
 
 static void cursor_appended(struct broker_call *call)
@@ -289,7 +288,7 @@ static void cursor_appended(struct broker_call *call)
     struct share_cursor *cursor = CONTAINER_OF(call, struct share_cursor, append.call);
     if (cursor->append.batch.buf)
         buf_unref(cursor->append.batch.buf);
-    queue_share_cursor_written(cursor, call->err);
+    share_cursor_written(cursor, call->err);
 }
 
 static enum err record_make(struct share_cursor *cursor, struct codec_output *key,
@@ -298,14 +297,14 @@ static enum err record_make(struct share_cursor *cursor, struct codec_output *ke
     const struct share_record_key of = {cursor->group->id, cursor->part.topic, cursor->part.index,
                                         false};
     cursor->writing.size = 0;
-    enum err err = queue_share_record_key(key, &of);
+    enum err err = share_record_write_key(key, &of);
     *out = (struct build_record){.timestamp_ms = core_wall_ms(cursor->group->shares->core),
                                  .key = slice_make(key->data, key->size)};
     if (!err && cursor->is_erased) {
         cursor->snapshot_epoch = -1;
     } else if (!err) {
         cursor->snapshot_epoch++;
-        err = queue_share_record_value(&cursor->writing, cursor, out->timestamp_ms);
+        err = share_record_write_value(&cursor->writing, cursor, out->timestamp_ms);
         out->value = slice_make(cursor->writing.data, cursor->writing.size);
     }
     return err;
@@ -333,7 +332,7 @@ static void cursor_send(struct share_cursor *cursor)
     cursor->is_writing = true;
     list_splice_back(&cursor->sent, &cursor->answers);
     if (shares->is_member) {
-        queue_share_remote_write(cursor);
+        share_remote_write(cursor);
         return;
     }
     cursor->append = (struct broker_append){.call.done = cursor_appended};
@@ -348,7 +347,7 @@ static void cursor_send(struct share_cursor *cursor)
     codec_output_deinit(&key);
 }
 
-void queue_share_cursor_write(struct share_cursor *cursor, struct share_wait *wait)
+void share_cursor_write(struct share_cursor *cursor, struct share_wait *wait)
 {
     if (wait)
         list_push_back(&cursor->answers, &wait->node);
@@ -364,20 +363,20 @@ static void start_found(struct broker_call *call)
     struct share_cursor *cursor = CONTAINER_OF(call, struct share_cursor, find.call);
     cursor->is_starting = false;
     if (call->err) {
-        queue_share_cursor_fail(cursor, call->err);
+        share_cursor_fail(cursor, call->err);
         return;
     }
     if (cursor->is_overtaken || cursor->is_writing) {
         cursor->is_overtaken = false;
-        queue_share_cursor_wake(cursor);
+        share_cursor_wake(cursor);
         return;
     }
     if (cursor->find.offset < 0 && cursor->find.kind == BROKER_OFFSET_TIMESTAMP) {
         start_find(cursor, BROKER_OFFSET_LATEST, 0); /* nothing is as new as that */
         return;
     }
-    queue_share_cursor_reset(cursor, MAX(cursor->find.offset, (int64_t)0));
-    queue_share_cursor_write(cursor, NULL);
+    share_cursor_reset(cursor, MAX(cursor->find.offset, (int64_t)0));
+    share_cursor_write(cursor, NULL);
 }
 
 static void start_find(struct share_cursor *cursor, enum broker_offset_kind kind,
@@ -392,7 +391,7 @@ static void start_find(struct share_cursor *cursor, enum broker_offset_kind kind
                        broker_partition_at(cursor->topic, cursor->part.index), &cursor->find);
 }
 
-void queue_share_cursor_start(struct share_cursor *cursor, const struct group_settings *settings)
+void share_cursor_start(struct share_cursor *cursor, const struct group_settings *settings)
 {
     int64_t reset = settings->share_auto_offset_reset;
     int64_t now_ms = core_wall_ms(cursor->group->shares->core);

@@ -11,12 +11,12 @@ static void fetch_step(struct share_call *call);
 
 static struct shares *shares_of(const struct share_call *call)
 {
-    return queue_share_coordinator(reactor_core(core_reactor(call->call.origin), 0));
+    return share_coordinator_get(reactor_core(core_reactor(call->call.origin), 0));
 }
 
 static int64_t lock_deadline_ms(const struct share_call *call)
 {
-    return queue_share_coordinator_now_ms(shares_of(call)) + call->lock_ms;
+    return share_coordinator_now_ms(shares_of(call)) + call->lock_ms;
 }
 
 /* --- the end --- */
@@ -28,25 +28,25 @@ static void call_finish(struct share_call *call, enum err err)
     core_timer_cancel(shares->core, &call->timer);
     list_remove(&call->node);
     if (session) {
-        struct share_group *group = queue_share_coordinator_group(shares, call->group_id, false);
+        struct share_group *group = share_coordinator_group(shares, call->group_id, false);
         session->is_busy = false;
         if (session->part_count > 0)
             session->first = (session->first + 1) % session->part_count;
         if (session->is_gone || call->is_final)
-            queue_share_session_end(group, session);
-        queue_share_coordinator_tidy(group);
+            share_session_end(group, session);
+        share_coordinator_tidy(group);
     }
     broker_call_finish(shares->core, &call->call, err);
 }
 
-void queue_share_release(struct share_call *call)
+void share_call_release(struct share_call *call)
 {
     for (size_t i = 0; i < call->part_count; i++)
         if (call->parts[i]->is_read)
             broker_read_release(&call->parts[i]->read);
 }
 
-void queue_share_fetch_go(struct share_call *call)
+void share_fetch_go(struct share_call *call)
 {
     if (!call->is_fetch || call->is_final || call->is_renewing || call->record_max <= 0 ||
         call->size_max <= 0) {
@@ -127,7 +127,7 @@ static enum err batch_take(struct share_call_part *part, const struct batch_head
     *taken = 0;
     if (header->attributes & BATCH_CONTROL || header->record_count == 0 ||
         (part->read.read_committed && broker_read_is_aborted(&part->read, header)))
-        return queue_cursor_kill(cursor, header->base_offset, next);
+        return share_cursor_kill(cursor, header->base_offset, next);
     int64_t left = call->record_max - call->records;
     struct cursor_lock lock = {.delivery = delivery,
                                .owner = call->session->owner,
@@ -138,7 +138,7 @@ static enum err batch_take(struct share_call_part *part, const struct batch_head
                                .split = call->is_exact ? 0 : call->split,
                                .locked = lock_told,
                                .arg = part};
-    enum err err = queue_cursor_lock(cursor, &lock);
+    enum err err = share_cursor_lock(cursor, &lock);
     *taken = lock.count;
     return err;
 }
@@ -164,7 +164,7 @@ static bool part_take(struct share_call_part *part)
         int64_t taken;
         err = header_at(read, at, &header);
         if (!err)
-            err = queue_cursor_kill(cursor, offset, header.base_offset);
+            err = share_cursor_kill(cursor, offset, header.base_offset);
         if (!err)
             err = batch_take(part, &header, &delivery, &taken);
         if (err)
@@ -241,7 +241,7 @@ static void part_done(struct broker_call *read_call)
             broker_read_release(read);
         err = ERR_BUSY;
     } else if (err == ERR_OUT_OF_RANGE && read->offset < read->log_start) {
-        err = queue_cursor_trim(&cursor->cursor, read->log_start);
+        err = share_cursor_trim(&cursor->cursor, read->log_start);
         is_again = !err;
     } else if (err == ERR_OUT_OF_RANGE) {
         err = ERR_OK; /* it was set beyond the end, which will come there */
@@ -249,7 +249,7 @@ static void part_done(struct broker_call *read_call)
     } else if (!err && read->store.size > 0) {
         is_again = part_found(part);
     } else if ((!err || err == ERR_CORRUPT) && read->store.offset_next > read->offset) {
-        err = queue_cursor_kill(&cursor->cursor, read->offset, read->store.offset_next);
+        err = share_cursor_kill(&cursor->cursor, read->offset, read->store.offset_next);
         is_again = !err;
     } else if (!err) {
         cursor->limit = read->offset;
@@ -259,12 +259,12 @@ static void part_done(struct broker_call *read_call)
     call->next += is_again ? 0 : 1;
     if (part->err)
         call->is_over = true;
-    queue_share_cursor_settle(cursor);
+    share_cursor_settle(cursor);
     bool is_missed = cursor->is_missed || cursor->cursor.start > start;
     cursor->is_missed = false;
     fetch_step(call);
     if (is_missed)
-        queue_share_cursor_wake(cursor);
+        share_cursor_wake(cursor);
 }
 
 /* --- one part after the other --- */
@@ -272,21 +272,20 @@ static void part_done(struct broker_call *read_call)
 static bool part_resolve(struct share_call *call, struct share_group *group,
                          struct share_call_part *part)
 {
-    const struct broker_topic *topic =
-        queue_share_coordinator_topic(shares_of(call), &part->topic_id);
+    const struct broker_topic *topic = share_coordinator_topic(shares_of(call), &part->topic_id);
     if (!topic || !broker_partition_at(topic, part->index)) {
-        part->err = queue_share_coordinator_absence(topic, part->index);
+        part->err = share_coordinator_absence(topic, part->index);
         call->is_over = true;
         return false;
     }
     if (!part->cursor)
-        part->cursor = queue_share_cursor_get(group, &part->topic_id, part->index);
+        part->cursor = share_cursor_get(group, &part->topic_id, part->index);
     if (!part->cursor) {
         part->err = ERR_NO_MEMORY;
         return false;
     }
     if (part->cursor->topic != topic) {
-        if (!queue_share_remote_follow(part->cursor, topic)) {
+        if (!share_remote_follow(part->cursor, topic)) {
             part->err = ERR_MOVED;
             call->is_over = true;
             return false;
@@ -298,7 +297,7 @@ static bool part_resolve(struct share_call *call, struct share_group *group,
     part->cursor->cursor.window_max = call->settings.share_partition_max_record_locks;
     part->cursor->cursor.count_max = (int16_t)call->settings.share_delivery_count_limit;
     part->cursor->is_read_committed = group_settings_is_read_committed(&call->settings);
-    part->err = queue_share_cursor_revive(part->cursor);
+    part->err = share_cursor_revive(part->cursor);
     return !part->err;
 }
 
@@ -306,12 +305,12 @@ static bool part_resolve(struct share_call *call, struct share_group *group,
 static void part_begin(struct share_call *call, struct share_call_part *part)
 {
     if (shares_of(call)->is_member) {
-        queue_share_remote_begin(part->cursor);
+        share_remote_begin(part->cursor);
         return;
     }
     const struct group_entry *entry = group_coordinator_find(shares_of(call)->core, call->group_id);
     if (entry && entry->share && membership_share_has(entry->share, &part->topic_id, part->index)) {
-        queue_share_cursor_start(part->cursor, &call->settings);
+        share_cursor_start(part->cursor, &call->settings);
         return;
     }
     part->err = ERR_INVALID;
@@ -335,7 +334,7 @@ static bool part_try(struct share_call *call, struct share_group *group,
         part_begin(call, part);
         return false;
     }
-    int64_t wanted = queue_cursor_wanted(&cursor->cursor, 0);
+    int64_t wanted = share_cursor_wanted(&cursor->cursor, 0);
     if (wanted < 0 || (cursor->limit >= 0 && wanted >= cursor->limit))
         return false;
     if (is_probing(call) && is_probed(cursor, wanted)) {
@@ -369,15 +368,14 @@ static void fetch_wait(struct share_call *call)
         if (!part->cursor || part->forgotten || part->err)
             continue;
         list_push_back(&part->cursor->waiters, &part->waiting);
-        queue_share_cursor_watch(part->cursor);
+        share_cursor_watch(part->cursor);
     }
 }
 
 /* Looks at one part after the other; true: a read is under way. */
 static bool parts_try(struct share_call *call)
 {
-    struct share_group *group =
-        queue_share_coordinator_group(shares_of(call), call->group_id, false);
+    struct share_group *group = share_coordinator_group(shares_of(call), call->group_id, false);
     for (; call->next < call->part_count; call->next++) {
         if (call->records >= call->record_max || call->size >= call->size_max)
             break;
@@ -407,7 +405,7 @@ static void fetch_step(struct share_call *call)
         fetch_wait(call);
 }
 
-void queue_share_fetch_retry(struct share_call *call)
+void share_fetch_retry(struct share_call *call)
 {
     if (!call->is_waiting)
         return;
@@ -416,7 +414,7 @@ void queue_share_fetch_retry(struct share_call *call)
         struct share_call_part *part = call->parts[i];
         list_remove(&part->waiting);
         if (part->cursor && call->is_over)
-            queue_share_cursor_watch(part->cursor);
+            share_cursor_watch(part->cursor);
     }
     call->next = 0;
     call->probed = 0;
@@ -427,7 +425,7 @@ static void call_timer(struct core *core, struct core_timer *timer)
 {
     struct share_call *call = CONTAINER_OF(timer, struct share_call, timer);
     call->is_over = true;
-    queue_share_fetch_retry(call);
+    share_fetch_retry(call);
 }
 
 /* --- calls --- */
@@ -435,24 +433,24 @@ static void call_timer(struct core *core, struct core_timer *timer)
 static void call_serve(struct core *core, struct broker_call *broker_call)
 {
     struct share_call *call = CONTAINER_OF(broker_call, struct share_call, call);
-    struct shares *shares = queue_share_coordinator(core);
+    struct shares *shares = share_coordinator_get(core);
     struct group_partition *partition;
-    if (!queue_share_coordinator_enter(core, broker_call) ||
+    if (!share_coordinator_enter(core, broker_call) ||
         (!shares->is_member && group_coordinator_enter(core, broker_call, call->group_id, false,
                                                        &partition) == STATELOG_WAIT))
         return;
     struct share_group *group =
-        queue_share_coordinator_group(shares, call->group_id, call->is_fetch && call->epoch == 0);
+        share_coordinator_group(shares, call->group_id, call->is_fetch && call->epoch == 0);
     enum err err = ERR_OK;
     if (!group && call->epoch == 0)
         err = call->is_fetch ? ERR_NO_MEMORY : ERR_SEQUENCE;
     else if (!group)
         err = ERR_NOT_FOUND;
     if (!err)
-        err = queue_share_session_enter(group, call, &call->session);
+        err = share_session_enter(group, call, &call->session);
     if (err) {
         if (group)
-            queue_share_coordinator_tidy(group);
+            share_coordinator_tidy(group);
         broker_call_finish(core, broker_call, err);
         return;
     }
@@ -462,12 +460,12 @@ static void call_serve(struct core *core, struct broker_call *broker_call)
     call->pending = 1;
     for (size_t i = 0; i < call->named_count; i++)
         if (call->named[i].ack_count > 0)
-            queue_share_acknowledge(call, group, &call->named[i]);
+            share_acknowledge_apply(call, group, &call->named[i]);
     if (--call->pending == 0)
-        queue_share_fetch_go(call);
+        share_fetch_go(call);
 }
 
-void queue_share_call(struct core *core, struct share_call *call)
+void share_serve(struct core *core, struct share_call *call)
 {
     bool is_id = call->group_id.size > 0 && call->group_id.size <= GROUP_ID_SIZE_MAX;
     bool is_member = membership_share_is_member_id(call->member_id);
@@ -489,8 +487,8 @@ static bool session_gone(struct shares *shares, const struct share_gone *gone)
             if (session->client != gone->client || session->is_gone)
                 continue;
             session->is_stopped = gone->is_stop;
-            queue_share_session_end(group, session);
-            queue_share_coordinator_tidy(group);
+            share_session_end(group, session);
+            share_coordinator_tidy(group);
             return true;
         }
     }
@@ -500,7 +498,7 @@ static bool session_gone(struct shares *shares, const struct share_gone *gone)
 static void gone_serve(struct core *core, struct broker_call *broker_call)
 {
     const struct share_gone *gone = CONTAINER_OF(broker_call, struct share_gone, call);
-    struct shares *shares = queue_share_coordinator(core);
+    struct shares *shares = share_coordinator_get(core);
     while (session_gone(shares, gone))
         ;
     struct list over;
@@ -513,12 +511,12 @@ static void gone_serve(struct core *core, struct broker_call *broker_call)
         if (call->client != gone->client)
             continue;
         call->is_over = true;
-        queue_share_fetch_retry(call);
+        share_fetch_retry(call);
     }
     broker_call_finish(core, broker_call, ERR_OK);
 }
 
-void queue_share_gone(struct core *core, struct share_gone *gone)
+void share_client_gone(struct core *core, struct share_gone *gone)
 {
     broker_call_to_owner(core, &gone->call, gone_serve);
 }

@@ -20,7 +20,7 @@
 #define KEY_UPDATE    1
 #define VALUE_VERSION 0
 
-enum err queue_share_record_key(struct codec_output *out, const struct share_record_key *key)
+enum err share_record_write_key(struct codec_output *out, const struct share_record_key *key)
 {
     struct form_out w = {.out = out};
     form_put_i16(&w, key->is_update ? KEY_UPDATE : KEY_SNAPSHOT);
@@ -53,7 +53,7 @@ static size_t run_end(const struct cursor *cursor, size_t first)
     return end;
 }
 
-enum err queue_share_record_state(struct codec_output *out, const struct share_record_head *head,
+enum err share_record_write_state(struct codec_output *out, const struct share_record_head *head,
                                   const struct cursor *cursor, int64_t wall_ms)
 {
     struct form_out w = {.out = out};
@@ -78,21 +78,21 @@ enum err queue_share_record_state(struct codec_output *out, const struct share_r
         form_put_count(&w, 0);
     }
     uint8_t over[4];
-    be32_put(over, (uint32_t)MIN(queue_cursor_over(cursor), (int64_t)INT32_MAX));
+    be32_put(over, (uint32_t)MIN(share_cursor_over(cursor), (int64_t)INT32_MAX));
     form_put_count(&w, 1);
     form_put_tag(&w, 0, over, sizeof(over));
     return w.err;
 }
 
-enum err queue_share_record_value(struct codec_output *out, const struct share_cursor *cursor,
+enum err share_record_write_value(struct codec_output *out, const struct share_cursor *cursor,
                                   int64_t wall_ms)
 {
     const struct share_record_head head = {cursor->snapshot_epoch, cursor->state_epoch, 0,
                                            cursor->cursor.start};
-    return queue_share_record_state(out, &head, &cursor->cursor, wall_ms);
+    return share_record_write_state(out, &head, &cursor->cursor, wall_ms);
 }
 
-size_t queue_share_record_runs(const struct cursor *cursor, struct cluster_share_run *out)
+size_t share_record_runs(const struct cursor *cursor, struct cluster_share_run *out)
 {
     size_t count = 0;
     for (size_t i = 0; i < cursor->run_count;) {
@@ -105,8 +105,8 @@ size_t queue_share_record_runs(const struct cursor *cursor, struct cluster_share
     return count;
 }
 
-enum err queue_share_record_take_runs(struct cursor *cursor, const struct cluster_share_run *runs,
-                                      size_t count)
+enum err share_record_take_runs(struct cursor *cursor, const struct cluster_share_run *runs,
+                                size_t count)
 {
     enum err err = ERR_OK;
     for (size_t i = 0; i < count && !err; i++) {
@@ -114,14 +114,14 @@ enum err queue_share_record_take_runs(struct cursor *cursor, const struct cluste
                                        .next = runs[i].last < INT64_MAX ? runs[i].last + 1 : 0,
                                        .state = (enum cursor_state)runs[i].state,
                                        .count = runs[i].count};
-        err = queue_cursor_restore(cursor, &run);
+        err = share_cursor_restore(cursor, &run);
     }
     return err;
 }
 
 /* --- reading --- */
 
-enum err queue_share_record_read_key(struct slice bytes, struct share_record_key *out)
+enum err share_record_read_key(struct slice bytes, struct share_record_key *out)
 {
     struct form_in r = {.rest = bytes};
     int16_t kind = form_take_i16(&r);
@@ -154,7 +154,7 @@ static void take_run(struct form_in *r, struct cursor *out)
     }
     run.next = last + 1;
     run.state = (enum cursor_state)state;
-    r->err = queue_cursor_restore(out, &run);
+    r->err = share_cursor_restore(out, &run);
 }
 
 static void take_runs(struct form_in *r, struct cursor *out)
@@ -163,11 +163,11 @@ static void take_runs(struct form_in *r, struct cursor *out)
         take_run(r, out);
     form_take_tags(r, 0, 0);
     if (!r->err)
-        queue_cursor_restored(out);
+        share_cursor_restored(out);
 }
 
-enum err queue_share_record_read_state(struct slice bytes, struct share_record_head *head,
-                                       struct cursor *out)
+enum err share_record_read_state(struct slice bytes, struct share_record_head *head,
+                                 struct cursor *out)
 {
     struct form_in r = {.rest = bytes};
     int16_t version = form_take_i16(&r);
@@ -185,8 +185,8 @@ enum err queue_share_record_read_state(struct slice bytes, struct share_record_h
     return r.err;
 }
 
-enum err queue_share_record_read_update(struct slice bytes, struct share_record_head *head,
-                                        struct cursor *out)
+enum err share_record_read_update(struct slice bytes, struct share_record_head *head,
+                                  struct cursor *out)
 {
     struct form_in r = {.rest = bytes};
     int16_t version = form_take_i16(&r);
@@ -196,7 +196,7 @@ enum err queue_share_record_read_update(struct slice bytes, struct share_record_
     int32_t leader_epoch = form_take_i32(&r);
     int64_t start = form_take_i64(&r);
     if (!r.err)
-        r.err = queue_cursor_trim(out, start);
+        r.err = share_cursor_trim(out, start);
     if (r.err)
         return r.err;
     head->leader_epoch = MAX(head->leader_epoch, leader_epoch);
@@ -205,10 +205,10 @@ enum err queue_share_record_read_update(struct slice bytes, struct share_record_
     return r.err;
 }
 
-enum err queue_share_record_read_value(struct slice bytes, struct share_cursor *out)
+enum err share_record_read_value(struct slice bytes, struct share_cursor *out)
 {
     struct share_record_head head = {0};
-    enum err err = queue_share_record_read_state(bytes, &head, &out->cursor);
+    enum err err = share_record_read_state(bytes, &head, &out->cursor);
     out->snapshot_epoch = head.snapshot_epoch;
     out->state_epoch = head.state_epoch;
     return !err && head.start < 0 ? ERR_CORRUPT : err;

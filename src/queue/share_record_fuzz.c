@@ -11,11 +11,11 @@ static void value_again(const struct share_cursor *cursor, struct budget *budget
     struct codec_output out;
     struct share_cursor back = {0};
     codec_output_init(&out, (size_t)1 << 24);
-    if (queue_share_record_value(&out, cursor, 1) == ERR_OK) {
-        queue_cursor_init(&back.cursor, budget, 0, &limits);
-        CHECK(queue_share_record_read_value(slice_make(out.data, out.size), &back) == ERR_OK);
+    if (share_record_write_value(&out, cursor, 1) == ERR_OK) {
+        share_cursor_init(&back.cursor, budget, 0, &limits);
+        CHECK(share_record_read_value(slice_make(out.data, out.size), &back) == ERR_OK);
         CHECK(back.cursor.start == cursor->cursor.start && back.cursor.end == cursor->cursor.end);
-        queue_cursor_deinit(&back.cursor);
+        share_cursor_deinit(&back.cursor);
     }
     codec_output_deinit(&out);
 }
@@ -29,15 +29,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct cursor updated;
     struct slice bytes = slice_make(data, size);
     budget_init(&budget, (size_t)1 << 24);
-    if (queue_share_record_read_key(bytes, &key) == ERR_OK)
+    if (share_record_read_key(bytes, &key) == ERR_OK)
         CHECK(key.group_id.size < size);
-    queue_cursor_init(&cursor.cursor, &budget, 0, &limits);
-    if (queue_share_record_read_value(bytes, &cursor) == ERR_OK)
+    share_cursor_init(&cursor.cursor, &budget, 0, &limits);
+    if (share_record_read_value(bytes, &cursor) == ERR_OK)
         value_again(&cursor, &budget);
-    queue_cursor_deinit(&cursor.cursor);
-    queue_cursor_init(&updated, &budget, 0, &limits);
-    if (queue_share_record_read_update(bytes, &head, &updated) == ERR_OK)
+    share_cursor_deinit(&cursor.cursor);
+    share_cursor_init(&updated, &budget, 0, &limits);
+    if (share_record_read_update(bytes, &head, &updated) == ERR_OK)
         CHECK(updated.start >= 0 && updated.end >= updated.start);
-    queue_cursor_deinit(&updated);
+    share_cursor_deinit(&updated);
     return 0;
 }

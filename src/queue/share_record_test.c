@@ -13,7 +13,7 @@ static const struct cursor_limits limits = {.window_max = 2000, .count_max = 5};
 static void cursor_make(struct share_cursor *cursor, struct budget *budget)
 {
     *cursor = (struct share_cursor){.state_epoch = 2, .snapshot_epoch = 7};
-    queue_cursor_init(&cursor->cursor, budget, 0, &limits);
+    share_cursor_init(&cursor->cursor, budget, 0, &limits);
 }
 
 static void locked(void *arg, const struct cursor_run *run)
@@ -29,16 +29,15 @@ static void test_key(void **state)
     codec_output_init(&out, 100);
     for (uint8_t i = 0; i < 16; i++)
         key.topic_id.bytes[i] = (uint8_t)(i + 1);
-    assert_int_equal(queue_share_record_key(&out, &key), ERR_OK);
+    assert_int_equal(share_record_write_key(&out, &key), ERR_OK);
     assert_int_equal(out.size, sizeof(bytes));
     assert_memory_equal(out.data, bytes, sizeof(bytes));
-    assert_int_equal(queue_share_record_read_key(slice_make(bytes, sizeof(bytes)), &back), ERR_OK);
+    assert_int_equal(share_record_read_key(slice_make(bytes, sizeof(bytes)), &back), ERR_OK);
     assert_true(slice_equal(back.group_id, key.group_id));
     assert_true(uuid_equal(&back.topic_id, &key.topic_id));
     assert_int_equal(back.index, 9);
     for (size_t size = 0; size < sizeof(bytes); size++)
-        assert_int_equal(queue_share_record_read_key(slice_make(bytes, size), &back),
-                         ERR_TRUNCATED);
+        assert_int_equal(share_record_read_key(slice_make(bytes, size), &back), ERR_TRUNCATED);
     codec_output_deinit(&out);
 }
 
@@ -52,27 +51,26 @@ static void test_value(void **state)
     budget_init(&budget, (size_t)1 << 20);
     cursor_make(&cursor, &budget);
     cursor.cursor.start = cursor.cursor.end = 10;
-    assert_int_equal(queue_cursor_restore(&cursor.cursor, &done), ERR_OK);
-    assert_int_equal(queue_cursor_restore(&cursor.cursor, &again), ERR_OK);
+    assert_int_equal(share_cursor_restore(&cursor.cursor, &done), ERR_OK);
+    assert_int_equal(share_cursor_restore(&cursor.cursor, &again), ERR_OK);
     codec_output_init(&out, 4096);
-    assert_int_equal(queue_share_record_value(&out, &cursor, 1234), ERR_OK);
+    assert_int_equal(share_record_write_value(&out, &cursor, 1234), ERR_OK);
     cursor_make(&back, &budget);
-    assert_int_equal(queue_share_record_read_value(slice_make(out.data, out.size), &back), ERR_OK);
+    assert_int_equal(share_record_read_value(slice_make(out.data, out.size), &back), ERR_OK);
     assert_int_equal(back.state_epoch, 2);
     assert_int_equal(back.snapshot_epoch, 7);
     assert_int_equal(back.cursor.start, 10);
     assert_int_equal(back.cursor.end, 23);
     assert_int_equal(back.cursor.run_count, 3);
     assert_int_equal(back.cursor.runs[2].count, 4);
-    queue_cursor_deinit(&back.cursor);
+    share_cursor_deinit(&back.cursor);
     for (size_t size = 0; size < out.size; size++) {
         cursor_make(&back, &budget);
-        assert_int_not_equal(queue_share_record_read_value(slice_make(out.data, size), &back),
-                             ERR_OK);
-        queue_cursor_deinit(&back.cursor);
+        assert_int_not_equal(share_record_read_value(slice_make(out.data, size), &back), ERR_OK);
+        share_cursor_deinit(&back.cursor);
     }
     codec_output_deinit(&out);
-    queue_cursor_deinit(&cursor.cursor);
+    share_cursor_deinit(&cursor.cursor);
     assert_int_equal(budget_used(&budget), 0);
 }
 
@@ -90,19 +88,19 @@ static void test_what_is_held(void **state)
         .delivery = &delivery, .owner = 1, .next = 4, .count_max = 4, .locked = locked};
     budget_init(&budget, (size_t)1 << 20);
     cursor_make(&cursor, &budget);
-    assert_int_equal(queue_cursor_restore(&cursor.cursor, &free), ERR_OK);
-    assert_int_equal(queue_cursor_lock(&cursor.cursor, &lock), ERR_OK);
-    assert_int_equal(queue_cursor_acknowledge(&cursor.cursor, &ack, 1, 0), ERR_OK);
+    assert_int_equal(share_cursor_restore(&cursor.cursor, &free), ERR_OK);
+    assert_int_equal(share_cursor_lock(&cursor.cursor, &lock), ERR_OK);
+    assert_int_equal(share_cursor_acknowledge(&cursor.cursor, &ack, 1, 0), ERR_OK);
     codec_output_init(&out, 4096);
-    assert_int_equal(queue_share_record_value(&out, &cursor, 1234), ERR_OK);
+    assert_int_equal(share_record_write_value(&out, &cursor, 1234), ERR_OK);
     cursor_make(&back, &budget);
-    assert_int_equal(queue_share_record_read_value(slice_make(out.data, out.size), &back), ERR_OK);
+    assert_int_equal(share_record_read_value(slice_make(out.data, out.size), &back), ERR_OK);
     assert_int_equal(back.cursor.run_count, 3);
     assert_int_equal(back.cursor.runs[0].count, 2);
     assert_int_equal(back.cursor.runs[0].state, CURSOR_FREE);
     assert_int_equal(back.cursor.runs[1].state, CURSOR_DONE);
-    queue_cursor_deinit(&back.cursor);
-    queue_cursor_deinit(&cursor.cursor);
+    share_cursor_deinit(&back.cursor);
+    share_cursor_deinit(&cursor.cursor);
     codec_output_deinit(&out);
 }
 
@@ -120,16 +118,15 @@ static void test_bytes_of_kafka(void **state)
     budget_init(&budget, (size_t)1 << 20);
     cursor_make(&cursor, &budget);
     codec_output_init(&out, 4096);
-    assert_int_equal(queue_share_record_read_value(slice_make(bytes, sizeof(bytes)), &cursor),
-                     ERR_OK);
+    assert_int_equal(share_record_read_value(slice_make(bytes, sizeof(bytes)), &cursor), ERR_OK);
     assert_int_equal(cursor.snapshot_epoch, 1);
     assert_int_equal(cursor.state_epoch, 4);
     assert_int_equal(cursor.cursor.start, 3);
-    assert_int_equal(queue_share_record_value(&out, &cursor, INT64_C(0x1a2058c1c9d)), ERR_OK);
+    assert_int_equal(share_record_write_value(&out, &cursor, INT64_C(0x1a2058c1c9d)), ERR_OK);
     assert_int_equal(out.size, sizeof(bytes));
     assert_memory_equal(out.data, bytes, sizeof(bytes));
     codec_output_deinit(&out);
-    queue_cursor_deinit(&cursor.cursor);
+    share_cursor_deinit(&cursor.cursor);
 }
 
 /* Updates add to what is known; where they meet, the record with more deliveries counts. */
@@ -148,20 +145,18 @@ static void test_updates(void **state)
     cursor_make(&cursor, &budget);
     cursor.cursor.start = cursor.cursor.end = 10;
     assert_int_equal(
-        queue_share_record_read_update(slice_make(bytes, sizeof(bytes)), &head, &cursor.cursor),
-        ERR_OK);
+        share_record_read_update(slice_make(bytes, sizeof(bytes)), &head, &cursor.cursor), ERR_OK);
     assert_int_equal(head.leader_epoch, 9);
     assert_int_equal(head.start, 11);
     assert_int_equal(cursor.cursor.start, 11);
     assert_int_equal(cursor.cursor.end, 16);
-    assert_int_equal(queue_cursor_over(&cursor.cursor), 3);
-    assert_int_equal(queue_cursor_restore(&cursor.cursor, &again), ERR_OK);
-    assert_int_equal(queue_cursor_over(&cursor.cursor), 0);
+    assert_int_equal(share_cursor_over(&cursor.cursor), 3);
+    assert_int_equal(share_cursor_restore(&cursor.cursor, &again), ERR_OK);
+    assert_int_equal(share_cursor_over(&cursor.cursor), 0);
     assert_int_equal(
-        queue_share_record_read_update(slice_make(bytes, sizeof(bytes)), &head, &cursor.cursor),
-        ERR_OK);
-    assert_int_equal(queue_cursor_over(&cursor.cursor), 0);
-    queue_cursor_deinit(&cursor.cursor);
+        share_record_read_update(slice_make(bytes, sizeof(bytes)), &head, &cursor.cursor), ERR_OK);
+    assert_int_equal(share_cursor_over(&cursor.cursor), 0);
+    share_cursor_deinit(&cursor.cursor);
 }
 
 int main(void)

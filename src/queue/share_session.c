@@ -26,7 +26,7 @@ static void session_part_free(struct share_group *group, struct share_session *s
     budget_release(group->shares->budget, sizeof(*part));
 }
 
-void queue_share_session_free(struct share_group *group, struct share_session *session)
+void share_session_free(struct share_group *group, struct share_session *session)
 {
     list_remove(&session->node);
     group->shares->session_count--;
@@ -37,21 +37,21 @@ void queue_share_session_free(struct share_group *group, struct share_session *s
     free(session);
 }
 
-void queue_share_session_end(struct share_group *group, struct share_session *session)
+void share_session_end(struct share_group *group, struct share_session *session)
 {
     uint64_t owner = session->owner;
     bool is_stopped = session->is_stopped;
     session->is_gone = true;
     if (!session->is_busy)
-        queue_share_session_free(group, session);
+        share_session_free(group, session);
     if (is_stopped)
         return;
     list_for_each_safe (node, following, &group->cursors) {
         struct share_cursor *cursor = LIST_ENTRY(node, struct share_cursor, node);
-        if (!queue_cursor_release(&cursor->cursor, owner))
+        if (!share_cursor_release(&cursor->cursor, owner))
             continue;
-        queue_share_cursor_write(cursor, NULL);
-        queue_share_cursor_wake(cursor);
+        share_cursor_write(cursor, NULL);
+        share_cursor_wake(cursor);
     }
 }
 
@@ -75,7 +75,7 @@ static enum err session_new(struct share_group *group, const struct share_call *
     if (old)
         old->is_gone = true;
     if (old && !old->is_busy)
-        queue_share_session_free(group, old);
+        share_session_free(group, old);
     memcpy(session + 1, call->member_id.data, call->member_id.size);
     session->member_id = slice_make(session + 1, call->member_id.size);
     session->client = call->client;
@@ -144,8 +144,8 @@ static enum err parts_fill(struct share_call *call, struct share_session *sessio
     return ERR_OK;
 }
 
-enum err queue_share_session_enter(struct share_group *group, struct share_call *call,
-                                   struct share_session **out)
+enum err share_session_enter(struct share_group *group, struct share_call *call,
+                             struct share_session **out)
 {
     struct share_session *session = session_find(group, call->member_id);
     enum err err = ERR_OK;

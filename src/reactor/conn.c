@@ -6,7 +6,7 @@
 #include <sys/epoll.h>
 
 #include "reactor/conn_tls.h"
-#include "reactor/names.h"
+#include "reactor/dns_cache.h"
 
 static void conn_event_run(struct core *core, struct core_watch *watch, uint32_t events);
 static void conn_task_run(struct core *core, struct core_task *task);
@@ -32,7 +32,7 @@ void conn_core_deinit(struct core *core)
     buf_unref(core->conns.input.buf);
     buf_unref(core->conns.output.buf);
     conn_tls_core_deinit(core);
-    names_deinit(core);
+    dns_cache_deinit(core);
     while ((chunk = core->conns.chunks_free)) {
         core->conns.chunks_free = chunk->next;
         free(chunk);
@@ -429,10 +429,10 @@ void conn_close_with(struct conn *conn, enum conn_close_reason reason)
 {
     if (conn->phase != CONN_OPEN)
         return;
-    conn_layer_farewell(conn, reason);
+    conn_layer_close(conn, reason);
     if (conn->phase != CONN_OPEN)
         return;
-    if (conn->out_size == 0 && !conn_tls_goodbye(conn)) {
+    if (conn->out_size == 0 && !conn_tls_shutdown(conn)) {
         conn_abort(conn, reason);
         return;
     }

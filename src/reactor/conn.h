@@ -117,19 +117,19 @@ struct ssl_st *conn_tls(const struct conn *conn);
 
 /* Judges the clients of all listeners between their handshake and on_secure. Called on the
  * connection's core. */
-struct conn_vetter {
-    /* Returns the vetting under way, which ends with conn_admit() or conn_dismiss(), later than
+struct conn_verifier {
+    /* Returns the vetting under way, which ends with conn_admit() or conn_reject(), later than
      * this call; NULL: the client is admitted. */
     void *(*begin)(void *arg, struct conn *conn);
     /* The connection is gone, dismissed or not: frees the vetting. */
-    void (*end)(void *vetting);
+    void (*end)(void *verification);
     void *arg;
 };
 /* Before clients come; borrowed until reactor_close. */
-void conn_set_vetter(struct reactor *reactor, const struct conn_vetter *vetter);
+void conn_set_verifier(struct reactor *reactor, const struct conn_verifier *verifier);
 /* The vetting is the caller's again. */
 void conn_admit(struct conn *conn);
-void conn_dismiss(struct conn *conn);
+void conn_reject(struct conn *conn);
 
 /* Copies bytes to the output, which is sent in order at the end of the turn. False: out of memory;
  * the connection is closing. */

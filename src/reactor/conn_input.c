@@ -304,7 +304,7 @@ static ssize_t input_recv(struct conn *conn, size_t size, bool *out_more)
 static void input_rest(struct conn *conn)
 {
     if (conn->tls)
-        conn_tls_rest(conn);
+        conn_tls_after_read(conn);
     if (conn_has_input(conn) && conn_input_is_running(conn) && !conn->is_starved)
         input_is_late(conn);
 }

@@ -67,12 +67,12 @@ void conn_layer_seal(struct conn *conn)
     conn_output_chunk_free(conn->core, chunk);
 }
 
-void conn_layer_farewell(struct conn *conn, enum conn_close_reason reason)
+void conn_layer_close(struct conn *conn, enum conn_close_reason reason)
 {
     if (!conn->layer)
         return;
     conn_layer_seal(conn);
-    conn->layer->ops->farewell(conn->layer, conn, reason);
+    conn->layer->ops->close_frame(conn->layer, conn, reason);
 }
 
 void conn_layer_free(struct conn *conn)

@@ -401,7 +401,7 @@ static void conn_flushed(struct conn *conn)
         conn->is_blocked = false;
         buf_unref(conn->out_own.buf);
         conn->out_own = (struct core_fill){NULL, 0};
-        if (conn->phase == CONN_CLOSING && conn_tls_goodbye(conn))
+        if (conn->phase == CONN_CLOSING && conn_tls_shutdown(conn))
             conn_output_queue_flush(conn);
         else if (conn->phase == CONN_CLOSING)
             conn_abort(conn, conn->reason);

@@ -188,7 +188,7 @@ void conn_output_consume(struct conn *conn, size_t size);
 void conn_layer_seal(struct conn *conn);
 /* Something waits in TLS or in the layer of which the poll set knows nothing. */
 bool conn_has_input(const struct conn *conn);
-void conn_layer_farewell(struct conn *conn, enum conn_close_reason reason);
+void conn_layer_close(struct conn *conn, enum conn_close_reason reason);
 void conn_layer_free(struct conn *conn);
 
 /* conn_move.c */

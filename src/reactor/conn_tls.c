@@ -144,8 +144,8 @@ void conn_tls_free(struct conn *conn)
     struct conn_tls *tls = conn->tls;
     if (!tls)
         return;
-    if (tls->vetting)
-        conn->core->reactor->conns.vetter->end(tls->vetting);
+    if (tls->verification)
+        conn->core->reactor->conns.verifier->end(tls->verification);
     handshake_leave(tls);
     SSL_free(tls->ssl);
     SSL_CTX_free(tls->context);
@@ -197,12 +197,12 @@ static int tls_accept(struct conn_tls *tls)
     return 0;
 }
 
-bool conn_tls_goodbye(struct conn *conn)
+bool conn_tls_shutdown(struct conn *conn)
 {
     struct conn_tls *tls = conn->tls;
-    if (!tls || !tls->is_ready || tls->has_said_goodbye)
+    if (!tls || !tls->is_ready || tls->has_sent_close)
         return false;
-    tls->has_said_goodbye = true;
+    tls->has_sent_close = true;
     size_t size = conn->out_size;
     ERR_clear_error();
     (void)SSL_shutdown(tls->ssl); /* do not wait for the peer's close_notify */
@@ -295,7 +295,7 @@ void conn_tls_take_input(struct conn *conn)
     in_find_whole(tls);
 }
 
-void conn_tls_rest(struct conn *conn)
+void conn_tls_after_read(struct conn *conn)
 {
     struct conn_tls *tls = conn->tls;
     uint32_t size = tls->in_end - tls->in_start;
@@ -343,25 +343,25 @@ static const char *reason_text(const struct conn_tls *tls)
     return text ? text : "the peer aborted the handshake";
 }
 
-void conn_set_vetter(struct reactor *reactor, const struct conn_vetter *vetter)
+void conn_set_verifier(struct reactor *reactor, const struct conn_verifier *verifier)
 {
-    reactor->conns.vetter = vetter;
+    reactor->conns.verifier = verifier;
 }
 
-static void tell_room(struct conn *conn)
+static void notify_secure(struct conn *conn)
 {
     if (conn->phase == CONN_OPEN && conn->ops->on_secure)
         conn->ops->on_secure(conn);
 }
 
-static void vet(struct conn_tls *tls)
+static void verify_peer(struct conn_tls *tls)
 {
     struct conn *conn = tls->conn;
-    const struct conn_vetter *vetter = conn->core->reactor->conns.vetter;
-    if (vetter && SSL_is_server(tls->ssl))
-        tls->vetting = vetter->begin(vetter->arg, conn);
-    if (!tls->vetting) {
-        tell_room(conn);
+    const struct conn_verifier *verifier = conn->core->reactor->conns.verifier;
+    if (verifier && SSL_is_server(tls->ssl))
+        tls->verification = verifier->begin(verifier->arg, conn);
+    if (!tls->verification) {
+        notify_secure(conn);
         return;
     }
     conn_hold(conn);
@@ -370,13 +370,13 @@ static void vet(struct conn_tls *tls)
 
 void conn_admit(struct conn *conn)
 {
-    conn->tls->vetting = NULL;
+    conn->tls->verification = NULL;
     conn_release(conn);
-    tell_room(conn);
+    notify_secure(conn);
     conn_resume(conn);
 }
 
-void conn_dismiss(struct conn *conn)
+void conn_reject(struct conn *conn)
 {
     conn_close_with(conn, CONN_CLOSED_TLS);
 }
@@ -407,7 +407,7 @@ static ssize_t tls_handshake(struct conn_tls *tls)
     (void)tls_charge(tls, CONN_TLS_IDLE_SIZE);
     tls->deadline_ns = UINT64_MAX;
     tls->is_ready = true;
-    vet(tls);
+    verify_peer(tls);
     return 0;
 }
 
@@ -423,7 +423,7 @@ static bool expect_host(SSL *ssl, const char *host)
     return SSL_set1_host(ssl, host) == 1 && SSL_set_tlsext_host_name(ssl, host) == 1;
 }
 
-bool conn_tls_greet(struct conn *conn, const char *host, struct diag *why)
+bool conn_tls_connect(struct conn *conn, const char *host, struct diag *why)
 {
     struct conn_tls *tls = conn->tls;
     if (conn->phase != CONN_OPEN)
@@ -446,7 +446,7 @@ bool conn_tls_greet(struct conn *conn, const char *host, struct diag *why)
 }
 
 /* Returns the number of decrypted bytes, or -EAGAIN if no complete record is buffered. */
-static ssize_t tls_open(struct conn_tls *tls, uint8_t *data, size_t size)
+static ssize_t tls_decrypt(struct conn_tls *tls, uint8_t *data, size_t size)
 {
     ERR_clear_error();
     int got = SSL_read(tls->ssl, data, (int)MIN(size, (size_t)INT32_MAX));
@@ -471,7 +471,7 @@ static ssize_t tls_step(struct conn_tls *tls, uint8_t *data, size_t size)
         if (!conn_input_is_running(tls->conn))
             return -EBUSY;
     }
-    return tls_open(tls, data, size);
+    return tls_decrypt(tls, data, size);
 }
 
 ssize_t conn_tls_recv(struct conn *conn, uint8_t *data, size_t size)
@@ -492,7 +492,7 @@ ssize_t conn_tls_recv(struct conn *conn, uint8_t *data, size_t size)
             continue;
         tls->is_over = got != -EAGAIN && got != -EINTR && got != -ENOMEM && got != -EBUSY;
         tls->over_result = (int)got;
-        tls->has_said_goodbye |= got == -EPROTO; /* OpenSSL has already sent an alert */
+        tls->has_sent_close |= got == -EPROTO; /* OpenSSL has already sent an alert */
         break;
     }
     if (tls->out)
@@ -535,7 +535,7 @@ static ssize_t out_next(struct conn *conn, uint8_t *scratch, const uint8_t **out
 }
 
 /* Encrypts as much queued output as one send can carry. */
-static int tls_seal(struct conn_tls *tls)
+static int tls_encrypt(struct conn_tls *tls)
 {
     struct conn *conn = tls->conn;
     uint8_t scratch[CONN_TLS_DATA_MAX];
@@ -564,7 +564,7 @@ ssize_t conn_tls_send(struct conn *conn, size_t *out_asked)
 {
     struct conn_tls *tls = conn->tls;
     struct os *os = conn->core->os;
-    int error = tls->is_ready ? tls_seal(tls) : 0;
+    int error = tls->is_ready ? tls_encrypt(tls) : 0;
     if (error)
         return error;
     *out_asked = tls->out_end - tls->out_start;

@@ -22,12 +22,12 @@ struct conn_tls {
     struct list node; /* in core->conns.handshakes during the handshake */
     bool is_ready;    /* the handshake is complete */
     bool is_over;     /* EOF or protocol error; reads return over_result */
-    bool has_said_goodbye;
+    bool has_sent_close;
     int over_result;
     size_t charged;
     uint64_t deadline_ns; /* for the handshake */
     size_t plain_size;    /* output bytes queued before TLS started */
-    void *vetting;        /* the peer verification in progress, or NULL */
+    void *verification;   /* the peer verification in progress, or NULL */
     struct diag *why;     /* outgoing: receives the handshake error; NULL if incoming */
 
     struct buf *in; /* received ciphertext, or NULL */
@@ -42,18 +42,18 @@ struct conn_tls {
 /* Starts the handshake of an outgoing connection; call it after conn_secure. The server must
  * present a certificate for host, signed by a CA that the context trusts. Returns false if the
  * connection is closing. */
-bool conn_tls_greet(struct conn *conn, const char *host, struct diag *why);
+bool conn_tls_connect(struct conn *conn, const char *host, struct diag *why);
 /* Like recv(). Also returns -ENOMEM if over budget, and -EPROTO for non-TLS or invalid input. */
 ssize_t conn_tls_recv(struct conn *conn, uint8_t *data, size_t size);
 /* Returns whether input is buffered here, where epoll cannot see it. False without TLS. */
 bool conn_tls_has_input(const struct conn *conn);
 /* Call after reading. Shrinks the buffer of a partial record and starts its deadline. */
-void conn_tls_rest(struct conn *conn);
+void conn_tls_after_read(struct conn *conn);
 /* Treats the input that the handler left unconsumed at conn_secure as the first TLS record. */
 void conn_tls_take_input(struct conn *conn);
 /* Encrypts and sends queued output. Returns the bytes sent or a negative errno. */
 ssize_t conn_tls_send(struct conn *conn, size_t *out_asked);
 /* Queues a close_notify alert. Returns false if there is none to send. */
-bool conn_tls_goodbye(struct conn *conn);
+bool conn_tls_shutdown(struct conn *conn);
 void conn_tls_free(struct conn *conn);
 void conn_tls_core_deinit(struct core *core);

@@ -73,7 +73,7 @@ struct core_conns {
     unsigned chunks_free_count;
     struct list handshakes; /* of TLS, oldest first */
     unsigned handshake_count;
-    struct list names;                /* names.c: addresses of hosts */
+    struct list names;                /* dns_cache.c: addresses of hosts */
     struct bio_method_st *tls_method; /* OpenSSL's read and write functions; NULL: not used yet */
     struct core_message drain_message;
     struct core_message abort_message;
@@ -142,7 +142,7 @@ struct reactor_conns {
     struct list listeners;
     _Atomic bool draining;
     _Atomic bool aborting;
-    const struct conn_vetter *vetter; /* NULL: none */
+    const struct conn_verifier *verifier; /* NULL: none */
     struct core_timer timer;
     struct core_task done_task;
     void (*done)(void *arg);

@@ -14,9 +14,9 @@ struct dial {
     struct core *core;
     struct dial_options options; /* options.host points to host below */
     SSL_CTX *context;            /* owned reference; NULL for plaintext */
-    struct names_wait name;      /* the pending name lookup */
+    struct dns_cache_wait name;  /* the pending name lookup */
     bool is_over;                /* completed or cancelled */
-    struct sockaddr_storage addresses[NAMES_ADDRESSES_MAX];
+    struct sockaddr_storage addresses[DNS_CACHE_ADDRESSES_MAX];
     int address_count; /* 0 until the name is resolved */
     int address_next;
     struct core_watch watch; /* the connecting socket; fd is -1 if there is none */
@@ -24,7 +24,7 @@ struct dial {
     uint64_t deadline_ns;
     struct conn *conn; /* the connection whose handshake is in progress, or NULL */
     struct diag why;
-    char host[NAMES_HOST_SIZE_MAX + 1];
+    char host[DNS_CACHE_HOST_SIZE_MAX + 1];
 };
 
 /* --- completion ------------------------------------------------------------------------------- */
@@ -49,7 +49,7 @@ static void dial_leave(struct dial *dial)
 {
     dial->is_over = true;
     core_timer_cancel(dial->core, &dial->timer);
-    names_forget(&dial->name);
+    dns_cache_cancel(&dial->name);
     socket_close(dial);
     if (!dial->conn)
         dial_free(dial);
@@ -63,10 +63,10 @@ static void dial_finish(struct dial *dial, struct conn *conn)
     options.done(options.arg, conn, conn ? NULL : why.text);
 }
 
-static void dial_fail(struct dial *dial, const char *words)
+static void dial_fail(struct dial *dial, const char *message)
 {
-    if (words)
-        diag_set(&dial->why, "%s", words);
+    if (message)
+        diag_set(&dial->why, "%s", message);
     dial_finish(dial, NULL);
 }
 
@@ -143,7 +143,7 @@ static void dial_connected(struct dial *dial)
     dial->conn = conn;
     SSL_CTX_up_ref(dial->context);
     conn_secure(conn, dial->context, (unsigned)left_ms(dial));
-    (void)conn_tls_greet(conn, dial->host, &dial->why); /* on failure, on_close is called */
+    (void)conn_tls_connect(conn, dial->host, &dial->why); /* on failure, on_close is called */
 }
 
 /* --- the connection --------------------------------------------------------------------------- */
@@ -225,7 +225,8 @@ static void timer_run(struct core *core, struct core_timer *timer)
 
 /* --- name lookup ------------------------------------------------------------------------------ */
 
-static void name_found(struct names_wait *wait, const struct sockaddr_storage *addresses, int count)
+static void name_found(struct dns_cache_wait *wait, const struct sockaddr_storage *addresses,
+                       int count)
 {
     struct dial *dial = CONTAINER_OF(wait, struct dial, name);
     if (atomic_load(&dial->core->reactor->over)) {
@@ -247,7 +248,7 @@ struct dial *dial_start(struct core *core, const struct dial_options *options)
         SSL_CTX_free(options->take_context);
         return NULL;
     }
-    CHECK(strlen(options->host) <= NAMES_HOST_SIZE_MAX);
+    CHECK(strlen(options->host) <= DNS_CACHE_HOST_SIZE_MAX);
     memcpy(dial->host, options->host, strlen(options->host));
     dial->core = core;
     dial->options = *options;
@@ -258,7 +259,7 @@ struct dial *dial_start(struct core *core, const struct dial_options *options)
     core_timer_init(&dial->timer, timer_run);
     core_timer_set(core, &dial->timer, dial->deadline_ns);
     dial->name.done = name_found;
-    if (names_find(core, dial->host, &dial->name))
+    if (dns_cache_resolve(core, dial->host, &dial->name))
         return dial;
     core_timer_cancel(core, &dial->timer);
     dial_free(dial);

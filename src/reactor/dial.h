@@ -3,7 +3,7 @@
 #pragma once
 
 #include "reactor/conn.h"
-#include "reactor/names.h"
+#include "reactor/dns_cache.h"
 
 struct dial; /* one connection attempt */
 

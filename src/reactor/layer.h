@@ -25,7 +25,7 @@ struct conn_layer_ops {
     size_t (*head)(struct conn_layer *layer, size_t size, uint8_t out[CONN_LAYER_HEAD_MAX]);
     void (*pack)(struct conn_layer *layer, struct conn *conn, const struct iovec *parts, int count);
     /* Called on close. The connection closes after the bytes passed to conn_layer_write() here. */
-    void (*farewell)(struct conn_layer *layer, struct conn *conn, enum conn_close_reason reason);
+    void (*close_frame)(struct conn_layer *layer, struct conn *conn, enum conn_close_reason reason);
     /* Called after on_close. */
     void (*free)(struct conn_layer *layer);
 };

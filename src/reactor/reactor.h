@@ -143,9 +143,9 @@ struct core_work {
     void (*done)(struct core *core, struct core_work *work); /* on the submitting core */
 };
 enum core_lane {
-    CORE_LANE_SYNC,  /* journal commits: one thread per core */
-    CORE_LANE_NAMES, /* look-ups of host names, which may take long: one thread per core */
-    CORE_LANE_BULK,  /* reads, checksums, compression: shared threads */
+    CORE_LANE_SYNC, /* journal commits: one thread per core */
+    CORE_LANE_DNS,  /* look-ups of host names, which may take long: one thread per core */
+    CORE_LANE_BULK, /* reads, checksums, compression: shared threads */
     CORE_LANE_COUNT
 };
 void core_work_submit(struct core *core, enum core_lane lane, struct core_work *work);

@@ -39,7 +39,7 @@ static bool is_one_of(struct slice name, const char *const *names, size_t count)
     return false;
 }
 
-bool schemas_avro_is_own(struct slice attribute, const struct schemas_avro_type *type)
+bool schemas_avro_is_builtin(struct slice attribute, const struct schemas_avro_type *type)
 {
     static const char *const own[] = {"doc",  "fields",  "items",  "name", "namespace",
                                       "size", "symbols", "values", "type", "aliases"};
@@ -47,7 +47,7 @@ bool schemas_avro_is_own(struct slice attribute, const struct schemas_avro_type 
            (type->kind == SCHEMAS_AVRO_ENUM && slice_equal_text(attribute, "default"));
 }
 
-bool schemas_avro_is_own_of_field(struct slice attribute)
+bool schemas_avro_is_field_builtin(struct slice attribute)
 {
     static const char *const own[] = {"default", "doc", "name", "order", "type", "aliases"};
     return is_one_of(attribute, own, COUNT_OF(own));
@@ -85,8 +85,8 @@ static bool is_full_name(struct slice name)
 }
 
 /* `space` is the namespace for an unqualified name. */
-static bool name_make(struct parser *parser, struct slice text, struct slice space,
-                      struct schemas_avro_name *out)
+static bool name_build(struct parser *parser, struct slice text, struct slice space,
+                       struct schemas_avro_name *out)
 {
     const uint8_t *dot = text.size > 0 ? memrchr(text.data, '.', text.size) : NULL;
     size_t start = dot ? (size_t)(dot + 1 - text.data) : 0;
@@ -119,7 +119,7 @@ static enum err aliases_parse(struct parser *parser, struct schemas_avro_type *t
     for (const struct schemas_json *alias = aliases->first; alias; alias = alias->next) {
         if (alias->kind != SCHEMAS_JSON_STRING)
             return refuse(parser, "aliases of % must be names", type->name.full);
-        if (!name_make(parser, alias->text, type->name.space, &type->aliases[type->alias_count++]))
+        if (!name_build(parser, alias->text, type->name.space, &type->aliases[type->alias_count++]))
             return ERR_NO_MEMORY;
     }
     return ERR_OK;
@@ -132,7 +132,7 @@ static enum err name_parse(struct parser *parser, struct schemas_avro_type *type
     struct slice space = schemas_json_get_text(type->json, "namespace");
     if (!name.data)
         return refuse(parser, "a record, enum or fixed has no name", SLICE_NULL);
-    if (!name_make(parser, name, space.data ? space : parser->space, &type->name))
+    if (!name_build(parser, name, space.data ? space : parser->space, &type->name))
         return ERR_NO_MEMORY;
     if (!parser->is_lenient && !is_full_name(type->name.full))
         return refuse(parser, "'%' is not a valid name", type->name.full);
@@ -148,7 +148,7 @@ static enum err name_parse(struct parser *parser, struct schemas_avro_type *type
 static enum err name_find(struct parser *parser, struct slice text, struct schemas_avro_type **out)
 {
     struct schemas_avro_name name;
-    if (!name_make(parser, text, parser->space, &name))
+    if (!name_build(parser, text, parser->space, &name))
         return ERR_NO_MEMORY;
     *out = map_get(&parser->types, name.full);
     if (!*out)
@@ -199,7 +199,7 @@ static bool default_fits_inside(struct parser *parser, const struct schemas_avro
         const struct schemas_json *member = value->first;
         while (member && !slice_equal(member->key, type->fields[i].name) && ++parser->steps)
             member = member->next;
-        if (!member && type->fields[i].initial)
+        if (!member && type->fields[i].default_value)
             continue;
         if (!member || !default_fits(parser, type->fields[i].type, member))
             return false;
@@ -243,7 +243,7 @@ static enum err field_parse(struct parser *parser, struct schemas_avro_type *rec
     struct schemas_json *type = (struct schemas_json *)schemas_json_get(json, "type");
     field->json = json;
     field->name = schemas_json_get_text(json, "name");
-    field->initial = schemas_json_get(json, "default");
+    field->default_value = schemas_json_get(json, "default");
     if (!field->name.data)
         return refuse(parser, "a field of % has no name", record->name.full);
     if (!parser->is_lenient && !is_name(field->name))
@@ -254,7 +254,8 @@ static enum err field_parse(struct parser *parser, struct schemas_avro_type *rec
     if (err)
         return err;
     record->count++;
-    if (!parser->is_lenient && field->initial && !default_fits(parser, field->type, field->initial))
+    if (!parser->is_lenient && field->default_value &&
+        !default_fits(parser, field->type, field->default_value))
         return refuse(parser, "the default of field % does not match its type", field->name);
     return ERR_OK;
 }
@@ -278,8 +279,8 @@ static enum err record_parse(struct parser *parser, struct schemas_avro_type *ty
     }
     parser->space = space;
     schemas_names_sort(&type->names);
-    struct slice doubled = schemas_names_doubled(&type->names);
-    return doubled.data ? refuse(parser, "field % occurs twice", doubled) : ERR_OK;
+    struct slice duplicate = schemas_names_duplicate(&type->names);
+    return duplicate.data ? refuse(parser, "field % occurs twice", duplicate) : ERR_OK;
 }
 
 static enum err enum_parse(struct parser *parser, struct schemas_avro_type *type)
@@ -295,12 +296,12 @@ static enum err enum_parse(struct parser *parser, struct schemas_avro_type *type
         schemas_names_add(&type->names, symbol->text, symbol);
     }
     schemas_names_sort(&type->names);
-    struct slice doubled = schemas_names_doubled(&type->names);
-    if (doubled.data)
-        return refuse(parser, "symbol % occurs twice", doubled);
-    type->initial = schemas_json_get_text(type->json, "default");
-    if (type->initial.data && !schemas_names_find(&type->names, type->initial))
-        return refuse(parser, "the default % is not a symbol of its enum", type->initial);
+    struct slice duplicate = schemas_names_duplicate(&type->names);
+    if (duplicate.data)
+        return refuse(parser, "symbol % occurs twice", duplicate);
+    type->default_value = schemas_json_get_text(type->json, "default");
+    if (type->default_value.data && !schemas_names_find(&type->names, type->default_value))
+        return refuse(parser, "the default % is not a symbol of its enum", type->default_value);
     return ERR_OK;
 }
 
@@ -339,8 +340,8 @@ static enum err union_parse(struct parser *parser, struct schemas_json *json,
         schemas_names_add(&type->names, name_of(parsed), (void *)parsed);
     }
     schemas_names_sort(&type->names);
-    struct slice doubled = schemas_names_doubled(&type->names);
-    return doubled.data ? refuse(parser, "% occurs twice in a union", doubled) : ERR_OK;
+    struct slice duplicate = schemas_names_duplicate(&type->names);
+    return duplicate.data ? refuse(parser, "% occurs twice in a union", duplicate) : ERR_OK;
 }
 
 /* Looks up the keyword in "type". Returns false if it is a type name instead. */
@@ -516,7 +517,7 @@ static struct slice without_comments(struct arena *arena, struct slice text)
 static enum err text_parse(struct parser *parser, struct slice text, struct schemas_avro_type **out)
 {
     struct schemas_json *json;
-    text = without_comments(parser->arena, schemas_parsed_without_mark(text));
+    text = without_comments(parser->arena, schemas_parsed_without_bom(text));
     enum err err = text.data ? schemas_json_parse(text, parser->arena, &json) : ERR_NO_MEMORY;
     if (err == ERR_INVALID)
         return refuse(parser, "the schema is not valid JSON, or is nested too deeply", SLICE_NULL);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "schemas/faults.h"
+#include "schemas/diffs.h"
 #include "schemas/json.h"
 #include "schemas/names.h"
 #include "schemas/parsed.h"
@@ -45,8 +45,8 @@ struct schemas_avro_type;
 struct schemas_avro_field {
     struct slice name;
     struct schemas_avro_type *type;
-    const struct schemas_json *json;    /* doc, default, order, aliases and other attributes */
-    const struct schemas_json *initial; /* its default value, or NULL */
+    const struct schemas_json *json; /* doc, default, order, aliases and other attributes */
+    const struct schemas_json *default_value; /* its default value, or NULL */
 };
 
 struct schemas_avro_type {
@@ -63,7 +63,7 @@ struct schemas_avro_type {
     struct schemas_avro_type **branches; /* union branches, or the single item or value type */
     size_t count;                        /* number of fields or branches */
     int64_t size;                        /* size of a fixed */
-    struct slice initial;                /* the default symbol of an enum, or null */
+    struct slice default_value;          /* the default symbol of an enum, or null */
     enum schemas_avro_logical logical;
     int32_t scale; /* scale of a decimal */
 };
@@ -81,8 +81,8 @@ NODISCARD enum err schemas_avro_parse(const struct schemas_source *source, bool 
 /* Returns the name of a primitive type, or NULL for other kinds. */
 const char *schemas_avro_primitive(enum schemas_avro_kind kind);
 /* Returns true if Avro defines the attribute. Other attributes are preserved unchanged. */
-bool schemas_avro_is_own(struct slice attribute, const struct schemas_avro_type *type);
-bool schemas_avro_is_own_of_field(struct slice attribute);
+bool schemas_avro_is_builtin(struct slice attribute, const struct schemas_avro_type *type);
+bool schemas_avro_is_field_builtin(struct slice attribute);
 
 /* --- avro_text.c --- */
 void schemas_avro_write(const struct schemas_avro *avro, enum schemas_form form,
@@ -90,4 +90,4 @@ void schemas_avro_write(const struct schemas_avro *avro, enum schemas_form form,
 
 /* --- avro_rules.c: whether the reader's schema can read the writer's data --- */
 void schemas_avro_compare(const struct schemas_avro *reader, const struct schemas_avro *writer,
-                          struct schemas_faults *faults);
+                          struct schemas_diffs *diffs);

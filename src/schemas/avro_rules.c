@@ -6,15 +6,15 @@
 
 /* The cached result for a pair of records. */
 enum outcome {
-    OUTCOME_UNDER_WAY = 1, /* a recursive type: assumed compatible unless refuted elsewhere */
+    OUTCOME_IN_PROGRESS = 1, /* a recursive type: assumed compatible unless refuted elsewhere */
     OUTCOME_FITS,
-    OUTCOME_FAULTY,
+    OUTCOME_FAILED,
     OUTCOME_REPORTED, /* incompatible, and the reasons are already listed */
 };
 
 struct comparison {
     struct map pairs; /* outcomes, keyed by the numbers of both records */
-    struct schemas_faults *faults;
+    struct schemas_diffs *diffs;
     struct text path;
     bool is_silent; /* compute the outcome without listing reasons */
 };
@@ -22,7 +22,7 @@ struct comparison {
 static bool fits(struct comparison *comparison, struct schemas_avro_type *reader,
                  struct schemas_avro_type *writer);
 
-static bool refute(struct comparison *comparison, enum schemas_fault_kind kind, const char *more)
+static bool report(struct comparison *comparison, enum schemas_diff_kind kind, const char *more)
 {
     size_t size = comparison->path.size;
     if (comparison->is_silent)
@@ -30,7 +30,7 @@ static bool refute(struct comparison *comparison, enum schemas_fault_kind kind, 
     text_add_text(&comparison->path, more);
     if (comparison->path.size == 0)
         text_add_text(&comparison->path, "/");
-    schemas_faults_add(comparison->faults, kind, text_slice(&comparison->path));
+    schemas_diffs_add(comparison->diffs, kind, text_slice(&comparison->path));
     comparison->path.size = size;
     return false;
 }
@@ -64,7 +64,7 @@ static bool names_fit(struct comparison *comparison, const struct schemas_avro_t
     for (size_t i = 0; i < reader->alias_count; i++)
         if (slice_equal(reader->aliases[i].full, writer->name.full))
             return true;
-    return refute(comparison, SCHEMAS_FAULT_NAME_MISMATCH, "/name");
+    return report(comparison, SCHEMAS_DIFF_NAME_MISMATCH, "/name");
 }
 
 /* --- records ---------------------------------------------------------------------------------- */
@@ -92,8 +92,8 @@ static bool fields_fit(struct comparison *comparison, const struct schemas_avro_
         snprintf(step, sizeof(step), "/fields/%zu%s", i, written ? "/type" : "");
         if (written)
             is_fit &= step_fits(comparison, step, field->type, written->type);
-        else if (!field->initial)
-            is_fit = refute(comparison, SCHEMAS_FAULT_READER_FIELD_MISSING_DEFAULT_VALUE, step);
+        else if (!field->default_value)
+            is_fit = report(comparison, SCHEMAS_DIFF_READER_FIELD_MISSING_DEFAULT_VALUE, step);
         if (!is_fit && comparison->is_silent)
             return false;
     }
@@ -105,19 +105,19 @@ static bool records_fit(struct comparison *comparison, const struct schemas_avro
 {
     uint64_t pair = (uint64_t)reader->number << 32 | writer->number;
     enum outcome before = (enum outcome)(uintptr_t)map_get_u64(&comparison->pairs, pair);
-    if (before && (before != OUTCOME_FAULTY || comparison->is_silent))
-        return before == OUTCOME_UNDER_WAY || before == OUTCOME_FITS;
-    if (!map_put_u64(&comparison->pairs, pair, (void *)(uintptr_t)OUTCOME_UNDER_WAY, NULL))
-        comparison->faults->failed = true;
+    if (before && (before != OUTCOME_FAILED || comparison->is_silent))
+        return before == OUTCOME_IN_PROGRESS || before == OUTCOME_FITS;
+    if (!map_put_u64(&comparison->pairs, pair, (void *)(uintptr_t)OUTCOME_IN_PROGRESS, NULL))
+        comparison->diffs->failed = true;
     bool is_fit = names_fit(comparison, reader, writer);
-    comparison->faults->depth++;
+    comparison->diffs->depth++;
     if (is_fit || !comparison->is_silent)
         is_fit &= fields_fit(comparison, reader, writer);
-    comparison->faults->depth--;
-    enum outcome faulty = comparison->is_silent ? OUTCOME_FAULTY : OUTCOME_REPORTED;
-    void *outcome = (void *)(uintptr_t)(is_fit ? OUTCOME_FITS : faulty);
+    comparison->diffs->depth--;
+    enum outcome failed = comparison->is_silent ? OUTCOME_FAILED : OUTCOME_REPORTED;
+    void *outcome = (void *)(uintptr_t)(is_fit ? OUTCOME_FITS : failed);
     if (!map_put_u64(&comparison->pairs, pair, outcome, NULL))
-        comparison->faults->failed = true;
+        comparison->diffs->failed = true;
     return is_fit;
 }
 
@@ -128,9 +128,9 @@ static bool enums_fit(struct comparison *comparison, const struct schemas_avro_t
 {
     if (!names_fit(comparison, reader, writer))
         return false;
-    for (size_t i = 0; i < writer->names.count && !reader->initial.data; i++)
+    for (size_t i = 0; i < writer->names.count && !reader->default_value.data; i++)
         if (!schemas_names_find(&reader->names, writer->names.list[i].name))
-            return refute(comparison, SCHEMAS_FAULT_MISSING_ENUM_SYMBOLS, "/symbols");
+            return report(comparison, SCHEMAS_DIFF_MISSING_ENUM_SYMBOLS, "/symbols");
     return true;
 }
 
@@ -138,13 +138,13 @@ static bool written_union_fits(struct comparison *comparison, struct schemas_avr
                                const struct schemas_avro_type *writer)
 {
     bool is_fit = true;
-    for (size_t i = 0; i < writer->count && !schemas_faults_is_over(comparison->faults); i++) {
+    for (size_t i = 0; i < writer->count && !schemas_diffs_over_limit(comparison->diffs); i++) {
         char step[32];
         snprintf(step, sizeof(step), "/%zu", i);
         if (reader->kind != SCHEMAS_AVRO_UNION)
             is_fit &= step_fits(comparison, step, reader, writer->branches[i]);
         else if (!fits_silently(comparison, reader, writer->branches[i]))
-            is_fit = refute(comparison, SCHEMAS_FAULT_MISSING_UNION_BRANCH, step);
+            is_fit = report(comparison, SCHEMAS_DIFF_MISSING_UNION_BRANCH, step);
     }
     return is_fit;
 }
@@ -152,10 +152,10 @@ static bool written_union_fits(struct comparison *comparison, struct schemas_avr
 static bool read_union_fits(struct comparison *comparison, const struct schemas_avro_type *reader,
                             struct schemas_avro_type *writer)
 {
-    for (size_t i = 0; i < reader->count && !schemas_faults_is_over(comparison->faults); i++)
+    for (size_t i = 0; i < reader->count && !schemas_diffs_over_limit(comparison->diffs); i++)
         if (fits_silently(comparison, reader->branches[i], writer))
             return true;
-    return refute(comparison, SCHEMAS_FAULT_MISSING_UNION_BRANCH, "");
+    return report(comparison, SCHEMAS_DIFF_MISSING_UNION_BRANCH, "");
 }
 
 /* Returns true if the writer's type can be promoted to the reader's. */
@@ -178,7 +178,7 @@ static bool is_promoted(enum schemas_avro_kind reader, enum schemas_avro_kind wr
 static bool fits(struct comparison *comparison, struct schemas_avro_type *reader,
                  struct schemas_avro_type *writer)
 {
-    if (!schemas_faults_step(comparison->faults, 1))
+    if (!schemas_diffs_step(comparison->diffs, 1))
         return false;
     if (writer->kind == SCHEMAS_AVRO_UNION)
         return written_union_fits(comparison, reader, writer);
@@ -186,7 +186,7 @@ static bool fits(struct comparison *comparison, struct schemas_avro_type *reader
         return read_union_fits(comparison, reader, writer);
     if (reader->kind != writer->kind)
         return is_promoted(reader->kind, writer->kind) ||
-               refute(comparison, SCHEMAS_FAULT_TYPE_MISMATCH, "");
+               report(comparison, SCHEMAS_DIFF_TYPE_MISMATCH, "");
     switch (reader->kind) {
     case SCHEMAS_AVRO_RECORD:
         return records_fit(comparison, reader, writer);
@@ -196,7 +196,7 @@ static bool fits(struct comparison *comparison, struct schemas_avro_type *reader
         if (!names_fit(comparison, reader, writer))
             return false;
         return reader->size == writer->size ||
-               refute(comparison, SCHEMAS_FAULT_FIXED_SIZE_MISMATCH, "/size");
+               report(comparison, SCHEMAS_DIFF_FIXED_SIZE_MISMATCH, "/size");
     case SCHEMAS_AVRO_ARRAY:
         return step_fits(comparison, "/items", reader->branches[0], writer->branches[0]);
     case SCHEMAS_AVRO_MAP:
@@ -207,13 +207,13 @@ static bool fits(struct comparison *comparison, struct schemas_avro_type *reader
 }
 
 void schemas_avro_compare(const struct schemas_avro *reader, const struct schemas_avro *writer,
-                          struct schemas_faults *faults)
+                          struct schemas_diffs *diffs)
 {
-    struct comparison comparison = {.faults = faults};
+    struct comparison comparison = {.diffs = diffs};
     text_init(&comparison.path);
     map_init(&comparison.pairs, 0);
     (void)fits(&comparison, reader->root, writer->root);
-    faults->failed |= comparison.path.failed;
+    diffs->failed |= comparison.path.failed;
     map_deinit(&comparison.pairs);
     text_deinit(&comparison.path);
 }

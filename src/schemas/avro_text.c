@@ -35,8 +35,8 @@ static void attributes_write(struct writer *writer, const struct schemas_json *j
         return;
     }
     for (struct schemas_json *member = json->first; member; member = member->next)
-        if (type ? !schemas_avro_is_own(member->key, type)
-                 : !schemas_avro_is_own_of_field(member->key))
+        if (type ? !schemas_avro_is_builtin(member->key, type)
+                 : !schemas_avro_is_field_builtin(member->key))
             schemas_names_add(&names, member->key, member);
     if (is_sorted)
         schemas_names_sort(&names);
@@ -54,7 +54,7 @@ static bool has_attributes(const struct schemas_avro_type *type)
     if (!type->json)
         return false;
     for (const struct schemas_json *member = type->json->first; member; member = member->next)
-        if (!schemas_avro_is_own(member->key, type))
+        if (!schemas_avro_is_builtin(member->key, type))
             return true;
     return false;
 }
@@ -101,7 +101,7 @@ static void default_write(struct writer *writer, const struct schemas_avro_field
     bool is_double = writer->form == SCHEMAS_FORM_NORMALIZED &&
                      (type->kind == SCHEMAS_AVRO_FLOAT || type->kind == SCHEMAS_AVRO_DOUBLE);
     schemas_json_write_key(writer->out, "default");
-    schemas_json_write(writer->out, field->initial,
+    schemas_json_write(writer->out, field->default_value,
                        is_double ? SCHEMAS_JSON_ALL_DOUBLE : SCHEMAS_JSON_AS_DOUBLE);
 }
 
@@ -112,7 +112,7 @@ static void field_write(struct writer *writer, const struct schemas_avro_field *
     schemas_json_write_key(writer->out, "type");
     type_write(writer, field->type);
     doc_write(writer, field->json);
-    if (field->initial)
+    if (field->default_value)
         default_write(writer, field);
     struct slice order = schemas_json_get_text(field->json, "order");
     if (order.data && !slice_equal_text(order, "ascending"))
@@ -151,8 +151,8 @@ static void enum_write(struct writer *writer, const struct schemas_avro_type *ty
     schemas_json_write_key(writer->out, "symbols");
     schemas_json_write(writer->out, schemas_json_get(type->json, "symbols"),
                        SCHEMAS_JSON_AS_DECIMAL);
-    if (type->initial.data)
-        schemas_json_write_member(writer->out, "default", type->initial);
+    if (type->default_value.data)
+        schemas_json_write_member(writer->out, "default", type->default_value);
 }
 
 static void named_write(struct writer *writer, struct schemas_avro_type *type)

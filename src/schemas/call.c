@@ -2,14 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "schemas/call.h"
 
-void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const char *words,
+void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const char *message,
                        struct slice name)
 {
     struct diag diag;
     int status = (int)code;
     while (status >= 1000)
         status /= 10;
-    (void)schemas_parsed_refuse(&diag, words, name);
+    (void)schemas_parsed_refuse(&diag, message, name);
     text_clear(call->out);
     text_add_format(call->out, "{\"error_code\":%d", (int)code);
     schemas_json_write_member(call->out, "message", slice_text(diag.text));
@@ -221,8 +221,8 @@ void schemas_call_write_version(struct schemas_call *call, const struct schemas_
     text_deinit(&value);
 }
 
-void schemas_call_wipe_version(struct schemas_call *call, struct slice subject,
-                               const struct schemas_version *version)
+void schemas_call_tombstone_version(struct schemas_call *call, struct slice subject,
+                                    const struct schemas_version *version)
 {
     struct text key;
     text_init(&key);

@@ -45,7 +45,7 @@ enum schemas_code {
 
 /* Replaces the response with an error and discards any records to write. '%' in the message is
  * replaced by the name. */
-void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const char *words,
+void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const char *message,
                        struct slice name);
 /* Returns the decoded value of a query parameter, or a null slice if it is absent. */
 struct slice schemas_call_query(struct schemas_call *call, const char *name);
@@ -81,8 +81,8 @@ struct schemas_entry { /* the contents of a version's record */
 };
 void schemas_call_write_version(struct schemas_call *call, const struct schemas_entry *entry);
 /* Queues tombstones for both the key that was read and the standard key. */
-void schemas_call_wipe_version(struct schemas_call *call, struct slice subject,
-                               const struct schemas_version *version);
+void schemas_call_tombstone_version(struct schemas_call *call, struct slice subject,
+                                    const struct schemas_version *version);
 
 typedef void (*schemas_route_fn)(struct schemas_call *call);
 
@@ -92,7 +92,7 @@ void schemas_routes_versions(struct schemas_call *call);
 void schemas_routes_version(struct schemas_call *call);
 void schemas_routes_version_with_metadata(struct schemas_call *call);
 void schemas_routes_version_text(struct schemas_call *call);
-void schemas_routes_version_users(struct schemas_call *call);
+void schemas_routes_version_referenced_by(struct schemas_call *call);
 void schemas_routes_subject_delete(struct schemas_call *call);
 void schemas_routes_version_delete(struct schemas_call *call);
 /* Lists all subjects, sorted by name. Returns false after failing the call. */
@@ -120,7 +120,7 @@ void schemas_routes_version_write(struct schemas_call *call, const struct schema
 
 /* --- routes_register.c --- */
 void schemas_routes_register(struct schemas_call *call);
-void schemas_routes_look_up(struct schemas_call *call);
+void schemas_routes_lookup(struct schemas_call *call);
 void schemas_routes_check(struct schemas_call *call);
 void schemas_routes_check_version(struct schemas_call *call);
 

@@ -165,9 +165,9 @@ static struct slice part_read(struct schemas_call *call, const struct schemas_js
 }
 
 /* Avro schemas are compared with their references inlined; other types need equal references. */
-static void digests_make(struct schemas_call *call, const struct schemas_parsed *parsed,
-                         const struct schemas_content *content, uint8_t *out_equal,
-                         uint8_t *out_normalized)
+static void digests_compute(struct schemas_call *call, const struct schemas_parsed *parsed,
+                            const struct schemas_content *content, uint8_t *out_equal,
+                            uint8_t *out_normalized)
 {
     struct schemas_content form = {.type = content->type};
     if (content->type != SCHEMAS_AVRO)
@@ -193,8 +193,8 @@ static bool parse(struct schemas_call *call, struct schemas_candidate *candidate
         return false;
     }
     if (!err)
-        err =
-            schemas_parsed_make(&candidate->source, false, call->arena, &candidate->parsed, &diag);
+        err = schemas_parsed_create(&candidate->source, false, call->arena, &candidate->parsed,
+                                    &diag);
     if (err == ERR_INVALID)
         schemas_call_fail(call, SCHEMAS_CODE_INVALID_SCHEMA, "Invalid schema: %",
                           slice_text(diag.text));
@@ -240,7 +240,8 @@ bool schemas_candidate_read(struct schemas_call *call, struct slice subject,
     candidate.content.text =
         form_write(call, candidate.parsed,
                    candidate.is_normalized ? SCHEMAS_FORM_NORMALIZED : SCHEMAS_FORM_PLAIN);
-    digests_make(call, candidate.parsed, &candidate.content, candidate.equal, candidate.normalized);
+    digests_compute(call, candidate.parsed, &candidate.content, candidate.equal,
+                    candidate.normalized);
     *out = candidate;
     return true;
 }
@@ -250,14 +251,14 @@ bool schemas_candidate_fold(struct schemas_call *call, struct schemas_candidate 
     candidate->source.folds_maps = true;
     if (!parse(call, candidate))
         return false;
-    digests_make(call, candidate->parsed, &candidate->content, candidate->equal,
-                 candidate->normalized);
+    digests_compute(call, candidate->parsed, &candidate->content, candidate->equal,
+                    candidate->normalized);
     return true;
 }
 
 /* --- comparing -------------------------------------------------------------------------------- */
 
-static void stored_digests_make(struct schemas_call *call, struct schemas_schema *schema)
+static void stored_digests_compute(struct schemas_call *call, struct schemas_schema *schema)
 {
     struct schemas_call inner = *call;
     struct arena arena;
@@ -271,9 +272,9 @@ static void stored_digests_make(struct schemas_call *call, struct schemas_schema
     enum err err =
         schemas_candidate_imports(call->state, schema->references, &arena, &source, NULL);
     if (!err)
-        err = schemas_parsed_make(&source, true, &arena, &parsed, NULL);
+        err = schemas_parsed_create(&source, true, &arena, &parsed, NULL);
     if (!err) {
-        digests_make(&inner, parsed, &content, schema->equal, schema->normalized);
+        digests_compute(&inner, parsed, &content, schema->equal, schema->normalized);
     } else {
         memcpy(schema->equal, schema->guid, sizeof(schema->equal));
         memcpy(schema->normalized, schema->guid, sizeof(schema->normalized));
@@ -300,7 +301,7 @@ const struct schemas_version *schemas_candidate_find(struct schemas_call *call,
             !parts_equal(&candidate->content, schema))
             continue;
         if (!schema->has_digests)
-            stored_digests_make(call, schema);
+            stored_digests_compute(call, schema);
         if (memcmp(schema->equal, candidate->equal, SCHEMAS_DIGEST_SIZE) == 0 ||
             (candidate->is_normalized &&
              memcmp(schema->normalized, candidate->normalized, SCHEMAS_DIGEST_SIZE) == 0))

@@ -72,7 +72,7 @@ void schemas_decode_float_write(struct text *out, float number)
 }
 
 /* Writes the digits of the absolute value backwards from `end`, and returns the first digit. */
-static char *digits_make(struct slice unscaled, bool is_negative, char *end)
+static char *digits_write(struct slice unscaled, bool is_negative, char *end)
 {
     uint8_t bytes[SCHEMAS_DECODE_DECIMAL_SIZE_MAX];
     unsigned carry = is_negative;
@@ -109,7 +109,7 @@ void schemas_decode_decimal_write(struct text *out, struct slice unscaled, int32
         return;
     }
     bool is_negative = unscaled.size > 0 && unscaled.data[0] >= 0x80;
-    char *at = digits_make(unscaled, is_negative, end);
+    char *at = digits_write(unscaled, is_negative, end);
     int32_t places = scale > 0 && scale <= SCALE_PLAIN_MAX ? scale : 0;
     while (end - at <= places)
         *--at = '0';

@@ -28,9 +28,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     arena_init(&arena, 0);
     text_init(&text);
-    const struct schemas_parsed *parsed =
-        schemas_parsed_fixture_make(&arena, is_avro ? SCHEMAS_AVRO : SCHEMAS_PROTOBUF,
-                                    is_avro ? SLICE_LITERAL(AVRO) : SLICE_LITERAL(PROTOBUF), false);
+    const struct schemas_parsed *parsed = schemas_parsed_fixture_create(
+        &arena, is_avro ? SCHEMAS_AVRO : SCHEMAS_PROTOBUF,
+        is_avro ? SLICE_LITERAL(AVRO) : SLICE_LITERAL(PROTOBUF), false);
     CHECK(parsed);
     const struct schemas_decode_input input = {.payload = slice_make(data + 1, size - 1)};
     (void)!schemas_parsed_decode(parsed, &input, &text);

@@ -116,7 +116,7 @@ static void payloads_become_json(void **state)
         struct text text;
         arena_init(&arena, 0);
         text_init(&text);
-        assert_int_equal(schemas_parsed_make(&source, false, &arena, &parsed, NULL), ERR_OK);
+        assert_int_equal(schemas_parsed_create(&source, false, &arena, &parsed, NULL), ERR_OK);
         const struct schemas_decode_input input = {.payload = cases[i].payload};
         bool is_read = schemas_parsed_decode(parsed, &input, &text);
         if (is_read != (cases[i].json != NULL))

@@ -35,12 +35,12 @@ struct parser {
     bool is_lenient;
 };
 
-static enum err node_make(struct parser *parser, const struct schemas_json *json, NODE **out);
+static enum err node_build(struct parser *parser, const struct schemas_json *json, NODE **out);
 
 /* '%' in the message is replaced by the name. */
-static enum err refuse(struct parser *parser, const char *words, struct slice name)
+static enum err refuse(struct parser *parser, const char *message, struct slice name)
 {
-    return schemas_parsed_refuse(parser->diag, words, name);
+    return schemas_parsed_refuse(parser->diag, message, name);
 }
 
 static NODE *node_new(struct parser *parser, enum schemas_jsonschema_kind kind,
@@ -173,7 +173,7 @@ static const struct schemas_json *reference_find(struct parser *parser,
     return found;
 }
 
-static enum err reference_make(struct parser *parser, const struct schemas_json *json, NODE **out)
+static enum err reference_build(struct parser *parser, const struct schemas_json *json, NODE **out)
 {
     struct slice text = schemas_json_get_text(json, "$ref");
     struct schemas_json *document;
@@ -204,7 +204,7 @@ static enum err reference_make(struct parser *parser, const struct schemas_json 
 
 /* --- keywords --------------------------------------------------------------------------------- */
 
-static enum err list_make(struct parser *parser, const struct schemas_json *list, NODE *node)
+static enum err list_build(struct parser *parser, const struct schemas_json *list, NODE *node)
 {
     if (list->kind != SCHEMAS_JSON_ARRAY)
         return refuse(parser, "% must be an array of schemas", list->key);
@@ -212,7 +212,7 @@ static enum err list_make(struct parser *parser, const struct schemas_json *list
     if (!node->parts)
         return ERR_NO_MEMORY;
     for (const struct schemas_json *child = list->first; child; child = child->next) {
-        enum err err = node_make(parser, child, &node->parts[node->count]);
+        enum err err = node_build(parser, child, &node->parts[node->count]);
         if (err)
             return err;
         node->count++;
@@ -221,8 +221,8 @@ static enum err list_make(struct parser *parser, const struct schemas_json *list
 }
 
 /* Builds a map of schemas by name, as under "properties". */
-static enum err members_make(struct parser *parser, const struct schemas_json *members,
-                             struct schemas_names *out)
+static enum err members_build(struct parser *parser, const struct schemas_json *members,
+                              struct schemas_names *out)
 {
     if (!members)
         return ERR_OK;
@@ -232,7 +232,7 @@ static enum err members_make(struct parser *parser, const struct schemas_json *m
         return ERR_NO_MEMORY;
     for (const struct schemas_json *member = members->first; member; member = member->next) {
         NODE *node = NULL;
-        enum err err = node_make(parser, member, &node);
+        enum err err = node_build(parser, member, &node);
         if (err)
             return err;
         schemas_names_add(out, member->key, node);
@@ -241,17 +241,17 @@ static enum err members_make(struct parser *parser, const struct schemas_json *m
     return ERR_OK;
 }
 
-static enum err object_make(struct parser *parser, NODE *node)
+static enum err object_build(struct parser *parser, NODE *node)
 {
     const struct schemas_json *required = schemas_json_get(node->json, "required");
     const struct schemas_json *others = schemas_json_get(node->json, "additionalProperties");
     enum err err =
-        members_make(parser, schemas_json_get(node->json, "properties"), &node->properties);
+        members_build(parser, schemas_json_get(node->json, "properties"), &node->properties);
     if (!err)
-        err = members_make(parser, schemas_json_get(node->json, "patternProperties"),
-                           &node->patterns);
+        err = members_build(parser, schemas_json_get(node->json, "patternProperties"),
+                            &node->patterns);
     if (!err && others)
-        err = node_make(parser, others, &node->other);
+        err = node_build(parser, others, &node->other);
     if (err || !schemas_json_is(required, SCHEMAS_JSON_ARRAY))
         return err;
     if (!schemas_names_init(&node->required, parser->arena, required->count))
@@ -263,7 +263,7 @@ static enum err object_make(struct parser *parser, NODE *node)
     return ERR_OK;
 }
 
-static enum err array_make(struct parser *parser, NODE *node)
+static enum err array_build(struct parser *parser, NODE *node)
 {
     const struct schemas_json *items = schemas_json_get(node->json, "items");
     const struct schemas_json *tuple = schemas_json_get(node->json, "prefixItems");
@@ -272,24 +272,24 @@ static enum err array_make(struct parser *parser, NODE *node)
         items = schemas_json_get(node->json, "additionalItems");
     }
     node->is_tuple = tuple != NULL;
-    enum err err = tuple ? list_make(parser, tuple, node) : ERR_OK;
-    return err || !items ? err : node_make(parser, items, &node->other);
+    enum err err = tuple ? list_build(parser, tuple, node) : ERR_OK;
+    return err || !items ? err : node_build(parser, items, &node->other);
 }
 
-static enum err part_make(struct parser *parser, enum schemas_jsonschema_kind kind,
-                          const struct schemas_json *json, NODE **out)
+static enum err part_build(struct parser *parser, enum schemas_jsonschema_kind kind,
+                           const struct schemas_json *json, NODE **out)
 {
     NODE *node = node_new(parser, kind, json);
     if (!node)
         return ERR_NO_MEMORY;
     *out = node;
     if (kind == SCHEMAS_JSONSCHEMA_OBJECT)
-        return object_make(parser, node);
-    return kind == SCHEMAS_JSONSCHEMA_ARRAY ? array_make(parser, node) : ERR_OK;
+        return object_build(parser, node);
+    return kind == SCHEMAS_JSONSCHEMA_ARRAY ? array_build(parser, node) : ERR_OK;
 }
 
-static enum err type_make(struct parser *parser, struct slice name, const struct schemas_json *json,
-                          NODE **out)
+static enum err type_build(struct parser *parser, struct slice name,
+                           const struct schemas_json *json, NODE **out)
 {
     static const struct {
         const char *name;
@@ -301,28 +301,28 @@ static enum err type_make(struct parser *parser, struct slice name, const struct
     for (size_t i = 0; i < COUNT_OF(types); i++) {
         if (!name.data || !slice_equal_text(name, types[i].name))
             continue;
-        enum err err = part_make(parser, types[i].kind, json, out);
+        enum err err = part_build(parser, types[i].kind, json, out);
         if (!err)
             (*out)->is_integer = types[i].name[0] == 'i';
         return err;
     }
     if (parser->is_lenient)
-        return part_make(parser, SCHEMAS_JSONSCHEMA_EVERYTHING, json, out);
+        return part_build(parser, SCHEMAS_JSONSCHEMA_EVERYTHING, json, out);
     return refuse(parser, "unknown type '%'", slice_or_empty(name));
 }
 
-static enum err types_make(struct parser *parser, const struct schemas_json *type,
-                           const struct schemas_json *json, NODE **out)
+static enum err types_build(struct parser *parser, const struct schemas_json *type,
+                            const struct schemas_json *json, NODE **out)
 {
     if (type->kind != SCHEMAS_JSON_ARRAY)
-        return type_make(parser, type->text, json, out);
+        return type_build(parser, type->text, json, out);
     NODE *node = node_new(parser, SCHEMAS_JSONSCHEMA_ANY, json);
     if (node)
         node->parts = arena_alloc_array(parser->arena, type->count, sizeof(NODE *));
     if (!node || !node->parts)
         return ERR_NO_MEMORY;
     for (const struct schemas_json *name = type->first; name; name = name->next) {
-        enum err err = type_make(parser, name->text, json, &node->parts[node->count]);
+        enum err err = type_build(parser, name->text, json, &node->parts[node->count]);
         if (err)
             return err;
         node->count++;
@@ -370,25 +370,25 @@ static enum schemas_jsonschema_kind type_guess(const struct schemas_json *json)
 
 /* --- nodes ------------------------------------------------------------------------------------ */
 
-static enum err keyword_make(struct parser *parser, enum schemas_jsonschema_kind kind,
-                             const struct schemas_json *value, const struct schemas_json *json,
-                             NODE **out)
+static enum err keyword_build(struct parser *parser, enum schemas_jsonschema_kind kind,
+                              const struct schemas_json *value, const struct schemas_json *json,
+                              NODE **out)
 {
     NODE *node = node_new(parser, kind, json);
     if (!node)
         return ERR_NO_MEMORY;
     *out = node;
     if (kind >= SCHEMAS_JSONSCHEMA_ALL)
-        return list_make(parser, value, node);
+        return list_build(parser, value, node);
     if (kind != SCHEMAS_JSONSCHEMA_NOT)
         return ERR_OK;
     node->parts = arena_alloc_array(parser->arena, 1, sizeof(NODE *));
     node->count = 1;
-    return node->parts ? node_make(parser, value, &node->parts[0]) : ERR_NO_MEMORY;
+    return node->parts ? node_build(parser, value, &node->parts[0]) : ERR_NO_MEMORY;
 }
 
 /* Builds one part for each kind of constraint in the object. */
-static enum err parts_make(struct parser *parser, const struct schemas_json *json, NODE *node)
+static enum err parts_build(struct parser *parser, const struct schemas_json *json, NODE *node)
 {
     static const struct {
         const char *name;
@@ -406,20 +406,20 @@ static enum err parts_make(struct parser *parser, const struct schemas_json *jso
     if (!node->parts)
         return ERR_NO_MEMORY;
     if (schemas_json_get(json, "$ref"))
-        err = reference_make(parser, json, &node->parts[node->count++]);
+        err = reference_build(parser, json, &node->parts[node->count++]);
     if (!err && type)
-        err = types_make(parser, type, json, &node->parts[node->count++]);
+        err = types_build(parser, type, json, &node->parts[node->count++]);
     else if (!err && guess != SCHEMAS_JSONSCHEMA_EVERYTHING)
-        err = part_make(parser, guess, json, &node->parts[node->count++]);
+        err = part_build(parser, guess, json, &node->parts[node->count++]);
     for (size_t i = 0; i < COUNT_OF(keywords) && !err; i++) {
         const struct schemas_json *value = schemas_json_get(json, keywords[i].name);
         if (value)
-            err = keyword_make(parser, keywords[i].kind, value, json, &node->parts[node->count++]);
+            err = keyword_build(parser, keywords[i].kind, value, json, &node->parts[node->count++]);
     }
     return err;
 }
 
-static enum err node_make(struct parser *parser, const struct schemas_json *json, NODE **out)
+static enum err node_build(struct parser *parser, const struct schemas_json *json, NODE **out)
 {
     struct schemas_json *place = (struct schemas_json *)json;
     if (place->made) { /* may be incomplete: a reference to an enclosing schema */
@@ -438,7 +438,7 @@ static enum err node_make(struct parser *parser, const struct schemas_json *json
                                                      : SCHEMAS_JSONSCHEMA_NOTHING;
         return ERR_OK;
     }
-    enum err err = parts_make(parser, json, node);
+    enum err err = parts_build(parser, json, node);
     if (node->count == 0)
         node->kind = SCHEMAS_JSONSCHEMA_EVERYTHING;
     else if (!err && node->count == 1 && node->parts[0]->kind != SCHEMAS_JSONSCHEMA_REFERENCE) {
@@ -475,8 +475,7 @@ enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_l
         parser.import_count++;
     }
     if (!err)
-        err =
-            schemas_json_parse(schemas_parsed_without_mark(source->text), arena, &parser.document);
+        err = schemas_json_parse(schemas_parsed_without_bom(source->text), arena, &parser.document);
     if (err == ERR_INVALID)
         return refuse(&parser, "the schema is not valid JSON, or is nested too deeply", SLICE_NULL);
     struct schemas_jsonschema schema = {.json = parser.document};
@@ -484,12 +483,12 @@ enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_l
     if (!err)
         err = ids_collect(&parser);
     if (!err)
-        err = node_make(&parser, parser.document, &schema.root);
+        err = node_build(&parser, parser.document, &schema.root);
     while (!err && parser.pending) {
         struct pending *pending = parser.pending;
         parser.pending = pending->next;
         parser.document = pending->document;
-        err = node_make(&parser, pending->target, pending->out);
+        err = node_build(&parser, pending->target, pending->out);
     }
     schemas_jsonschema_ids_deinit(&parser.ids);
     if (!err)

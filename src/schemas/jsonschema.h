@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "schemas/faults.h"
+#include "schemas/diffs.h"
 #include "schemas/json.h"
 #include "schemas/names.h"
 #include "schemas/parsed.h"
@@ -61,4 +61,4 @@ void schemas_jsonschema_write(const struct schemas_jsonschema *schema, enum sche
 /* --- jsonschema_rules.c --- */
 void schemas_jsonschema_compare(const struct schemas_jsonschema *reader,
                                 const struct schemas_jsonschema *writer, bool allows_properties,
-                                struct schemas_faults *faults);
+                                struct schemas_diffs *diffs);

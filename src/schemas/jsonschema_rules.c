@@ -12,14 +12,14 @@
 #define PATTERN_STEPS  1000
 
 enum outcome {
-    OUTCOME_UNDER_WAY = 1,
+    OUTCOME_IN_PROGRESS = 1,
     OUTCOME_FITS,
-    OUTCOME_FAULTY,
+    OUTCOME_FAILED,
     OUTCOME_REPORTED,
 };
 
-bool schemas_jsonschema_rules_refute(struct schemas_jsonschema_rules *rules,
-                                     enum schemas_fault_kind kind, const char *more)
+bool schemas_jsonschema_rules_report(struct schemas_jsonschema_rules *rules,
+                                     enum schemas_diff_kind kind, const char *more)
 {
     size_t size = rules->path.size;
     if (rules->is_silent)
@@ -27,7 +27,7 @@ bool schemas_jsonschema_rules_refute(struct schemas_jsonschema_rules *rules,
     text_add_text(&rules->path, more);
     if (rules->path.size == 1)
         text_add_text(&rules->path, "/");
-    schemas_faults_add(rules->faults, kind, text_slice(&rules->path));
+    schemas_diffs_add(rules->diffs, kind, text_slice(&rules->path));
     rules->path.size = size;
     return false;
 }
@@ -69,20 +69,20 @@ static bool augment(struct matching *matching, size_t part);
 /* Frees a reader part by matching its current writer part to another one, if possible. */
 static bool give_way(struct matching *matching, size_t place)
 {
-    struct schemas_faults *faults = matching->rules->faults;
+    struct schemas_diffs *diffs = matching->rules->diffs;
     if (matching->writer_of[place] == 0)
         return true;
-    faults->depth++;
+    diffs->depth++;
     bool is_free =
-        schemas_faults_step(faults, 1) && augment(matching, matching->writer_of[place] - 1);
-    faults->depth--;
+        schemas_diffs_step(diffs, 1) && augment(matching, matching->writer_of[place] - 1);
+    diffs->depth--;
     return is_free;
 }
 
 static bool augment(struct matching *matching, size_t part)
 {
-    const struct schemas_faults *faults = matching->rules->faults;
-    for (size_t i = 0; i < matching->reader->count && !schemas_faults_is_over(faults); i++) {
+    const struct schemas_diffs *diffs = matching->rules->diffs;
+    for (size_t i = 0; i < matching->reader->count && !schemas_diffs_over_limit(diffs); i++) {
         if (matching->is_seen[i] || !fits_silently(matching->rules, matching->writer->parts[part],
                                                    matching->reader->parts[i]))
             continue;
@@ -99,7 +99,7 @@ static bool augment(struct matching *matching, size_t part)
 static size_t parts_match(struct schemas_jsonschema_rules *rules, const NODE *writer,
                           const NODE *reader)
 {
-    struct arena *arena = rules->faults->arena;
+    struct arena *arena = rules->diffs->arena;
     struct matching matching = {
         .rules = rules,
         .writer = writer,
@@ -109,10 +109,10 @@ static size_t parts_match(struct schemas_jsonschema_rules *rules, const NODE *wr
     };
     size_t count = 0;
     if (!matching.writer_of || !matching.is_seen) {
-        rules->faults->failed = true;
+        rules->diffs->failed = true;
         return 0;
     }
-    for (size_t i = 0; i < writer->count && !schemas_faults_is_over(rules->faults); i++) {
+    for (size_t i = 0; i < writer->count && !schemas_diffs_over_limit(rules->diffs); i++) {
         memset(matching.is_seen, 0, reader->count * sizeof(bool));
         count += augment(&matching, i);
     }
@@ -127,14 +127,14 @@ static bool combinations_fit(struct schemas_jsonschema_rules *rules, const NODE 
     bool is_fit = true;
     if (writer->kind != reader->kind && writer->kind != SCHEMAS_JSONSCHEMA_ALL &&
         reader->kind != SCHEMAS_JSONSCHEMA_ANY)
-        return schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_COMBINED_TYPE_CHANGED, "");
+        return schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_COMBINED_TYPE_CHANGED, "");
     if (is_product && reader->count > writer->count)
-        is_fit = schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_PRODUCT_TYPE_EXTENDED, "");
+        is_fit = schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_PRODUCT_TYPE_EXTENDED, "");
     if (writer->kind != SCHEMAS_JSONSCHEMA_ALL && reader->count < writer->count)
-        is_fit = schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_SUM_TYPE_NARROWED, "");
+        is_fit = schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_SUM_TYPE_NARROWED, "");
     if (parts_match(rules, writer, reader) < count)
-        is_fit = schemas_jsonschema_rules_refute(
-            rules, SCHEMAS_FAULT_COMBINED_TYPE_SUBSCHEMAS_CHANGED, "");
+        is_fit = schemas_jsonschema_rules_report(rules,
+                                                 SCHEMAS_DIFF_COMBINED_TYPE_SUBSCHEMAS_CHANGED, "");
     return is_fit;
 }
 
@@ -154,9 +154,9 @@ static bool parts_fit(struct schemas_jsonschema_rules *rules, const NODE *writer
         if (fits_silently(rules, is_written ? part : writer, is_written ? reader : part) !=
             needs_all)
             return !needs_all ||
-                   schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_TYPE_CHANGED, "");
+                   schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_TYPE_CHANGED, "");
     }
-    return needs_all || schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_TYPE_CHANGED, "");
+    return needs_all || schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_TYPE_CHANGED, "");
 }
 
 /* --- values ----------------------------------------------------------------------------------- */
@@ -175,9 +175,8 @@ static bool values_fit(struct schemas_jsonschema_rules *rules, const NODE *write
     const struct schemas_json *written = schemas_json_get(writer->json, "enum");
     const struct schemas_json *read = schemas_json_get(reader->json, "enum");
     for (const struct schemas_json *value = written->first; value; value = value->next)
-        if (!schemas_faults_step(rules->faults, read->count) || !has_value(read, value))
-            return schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_ENUM_ARRAY_CHANGED,
-                                                   "/enum");
+        if (!schemas_diffs_step(rules->diffs, read->count) || !has_value(read, value))
+            return schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_ENUM_ARRAY_CHANGED, "/enum");
     return true;
 }
 
@@ -207,10 +206,10 @@ static bool kinds_fit(struct schemas_jsonschema_rules *rules, const NODE *writer
     case SCHEMAS_JSONSCHEMA_CONST:
         return schemas_json_equal(schemas_json_get(writer->json, "const"),
                                   schemas_json_get(reader->json, "const")) ||
-               schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_ENUM_ARRAY_CHANGED, "/const");
+               schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_ENUM_ARRAY_CHANGED, "/const");
     case SCHEMAS_JSONSCHEMA_NOT: /* the reader may exclude only values that the writer excludes */
         return fits_silently(rules, reader->parts[0], writer->parts[0]) ||
-               schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_NOT_TYPE_EXTENDED, "/not");
+               schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_NOT_TYPE_EXTENDED, "/not");
     default:
         return true;
     }
@@ -228,7 +227,7 @@ static bool pair_fits(struct schemas_jsonschema_rules *rules, const NODE *writer
     if (is_written || is_read)
         return parts_fit(rules, writer, reader);
     if (writer->kind != reader->kind)
-        return schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_TYPE_CHANGED, "");
+        return schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_TYPE_CHANGED, "");
     return kinds_fit(rules, writer, reader);
 }
 
@@ -239,19 +238,19 @@ bool schemas_jsonschema_rules_fit(struct schemas_jsonschema_rules *rules, const 
     reader = resolve(reader);
     uint64_t pair = (uint64_t)writer->number << 32 | reader->number;
     enum outcome before = (enum outcome)(uintptr_t)map_get_u64(&rules->pairs, pair);
-    if (before && (before != OUTCOME_FAULTY || rules->is_silent))
-        return before == OUTCOME_UNDER_WAY || before == OUTCOME_FITS;
-    if (!schemas_faults_step(rules->faults, 20 + writer->json->count + reader->json->count))
+    if (before && (before != OUTCOME_FAILED || rules->is_silent))
+        return before == OUTCOME_IN_PROGRESS || before == OUTCOME_FITS;
+    if (!schemas_diffs_step(rules->diffs, 20 + writer->json->count + reader->json->count))
         return false;
-    if (!map_put_u64(&rules->pairs, pair, (void *)(uintptr_t)OUTCOME_UNDER_WAY, NULL))
-        rules->faults->failed = true;
-    rules->faults->depth++;
+    if (!map_put_u64(&rules->pairs, pair, (void *)(uintptr_t)OUTCOME_IN_PROGRESS, NULL))
+        rules->diffs->failed = true;
+    rules->diffs->depth++;
     bool is_fit = pair_fits(rules, writer, reader);
-    rules->faults->depth--;
-    enum outcome faulty = rules->is_silent ? OUTCOME_FAULTY : OUTCOME_REPORTED;
-    void *outcome = (void *)(uintptr_t)(is_fit ? OUTCOME_FITS : faulty);
+    rules->diffs->depth--;
+    enum outcome failed = rules->is_silent ? OUTCOME_FAILED : OUTCOME_REPORTED;
+    void *outcome = (void *)(uintptr_t)(is_fit ? OUTCOME_FITS : failed);
     if (!map_put_u64(&rules->pairs, pair, outcome, NULL))
-        rules->faults->failed = true;
+        rules->diffs->failed = true;
     return is_fit;
 }
 
@@ -265,7 +264,7 @@ const NODE *schemas_jsonschema_rules_cover(struct schemas_jsonschema_rules *rule
         text_add_text(&text, "(?s:.*)(?:");
         text_add(&text, object->patterns.list[i].name);
         text_add_text(&text, ")(?s:.*)");
-        bool is_match = schemas_faults_step(rules->faults, PATTERN_STEPS) && !text.failed &&
+        bool is_match = schemas_diffs_step(rules->diffs, PATTERN_STEPS) && !text.failed &&
                         regex_new(text_slice(&text), &regex, NULL) == ERR_OK;
         if (is_match) {
             is_match = regex_matches(regex, name);
@@ -282,18 +281,18 @@ const NODE *schemas_jsonschema_rules_cover(struct schemas_jsonschema_rules *rule
 
 void schemas_jsonschema_compare(const struct schemas_jsonschema *reader,
                                 const struct schemas_jsonschema *writer, bool allows_properties,
-                                struct schemas_faults *faults)
+                                struct schemas_diffs *diffs)
 {
-    struct schemas_jsonschema_rules rules = {.faults = faults,
+    struct schemas_jsonschema_rules rules = {.diffs = diffs,
                                              .allows_properties = allows_properties};
-    if (!schemas_json_sort(reader->json, faults->arena) ||
-        !schemas_json_sort(writer->json, faults->arena))
-        faults->failed = true;
+    if (!schemas_json_sort(reader->json, diffs->arena) ||
+        !schemas_json_sort(writer->json, diffs->arena))
+        diffs->failed = true;
     text_init(&rules.path);
     text_add_text(&rules.path, "#");
     map_init(&rules.pairs, 0);
     (void)schemas_jsonschema_rules_fit(&rules, writer->root, reader->root);
-    faults->failed |= rules.path.failed;
+    diffs->failed |= rules.path.failed;
     map_deinit(&rules.pairs);
     text_deinit(&rules.path);
 }

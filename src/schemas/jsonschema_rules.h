@@ -7,7 +7,7 @@
 
 struct schemas_jsonschema_rules {
     struct map pairs; /* cached outcomes, keyed by both node numbers */
-    struct schemas_faults *faults;
+    struct schemas_diffs *diffs;
     struct text path;
     bool is_silent; /* compute the outcome without listing reasons */
     bool allows_properties;
@@ -22,8 +22,8 @@ bool schemas_jsonschema_rules_fit_at(struct schemas_jsonschema_rules *rules, con
                                      const struct schemas_jsonschema_node *writer,
                                      const struct schemas_jsonschema_node *reader);
 /* Records an incompatibility and returns false. */
-bool schemas_jsonschema_rules_refute(struct schemas_jsonschema_rules *rules,
-                                     enum schemas_fault_kind kind, const char *more);
+bool schemas_jsonschema_rules_report(struct schemas_jsonschema_rules *rules,
+                                     enum schemas_diff_kind kind, const char *more);
 /* Returns the schema that applies to an undeclared property, or NULL if any value is allowed. */
 const struct schemas_jsonschema_node *
 schemas_jsonschema_rules_cover(struct schemas_jsonschema_rules *rules,

@@ -13,8 +13,8 @@
 struct limit {
     const char *name;
     bool is_maximum;
-    enum schemas_fault_kind added;
-    enum schemas_fault_kind tightened;
+    enum schemas_diff_kind added;
+    enum schemas_diff_kind tightened;
 };
 
 /* Returns NAN if there is no limit. In old drafts, exclusiveMaximum is a flag on maximum. */
@@ -44,20 +44,20 @@ static bool limits_fit(RULES *rules, const struct limit *limits, size_t count, c
         if (isnan(read))
             continue;
         if (isnan(written))
-            is_fit = schemas_jsonschema_rules_refute(rules, limits[i].added, step);
+            is_fit = schemas_jsonschema_rules_report(rules, limits[i].added, step);
         else if (limits[i].is_maximum ? read < written : read > written)
-            is_fit = schemas_jsonschema_rules_refute(rules, limits[i].tightened, step);
+            is_fit = schemas_jsonschema_rules_report(rules, limits[i].tightened, step);
     }
     return is_fit;
 }
 
 #define MAXIMUM(name, NAME)                                                                        \
     {                                                                                              \
-        name, true, SCHEMAS_FAULT_##NAME##_ADDED, SCHEMAS_FAULT_##NAME##_DECREASED                 \
+        name, true, SCHEMAS_DIFF_##NAME##_ADDED, SCHEMAS_DIFF_##NAME##_DECREASED                   \
     }
 #define MINIMUM(name, NAME)                                                                        \
     {                                                                                              \
-        name, false, SCHEMAS_FAULT_##NAME##_ADDED, SCHEMAS_FAULT_##NAME##_INCREASED                \
+        name, false, SCHEMAS_DIFF_##NAME##_ADDED, SCHEMAS_DIFF_##NAME##_INCREASED                  \
     }
 
 /* --- scalars ---------------------------------------------------------------------------------- */
@@ -70,9 +70,9 @@ bool schemas_jsonschema_rules_strings_fit(RULES *rules, const NODE *writer, cons
     struct slice read = schemas_json_get_text(reader->json, "pattern");
     bool is_fit = limits_fit(rules, limits, COUNT_OF(limits), writer, reader);
     if (read.data && !written.data)
-        return schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_PATTERN_ADDED, "/pattern");
+        return schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_PATTERN_ADDED, "/pattern");
     if (read.data && !slice_equal(read, written))
-        return schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_PATTERN_CHANGED, "/pattern");
+        return schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_PATTERN_CHANGED, "/pattern");
     return is_fit;
 }
 
@@ -82,12 +82,12 @@ static bool multiples_fit(RULES *rules, const NODE *writer, const NODE *reader)
     double read = schemas_json_read_double(schemas_json_get(reader->json, "multipleOf"));
     if (isnan(read) || read == written || (read != 0 && fmod(written, read) == 0))
         return true;
-    enum schemas_fault_kind kind = SCHEMAS_FAULT_MULTIPLE_OF_CHANGED;
+    enum schemas_diff_kind kind = SCHEMAS_DIFF_MULTIPLE_OF_CHANGED;
     if (isnan(written))
-        kind = SCHEMAS_FAULT_MULTIPLE_OF_ADDED;
+        kind = SCHEMAS_DIFF_MULTIPLE_OF_ADDED;
     else if (written != 0 && fmod(read, written) == 0)
-        kind = SCHEMAS_FAULT_MULTIPLE_OF_EXPANDED;
-    return schemas_jsonschema_rules_refute(rules, kind, "/multipleOf");
+        kind = SCHEMAS_DIFF_MULTIPLE_OF_EXPANDED;
+    return schemas_jsonschema_rules_report(rules, kind, "/multipleOf");
 }
 
 bool schemas_jsonschema_rules_numbers_fit(RULES *rules, const NODE *writer, const NODE *reader)
@@ -101,7 +101,7 @@ bool schemas_jsonschema_rules_numbers_fit(RULES *rules, const NODE *writer, cons
     bool is_fit = limits_fit(rules, limits, COUNT_OF(limits), writer, reader);
     is_fit &= multiples_fit(rules, writer, reader);
     if (reader->is_integer && !writer->is_integer)
-        is_fit = schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_TYPE_NARROWED, "");
+        is_fit = schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_TYPE_NARROWED, "");
     return is_fit;
 }
 
@@ -119,8 +119,8 @@ static bool is_open(const NODE *node)
 
 struct others {
     const char *step;
-    enum schemas_fault_kind removed;
-    enum schemas_fault_kind narrowed;
+    enum schemas_diff_kind removed;
+    enum schemas_diff_kind narrowed;
 };
 
 static bool others_fit(RULES *rules, const struct others *names, const NODE *writer,
@@ -129,16 +129,16 @@ static bool others_fit(RULES *rules, const struct others *names, const NODE *wri
     if (is_open(reader) || is_closed(writer))
         return true;
     if (is_closed(reader))
-        return schemas_jsonschema_rules_refute(rules, names->removed, names->step);
+        return schemas_jsonschema_rules_report(rules, names->removed, names->step);
     if (!writer)
-        return schemas_jsonschema_rules_refute(rules, names->narrowed, names->step);
+        return schemas_jsonschema_rules_report(rules, names->narrowed, names->step);
     return schemas_jsonschema_rules_fit_at(rules, names->step, writer, reader);
 }
 
 /* If the comparison failed, records this incompatibility in addition to its own. */
-static bool covered(RULES *rules, bool is_fit, enum schemas_fault_kind kind, const char *step)
+static bool covered(RULES *rules, bool is_fit, enum schemas_diff_kind kind, const char *step)
 {
-    return is_fit || schemas_jsonschema_rules_refute(rules, kind, step);
+    return is_fit || schemas_jsonschema_rules_report(rules, kind, step);
 }
 
 /* --- objects ---------------------------------------------------------------------------------- */
@@ -161,11 +161,10 @@ static bool removal_fits(RULES *rules, const char *step, const struct schemas_na
     if (rules->allows_properties || !cover || is_closed(written))
         return true;
     if (is_closed(cover))
-        return schemas_jsonschema_rules_refute(
-            rules, SCHEMAS_FAULT_PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL, step);
+        return schemas_jsonschema_rules_report(
+            rules, SCHEMAS_DIFF_PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL, step);
     return covered(rules, schemas_jsonschema_rules_fit_at(rules, step, written, cover),
-                   SCHEMAS_FAULT_PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL,
-                   step);
+                   SCHEMAS_DIFF_PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL, step);
 }
 
 static bool addition_fits(RULES *rules, const char *step, const struct schemas_name *property,
@@ -174,18 +173,18 @@ static bool addition_fits(RULES *rules, const char *step, const struct schemas_n
     const NODE *read = property->value;
     const NODE *cover = schemas_jsonschema_rules_cover(rules, writer, property->name);
     if (is_required(reader, property->name) && !has_default(read))
-        return schemas_jsonschema_rules_refute(
+        return schemas_jsonschema_rules_report(
             rules,
-            cover ? SCHEMAS_FAULT_REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL
-                  : SCHEMAS_FAULT_REQUIRED_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL,
+            cover ? SCHEMAS_DIFF_REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL
+                  : SCHEMAS_DIFF_REQUIRED_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL,
             step);
     if (rules->allows_properties || is_closed(cover) || is_open(read))
         return true;
     if (!cover)
-        return schemas_jsonschema_rules_refute(
-            rules, SCHEMAS_FAULT_OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL, step);
+        return schemas_jsonschema_rules_report(
+            rules, SCHEMAS_DIFF_OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL, step);
     return covered(rules, schemas_jsonschema_rules_fit_at(rules, step, cover, read),
-                   SCHEMAS_FAULT_PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL, step);
+                   SCHEMAS_DIFF_PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL, step);
 }
 
 /* Both lists are sorted. */
@@ -206,7 +205,7 @@ static bool properties_fit(RULES *rules, const NODE *writer, const NODE *reader)
         text_add_text(&step, "/properties/");
         text_add(&step, name->name);
         if (step.failed)
-            rules->faults->failed = true;
+            rules->diffs->failed = true;
         else if (order < 0)
             is_fit &= removal_fits(rules, step.data, name, reader);
         else if (order > 0)
@@ -235,7 +234,7 @@ static bool required_fit(RULES *rules, const NODE *writer, const NODE *reader)
         text_init(&step);
         text_add_text(&step, "/required/");
         text_add(&step, name);
-        is_fit = schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_REQUIRED_ATTRIBUTE_ADDED,
+        is_fit = schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_REQUIRED_ATTRIBUTE_ADDED,
                                                  step.failed ? "/required" : step.data);
         text_deinit(&step);
     }
@@ -250,19 +249,18 @@ static bool has_text(const struct schemas_json *list, struct slice text)
     return false;
 }
 
-static enum schemas_fault_kind dependency_fault(const struct schemas_json *written,
-                                                const struct schemas_json *read)
+static enum schemas_diff_kind dependency_diff(const struct schemas_json *written,
+                                              const struct schemas_json *read)
 {
     bool is_list = read->kind == SCHEMAS_JSON_ARRAY;
     if (!written)
-        return is_list ? SCHEMAS_FAULT_DEPENDENCY_ARRAY_ADDED
-                       : SCHEMAS_FAULT_DEPENDENCY_SCHEMA_ADDED;
+        return is_list ? SCHEMAS_DIFF_DEPENDENCY_ARRAY_ADDED : SCHEMAS_DIFF_DEPENDENCY_SCHEMA_ADDED;
     if (!is_list || written->kind != SCHEMAS_JSON_ARRAY)
-        return schemas_json_equal(written, read) ? SCHEMAS_FAULT_COUNT : SCHEMAS_FAULT_TYPE_CHANGED;
+        return schemas_json_equal(written, read) ? SCHEMAS_DIFF_COUNT : SCHEMAS_DIFF_TYPE_CHANGED;
     for (const struct schemas_json *name = read->first; name; name = name->next)
         if (!has_text(written, name->text))
-            return SCHEMAS_FAULT_DEPENDENCY_ARRAY_EXTENDED;
-    return SCHEMAS_FAULT_COUNT;
+            return SCHEMAS_DIFF_DEPENDENCY_ARRAY_EXTENDED;
+    return SCHEMAS_DIFF_COUNT;
 }
 
 static bool dependencies_fit(RULES *rules, const char *keyword, const NODE *writer,
@@ -277,15 +275,15 @@ static bool dependencies_fit(RULES *rules, const char *keyword, const NODE *writ
         const struct schemas_json *other = written ? written->first : NULL;
         while (other && !slice_equal(other->key, one->key))
             other = other->next;
-        if (!schemas_faults_step(rules->faults, 1 + one->count + (written ? written->count : 0)))
+        if (!schemas_diffs_step(rules->diffs, 1 + one->count + (written ? written->count : 0)))
             return false;
-        enum schemas_fault_kind kind = dependency_fault(other, one);
+        enum schemas_diff_kind kind = dependency_diff(other, one);
         struct text step;
         text_init(&step);
         text_add_format(&step, "/%s/", keyword);
         text_add(&step, one->key);
-        if (kind != SCHEMAS_FAULT_COUNT)
-            is_fit = schemas_jsonschema_rules_refute(rules, kind, step.failed ? "" : step.data);
+        if (kind != SCHEMAS_DIFF_COUNT)
+            is_fit = schemas_jsonschema_rules_report(rules, kind, step.failed ? "" : step.data);
         text_deinit(&step);
     }
     return is_fit;
@@ -296,8 +294,8 @@ bool schemas_jsonschema_rules_objects_fit(RULES *rules, const NODE *writer, cons
     static const struct limit limits[] = {MAXIMUM("maxProperties", MAX_PROPERTIES),
                                           MINIMUM("minProperties", MIN_PROPERTIES)};
     static const struct others names = {"/additionalProperties",
-                                        SCHEMAS_FAULT_ADDITIONAL_PROPERTIES_REMOVED,
-                                        SCHEMAS_FAULT_ADDITIONAL_PROPERTIES_NARROWED};
+                                        SCHEMAS_DIFF_ADDITIONAL_PROPERTIES_REMOVED,
+                                        SCHEMAS_DIFF_ADDITIONAL_PROPERTIES_NARROWED};
     bool is_fit = properties_fit(rules, writer, reader);
     is_fit &= dependencies_fit(rules, "dependencies", writer, reader);
     is_fit &= dependencies_fit(rules, "dependentRequired", writer, reader);
@@ -317,38 +315,38 @@ static bool place_fits(RULES *rules, const char *step, const NODE *writer, const
         if (is_open(reader->other))
             return true;
         if (is_closed(reader->other))
-            return schemas_jsonschema_rules_refute(
-                rules, SCHEMAS_FAULT_ITEM_REMOVED_FROM_CLOSED_CONTENT_MODEL, step);
+            return schemas_jsonschema_rules_report(
+                rules, SCHEMAS_DIFF_ITEM_REMOVED_FROM_CLOSED_CONTENT_MODEL, step);
         return covered(
             rules,
             schemas_jsonschema_rules_fit_at(rules, step, writer->parts[place], reader->other),
-            SCHEMAS_FAULT_ITEM_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL, step);
+            SCHEMAS_DIFF_ITEM_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL, step);
     }
     if (is_closed(writer->other) || is_open(reader->parts[place]))
         return true;
     if (is_open(writer->other))
-        return schemas_jsonschema_rules_refute(
-            rules, SCHEMAS_FAULT_ITEM_ADDED_TO_OPEN_CONTENT_MODEL, step);
+        return schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_ITEM_ADDED_TO_OPEN_CONTENT_MODEL,
+                                               step);
     return covered(
         rules, schemas_jsonschema_rules_fit_at(rules, step, writer->other, reader->parts[place]),
-        SCHEMAS_FAULT_ITEM_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL, step);
+        SCHEMAS_DIFF_ITEM_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL, step);
 }
 
 bool schemas_jsonschema_rules_arrays_fit(RULES *rules, const NODE *writer, const NODE *reader)
 {
     static const struct limit limits[] = {MAXIMUM("maxItems", MAX_ITEMS),
                                           MINIMUM("minItems", MIN_ITEMS)};
-    static const struct others items = {"/items", SCHEMAS_FAULT_ADDITIONAL_ITEMS_REMOVED,
-                                        SCHEMAS_FAULT_ADDITIONAL_ITEMS_NARROWED};
+    static const struct others items = {"/items", SCHEMAS_DIFF_ADDITIONAL_ITEMS_REMOVED,
+                                        SCHEMAS_DIFF_ADDITIONAL_ITEMS_NARROWED};
     static const struct others additional = {"/additionalItems",
-                                             SCHEMAS_FAULT_ADDITIONAL_ITEMS_REMOVED,
-                                             SCHEMAS_FAULT_ADDITIONAL_ITEMS_NARROWED};
+                                             SCHEMAS_DIFF_ADDITIONAL_ITEMS_REMOVED,
+                                             SCHEMAS_DIFF_ADDITIONAL_ITEMS_NARROWED};
     bool is_fit = limits_fit(rules, limits, COUNT_OF(limits), writer, reader);
     bool is_tuple = writer->is_tuple || reader->is_tuple;
     if (schemas_json_is(schemas_json_get(reader->json, "uniqueItems"), SCHEMAS_JSON_TRUE) &&
         !schemas_json_is(schemas_json_get(writer->json, "uniqueItems"), SCHEMAS_JSON_TRUE))
-        is_fit = schemas_jsonschema_rules_refute(rules, SCHEMAS_FAULT_UNIQUE_ITEMS_ADDED,
-                                                 "/uniqueItems");
+        is_fit =
+            schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_UNIQUE_ITEMS_ADDED, "/uniqueItems");
     for (size_t i = 0; i < writer->count || i < reader->count; i++) {
         char step[32];
         snprintf(step, sizeof(step), "/items/%zu", i);

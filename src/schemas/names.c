@@ -62,7 +62,7 @@ void *schemas_names_find_last(const struct schemas_names *names, struct slice na
     return is_there ? names->list[place - 1].value : NULL;
 }
 
-struct slice schemas_names_doubled(const struct schemas_names *names)
+struct slice schemas_names_duplicate(const struct schemas_names *names)
 {
     for (size_t i = 1; i < names->count; i++)
         if (slice_equal(names->list[i].name, names->list[i - 1].name))

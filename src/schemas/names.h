@@ -25,4 +25,4 @@ void schemas_names_sort(struct schemas_names *names);
 void *schemas_names_find(const struct schemas_names *names, struct slice name);
 void *schemas_names_find_last(const struct schemas_names *names, struct slice name);
 /* Returns a name that occurs more than once, or a null slice. */
-struct slice schemas_names_doubled(const struct schemas_names *names);
+struct slice schemas_names_duplicate(const struct schemas_names *names);

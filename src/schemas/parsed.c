@@ -34,24 +34,24 @@ bool schemas_parsed_type_read(struct slice name, enum schemas_type *out)
     return false;
 }
 
-struct slice schemas_parsed_without_mark(struct slice text)
+struct slice schemas_parsed_without_bom(struct slice text)
 {
     bool has_mark = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0;
     return has_mark ? slice_make(text.data + 3, text.size - 3) : text;
 }
 
-enum err schemas_parsed_refuse(struct diag *diag, const char *words, struct slice name)
+enum err schemas_parsed_refuse(struct diag *diag, const char *message, struct slice name)
 {
-    const char *place = strchr(words, '%');
-    int before = (int)(place ? (size_t)(place - words) : strlen(words));
+    const char *place = strchr(message, '%');
+    int before = (int)(place ? (size_t)(place - message) : strlen(message));
     int size = (int)(place && name.size < 200 ? name.size : 200);
-    diag_set(diag, "%.*s%.*s%s", before, words, place ? size : 0,
+    diag_set(diag, "%.*s%.*s%s", before, message, place ? size : 0,
              name.data ? (const char *)name.data : "", place ? place + 1 : "");
     return ERR_INVALID;
 }
 
-enum err schemas_parsed_make(const struct schemas_source *source, bool is_lenient,
-                             struct arena *arena, struct schemas_parsed **out, struct diag *diag)
+enum err schemas_parsed_create(const struct schemas_source *source, bool is_lenient,
+                               struct arena *arena, struct schemas_parsed **out, struct diag *diag)
 {
     struct schemas_parsed *parsed = arena_alloc_array(arena, 1, sizeof(*parsed));
     enum err err = ERR_NO_MEMORY;
@@ -90,17 +90,17 @@ void schemas_parsed_write(const struct schemas_parsed *parsed, enum schemas_form
 
 void schemas_parsed_compare(const struct schemas_parsed *reader,
                             const struct schemas_parsed *writer, bool allows_properties,
-                            struct schemas_faults *faults)
+                            struct schemas_diffs *diffs)
 {
     switch (reader->type) {
     case SCHEMAS_JSON:
-        schemas_jsonschema_compare(&reader->json, &writer->json, allows_properties, faults);
+        schemas_jsonschema_compare(&reader->json, &writer->json, allows_properties, diffs);
         return;
     case SCHEMAS_PROTOBUF:
-        schemas_protobuf_compare(&reader->protobuf, &writer->protobuf, faults);
+        schemas_protobuf_compare(&reader->protobuf, &writer->protobuf, diffs);
         return;
     default:
-        schemas_avro_compare(&reader->avro, &writer->avro, faults);
+        schemas_avro_compare(&reader->avro, &writer->avro, diffs);
     }
 }
 

@@ -39,17 +39,17 @@ NODISCARD bool schemas_parsed_type_read(struct slice name, enum schemas_type *ou
 
 /* Parses a schema into the arena. On ERR_INVALID, `diag` has the reason. is_lenient, meant for
  * schemas stored long ago, rejects only schemas that cannot be interpreted. */
-NODISCARD enum err schemas_parsed_make(const struct schemas_source *source, bool is_lenient,
-                                       struct arena *arena, struct schemas_parsed **out,
-                                       struct diag *diag);
+NODISCARD enum err schemas_parsed_create(const struct schemas_source *source, bool is_lenient,
+                                         struct arena *arena, struct schemas_parsed **out,
+                                         struct diag *diag);
 void schemas_parsed_write(const struct schemas_parsed *parsed, enum schemas_form form,
                           struct arena *arena, struct text *out);
 
 /* Strips the byte order mark that some editors put at the start of a file. */
-struct slice schemas_parsed_without_mark(struct slice text);
+struct slice schemas_parsed_without_bom(struct slice text);
 
 /* Sets `diag` to the message, with '%' replaced by the name, and returns ERR_INVALID. */
-enum err schemas_parsed_refuse(struct diag *diag, const char *words, struct slice name);
+enum err schemas_parsed_refuse(struct diag *diag, const char *message, struct slice name);
 
 /* A record key or value, without its schema id. */
 struct schemas_decode_input {
@@ -65,9 +65,9 @@ struct schemas_decode_input {
 NODISCARD bool schemas_parsed_decode(const struct schemas_parsed *parsed,
                                      const struct schemas_decode_input *input, struct text *out);
 
-struct schemas_faults;
+struct schemas_diffs;
 /* Checks whether the reader's schema can read data written with the writer's. Both must have the
  * same type. allows_properties is compatibilityPolicy LENIENT, for JSON schemas. */
 void schemas_parsed_compare(const struct schemas_parsed *reader,
                             const struct schemas_parsed *writer, bool allows_properties,
-                            struct schemas_faults *faults);
+                            struct schemas_diffs *diffs);

@@ -101,7 +101,7 @@ enum err schemas_protobuf_parse(const struct schemas_source *source, bool is_len
     enum err err = ERR_OK;
     if (!descriptor_parse(source, arena, &file)) {
         file = (struct schemas_protobuf){0};
-        err = schemas_protobuf_read(schemas_parsed_without_mark(source->text), arena, &file, diag);
+        err = schemas_protobuf_read(schemas_parsed_without_bom(source->text), arena, &file, diag);
     }
     if (!err)
         err = schemas_protobuf_resolve(&file, source, is_lenient, arena, diag);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "schemas/faults.h"
+#include "schemas/diffs.h"
 #include "schemas/names.h"
 #include "schemas/parsed.h"
 
@@ -179,4 +179,4 @@ void schemas_protobuf_encode(const struct schemas_protobuf *file, struct slice n
 
 /* --- protobuf_rules.c --- */
 void schemas_protobuf_compare(const struct schemas_protobuf *reader,
-                              const struct schemas_protobuf *writer, struct schemas_faults *faults);
+                              const struct schemas_protobuf *writer, struct schemas_diffs *diffs);

@@ -15,7 +15,7 @@
 
 struct reader {
     struct arena *arena;
-    bool is_wrong;
+    bool is_invalid;
     bool has_no_memory;
     bool is_proto3;
     bool folds_maps;
@@ -46,7 +46,7 @@ static bool piece_next(struct reader *reader, struct slice *in, struct piece *ou
     if ((tag & 7) == 2)
         size = out->value;
     bool is_right = used > 0 && (more > 0 || size > 0) && size <= in->size - used - more;
-    reader->is_wrong |= !is_right;
+    reader->is_invalid |= !is_right;
     if (!is_right)
         return false;
     used += more;
@@ -68,15 +68,15 @@ static struct slice name_copy(struct reader *reader, struct slice bytes)
 {
     struct schemas_protobuf_scan scan = {.text = bytes};
     schemas_protobuf_scan_next(&scan);
-    reader->is_wrong |= scan.kind != SCHEMAS_PROTOBUF_TOKEN_WORD || scan.token.size != bytes.size;
+    reader->is_invalid |= scan.kind != SCHEMAS_PROTOBUF_TOKEN_WORD || scan.token.size != bytes.size;
     return bytes;
 }
 
 static struct slice path_copy(struct reader *reader, struct slice bytes)
 {
     for (size_t i = 0; i < bytes.size; i++)
-        reader->is_wrong |= bytes.data[i] <= ' ' || bytes.data[i] == '"' || bytes.data[i] == '\\';
-    reader->is_wrong |= bytes.size == 0;
+        reader->is_invalid |= bytes.data[i] <= ' ' || bytes.data[i] == '"' || bytes.data[i] == '\\';
+    reader->is_invalid |= bytes.size == 0;
     return bytes;
 }
 
@@ -189,7 +189,7 @@ static void field_finish(struct reader *reader, const struct raw_field *raw,
                              ? schemas_protobuf_scalar((enum schemas_protobuf_kind)raw->type)
                              : NULL;
     field->type.name = scalar ? slice_text(scalar) : raw->type_name;
-    reader->is_wrong |= !field->type.name.data || !field->name.data || field->number < 1;
+    reader->is_invalid |= !field->type.name.data || !field->name.data || field->number < 1;
     if (raw->label == 3)
         field->label = SCHEMAS_PROTOBUF_REPEATED;
     else if (raw->label == 2)
@@ -268,7 +268,7 @@ static void value_read(struct reader *reader, struct slice in, struct schemas_pr
         if (piece.number == 3)
             options_read(reader, SCHEMAS_PROTOBUF_OF_VALUE, piece.bytes, &options);
     }
-    reader->is_wrong |= !value->name.data;
+    reader->is_invalid |= !value->name.data;
     APPEND(*end, value);
 }
 
@@ -296,7 +296,7 @@ static void enum_read(struct reader *reader, struct slice in, struct schemas_pro
         if (piece.number == 5)
             reserved_name_read(reader, piece.bytes, &reserved);
     }
-    reader->is_wrong |= !block->name.data;
+    reader->is_invalid |= !block->name.data;
     APPEND(*end, block);
 }
 
@@ -315,7 +315,7 @@ static void oneofs_read(struct reader *reader, struct slice in,
             if (inner.number == 1)
                 oneof->name = name_copy(reader, inner.bytes);
         block->oneof_count++; /* each proto3 optional field has its own */
-        reader->is_wrong |=
+        reader->is_invalid |=
             !oneof->name.data || block->oneof_count > 10 * (size_t)SCHEMAS_PROTOBUF_ONEOFS_MAX;
         APPEND(end, oneof);
     }
@@ -375,8 +375,8 @@ static void message_read(struct reader *reader, struct slice in,
 {
     struct schemas_protobuf_block *block = node_new(reader, sizeof(*block));
     struct piece piece;
-    reader->is_wrong |= reader->depth >= DEPTH_MAX;
-    if (!block || reader->is_wrong)
+    reader->is_invalid |= reader->depth >= DEPTH_MAX;
+    if (!block || reader->is_invalid)
         return;
     struct schemas_protobuf_option **options = &block->options;
     struct schemas_protobuf_field **fields = &block->fields;
@@ -406,8 +406,8 @@ static void message_read(struct reader *reader, struct slice in,
             reserved_name_read(reader, piece.bytes, &reserved);
     }
     reader->depth--;
-    reader->is_wrong |= !block->name.data;
-    if (reader->is_wrong || reader->has_no_memory)
+    reader->is_invalid |= !block->name.data;
+    if (reader->is_invalid || reader->has_no_memory)
         return;
     oneofs_prune(block);
     if (reader->folds_maps || has_only_entries(block))
@@ -439,7 +439,8 @@ static void method_read(struct reader *reader, struct slice in,
         if (piece.number == 6)
             method->streams_output = piece.value != 0;
     }
-    reader->is_wrong |= !method->name.data || !method->input.name.data || !method->output.name.data;
+    reader->is_invalid |=
+        !method->name.data || !method->input.name.data || !method->output.name.data;
     APPEND(*end, method);
 }
 
@@ -460,7 +461,7 @@ static void service_read(struct reader *reader, struct slice in,
         if (piece.number == 3)
             options_read(reader, SCHEMAS_PROTOBUF_OF_SERVICE, piece.bytes, &options);
     }
-    reader->is_wrong |= !service->name.data;
+    reader->is_invalid |= !service->name.data;
     APPEND(*end, service);
 }
 
@@ -495,8 +496,8 @@ static void head_read(struct reader *reader, struct slice in, struct schemas_pro
         if (piece.number == 10 && import)
             import->is_public = true;
     }
-    reader->is_wrong |= out->syntax.data && !slice_equal_text(out->syntax, "proto2") &&
-                        !slice_equal_text(out->syntax, "proto3");
+    reader->is_invalid |= out->syntax.data && !slice_equal_text(out->syntax, "proto2") &&
+                          !slice_equal_text(out->syntax, "proto3");
     reader->is_proto3 = out->syntax.data && slice_equal_text(out->syntax, "proto3");
 }
 
@@ -510,7 +511,7 @@ enum err schemas_protobuf_descriptor_read(struct slice bytes, bool folds_maps, s
     struct schemas_protobuf_option **options = &out->options;
     struct piece piece;
     head_read(&reader, bytes, out);
-    while (!reader.is_wrong && piece_next(&reader, &bytes, &piece)) {
+    while (!reader.is_invalid && piece_next(&reader, &bytes, &piece)) {
         if (piece.number == 4)
             message_read(&reader, piece.bytes, &out->root, &messages);
         if (piece.number == 5)
@@ -522,5 +523,5 @@ enum err schemas_protobuf_descriptor_read(struct slice bytes, bool folds_maps, s
     }
     if (reader.has_no_memory)
         return ERR_NO_MEMORY;
-    return reader.is_wrong ? ERR_INVALID : ERR_OK;
+    return reader.is_invalid ? ERR_INVALID : ERR_OK;
 }

@@ -30,9 +30,9 @@ static enum err fields_resolve(struct resolver *resolver,
                                const struct schemas_protobuf_block *block);
 
 /* '%' in the message is replaced by the name. */
-static enum err refuse(struct resolver *resolver, const char *words, struct slice name)
+static enum err refuse(struct resolver *resolver, const char *message, struct slice name)
 {
-    return schemas_parsed_refuse(resolver->diag, words, name);
+    return schemas_parsed_refuse(resolver->diag, message, name);
 }
 
 /* Joins two names with a dot. */
@@ -127,9 +127,9 @@ static enum err names_collect(struct resolver *resolver, struct schemas_protobuf
     for (size_t i = 0; i < source->import_count; i++)
         add_file(resolver, &imports[i]);
     schemas_names_sort(&resolver->names);
-    struct slice doubled = schemas_names_doubled(&resolver->names);
-    if (doubled.data && !resolver->is_lenient)
-        return refuse(resolver, "% is defined twice", doubled);
+    struct slice duplicate = schemas_names_duplicate(&resolver->names);
+    if (duplicate.data && !resolver->is_lenient)
+        return refuse(resolver, "% is defined twice", duplicate);
     return ERR_OK;
 }
 

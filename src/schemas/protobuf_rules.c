@@ -6,28 +6,28 @@
 #include "schemas/protobuf.h"
 
 struct comparison {
-    struct schemas_faults *faults;
+    struct schemas_diffs *diffs;
     struct text path;
     struct slice reader_package;
     struct slice writer_package;
 };
 
 /* Records an incompatibility at the current path plus `more`. */
-static void refute(struct comparison *comparison, enum schemas_fault_kind kind, const char *more)
+static void report(struct comparison *comparison, enum schemas_diff_kind kind, const char *more)
 {
     size_t size = comparison->path.size;
     text_add_text(&comparison->path, more);
-    schemas_faults_add(comparison->faults, kind, text_slice(&comparison->path));
+    schemas_diffs_add(comparison->diffs, kind, text_slice(&comparison->path));
     comparison->path.size = size;
 }
 
-static void refute_name(struct comparison *comparison, enum schemas_fault_kind kind,
+static void report_name(struct comparison *comparison, enum schemas_diff_kind kind,
                         struct slice name)
 {
     size_t size = comparison->path.size;
     text_add_text(&comparison->path, "/");
     text_add(&comparison->path, name);
-    refute(comparison, kind, "");
+    report(comparison, kind, "");
     comparison->path.size = size;
 }
 
@@ -75,12 +75,12 @@ static void types_compare(struct comparison *comparison, const struct schemas_pr
 {
     bool is_message = reader->kind == SCHEMAS_PROTOBUF_MESSAGE;
     if (is_message != (writer->kind == SCHEMAS_PROTOBUF_MESSAGE))
-        refute(comparison, SCHEMAS_FAULT_FIELD_KIND_CHANGED, path);
+        report(comparison, SCHEMAS_DIFF_FIELD_KIND_CHANGED, path);
     else if (is_message && !slice_equal(inner_name(reader->full, comparison->reader_package),
                                         inner_name(writer->full, comparison->writer_package)))
-        refute(comparison, SCHEMAS_FAULT_FIELD_NAMED_TYPE_CHANGED, path);
+        report(comparison, SCHEMAS_DIFF_FIELD_NAMED_TYPE_CHANGED, path);
     else if (group_of(reader->kind) != group_of(writer->kind))
-        refute(comparison, SCHEMAS_FAULT_FIELD_SCALAR_KIND_CHANGED, path);
+        report(comparison, SCHEMAS_DIFF_FIELD_SCALAR_KIND_CHANGED, path);
 }
 
 static void labels_compare(struct comparison *comparison,
@@ -94,9 +94,9 @@ static void labels_compare(struct comparison *comparison,
     if (reader->label == writer->label || reader->label == SCHEMAS_PROTOBUF_PLAIN ||
         writer->label == SCHEMAS_PROTOBUF_PLAIN || (!is_numeric && !is_required))
         return;
-    refute(comparison,
-           is_numeric ? SCHEMAS_FAULT_FIELD_NUMERIC_LABEL_CHANGED
-                      : SCHEMAS_FAULT_FIELD_STRING_OR_BYTES_LABEL_CHANGED,
+    report(comparison,
+           is_numeric ? SCHEMAS_DIFF_FIELD_NUMERIC_LABEL_CHANGED
+                      : SCHEMAS_DIFF_FIELD_STRING_OR_BYTES_LABEL_CHANGED,
            path);
 }
 
@@ -109,9 +109,8 @@ static void field_compare(struct comparison *comparison,
     snprintf(path, sizeof(path), "/%lld", (long long)field->number);
     if (!reader || !writer) {
         if (field->label == SCHEMAS_PROTOBUF_REQUIRED)
-            refute(comparison,
-                   reader ? SCHEMAS_FAULT_REQUIRED_FIELD_ADDED
-                          : SCHEMAS_FAULT_REQUIRED_FIELD_REMOVED,
+            report(comparison,
+                   reader ? SCHEMAS_DIFF_REQUIRED_FIELD_ADDED : SCHEMAS_DIFF_REQUIRED_FIELD_REMOVED,
                    path);
         return;
     }
@@ -123,7 +122,7 @@ static void field_compare(struct comparison *comparison,
         writer = written;
     }
     if ((reader->key.name.data != NULL) != (writer->key.name.data != NULL)) {
-        refute(comparison, SCHEMAS_FAULT_FIELD_KIND_CHANGED, path);
+        report(comparison, SCHEMAS_DIFF_FIELD_KIND_CHANGED, path);
         return;
     }
     if (reader->key.name.data)
@@ -151,10 +150,10 @@ static struct fields fields_sort(struct comparison *comparison,
     size_t count = 0;
     for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next)
         count++;
-    fields.list = arena_alloc_array(comparison->faults->arena, count,
-                                    sizeof(struct schemas_protobuf_field *));
+    fields.list =
+        arena_alloc_array(comparison->diffs->arena, count, sizeof(struct schemas_protobuf_field *));
     if (!fields.list) {
-        comparison->faults->failed = true;
+        comparison->diffs->failed = true;
         return fields;
     }
     for (const struct schemas_protobuf_field *field = block->fields; field; field = field->next)
@@ -200,9 +199,9 @@ static void oneof_read_compare(struct comparison *comparison,
         moved += before && !before->oneof;
     }
     if (moved > 0 && oneof_find(writer, oneof->name))
-        refute_name(comparison, SCHEMAS_FAULT_FIELD_MOVED_TO_EXISTING_ONEOF, oneof->name);
+        report_name(comparison, SCHEMAS_DIFF_FIELD_MOVED_TO_EXISTING_ONEOF, oneof->name);
     else if (moved > 1)
-        refute_name(comparison, SCHEMAS_FAULT_MULTIPLE_FIELDS_MOVED_TO_ONEOF, oneof->name);
+        report_name(comparison, SCHEMAS_DIFF_MULTIPLE_FIELDS_MOVED_TO_ONEOF, oneof->name);
 }
 
 /* Checks for fields removed from a writer's oneof that the reader still has. */
@@ -218,7 +217,7 @@ static void oneof_written_compare(struct comparison *comparison,
         char path[32];
         snprintf(path, sizeof(path), "/%lld", (long long)field->number);
         if (field->oneof == oneof && !field_find(fields[0], field->number))
-            refute(comparison, SCHEMAS_FAULT_ONEOF_FIELD_REMOVED, path);
+            report(comparison, SCHEMAS_DIFF_ONEOF_FIELD_REMOVED, path);
     }
     comparison->path.size = size;
 }
@@ -248,10 +247,10 @@ static void message_compare(struct comparison *comparison,
         w += two != NULL;
     }
     const struct schemas_protobuf_oneof *oneof = reader->oneofs;
-    for (; oneof && schemas_faults_step(comparison->faults, 1000 + read.count); oneof = oneof->next)
+    for (; oneof && schemas_diffs_step(comparison->diffs, 1000 + read.count); oneof = oneof->next)
         oneof_read_compare(comparison, oneof, writer, both);
     oneof = writer->oneofs;
-    for (; oneof && schemas_faults_step(comparison->faults, 1000 + written.count);
+    for (; oneof && schemas_diffs_step(comparison->diffs, 1000 + written.count);
          oneof = oneof->next)
         if (oneof_find(reader, oneof->name))
             oneof_written_compare(comparison, oneof, both);
@@ -264,8 +263,8 @@ static bool names_collect(struct comparison *comparison, const struct schemas_pr
     size_t count = 0;
     for (const struct schemas_protobuf_block *inner = block->messages; inner; inner = inner->next)
         count++;
-    if (!schemas_names_init(out, comparison->faults->arena, count)) {
-        comparison->faults->failed = true;
+    if (!schemas_names_init(out, comparison->diffs->arena, count)) {
+        comparison->diffs->failed = true;
         return false;
     }
     for (struct schemas_protobuf_block *inner = block->messages; inner; inner = inner->next)
@@ -288,7 +287,7 @@ static void messages_compare(struct comparison *comparison,
         if (schemas_protobuf_is_entry(name->value) && (!found || schemas_protobuf_is_entry(found)))
             continue; /* it is compared as part of its map */
         if (!found) {
-            refute_name(comparison, SCHEMAS_FAULT_MESSAGE_REMOVED, name->name);
+            report_name(comparison, SCHEMAS_DIFF_MESSAGE_REMOVED, name->name);
             continue;
         }
         size_t size = comparison->path.size;
@@ -300,15 +299,15 @@ static void messages_compare(struct comparison *comparison,
 }
 
 void schemas_protobuf_compare(const struct schemas_protobuf *reader,
-                              const struct schemas_protobuf *writer, struct schemas_faults *faults)
+                              const struct schemas_protobuf *writer, struct schemas_diffs *diffs)
 {
     struct comparison comparison = {
-        .faults = faults, .reader_package = reader->package, .writer_package = writer->package};
+        .diffs = diffs, .reader_package = reader->package, .writer_package = writer->package};
     text_init(&comparison.path);
     text_add_text(&comparison.path, "#");
     if (!slice_equal(reader->package, writer->package))
-        refute(&comparison, SCHEMAS_FAULT_PACKAGE_CHANGED, "/");
+        report(&comparison, SCHEMAS_DIFF_PACKAGE_CHANGED, "/");
     messages_compare(&comparison, &reader->root, &writer->root);
-    faults->failed |= comparison.path.failed;
+    diffs->failed |= comparison.path.failed;
     text_deinit(&comparison.path);
 }

@@ -32,7 +32,7 @@ static enum err reader_fill(struct schemas_reader *reader, const struct schemas_
             return ERR_NO_MEMORY;
     }
     source.imports = imports;
-    return schemas_parsed_make(&source, true, arena, &reader->parsed, NULL);
+    return schemas_parsed_create(&source, true, arena, &reader->parsed, NULL);
 }
 
 static const struct schemas_schema *schema_of(const struct schemas_context *context,
@@ -87,9 +87,9 @@ static const struct schemas_schema *schema_choose(const struct schemas_state *st
     return is_ambiguous ? NULL : best;
 }
 
-static void find_run(struct schemas_ask *ask, struct schemas_state *state)
+static void find_run(struct schemas_job *job, struct schemas_state *state)
 {
-    struct schemas_reader_find *find = CONTAINER_OF(ask, struct schemas_reader_find, ask);
+    struct schemas_reader_find *find = CONTAINER_OF(job, struct schemas_reader_find, job);
     const struct schemas_schema *schema = schema_choose(state, find);
     struct schemas_reader *reader = schema ? calloc(1, sizeof(*reader)) : NULL;
     if (!reader)
@@ -102,17 +102,17 @@ static void find_run(struct schemas_ask *ask, struct schemas_state *state)
         schemas_reader_free(reader);
 }
 
-static void find_done(struct schemas_ask *ask, int status, struct slice body)
+static void find_done(struct schemas_job *job, int status, struct slice body)
 {
-    struct schemas_reader_find *find = CONTAINER_OF(ask, struct schemas_reader_find, ask);
+    struct schemas_reader_find *find = CONTAINER_OF(job, struct schemas_reader_find, job);
     find->done(find, find->reader);
 }
 
 void schemas_reader_find(struct schemas *schemas, struct schemas_reader_find *find)
 {
-    find->ask = (struct schemas_ask){.run = find_run, .done = find_done};
+    find->job = (struct schemas_job){.run = find_run, .done = find_done};
     find->reader = NULL;
-    schemas_serve(schemas, &find->ask);
+    schemas_serve(schemas, &find->job);
 }
 
 bool schemas_reader_read(const struct schemas_reader *reader,

@@ -8,7 +8,7 @@
 struct schemas_reader;
 
 struct schemas_reader_find {
-    struct schemas_ask ask; /* private; its request stays empty */
+    struct schemas_job job; /* private; its request stays empty */
     struct schemas_decode_id id;
     /* Ids are per context, so the context with the subject TOPIC-key or TOPIC-value is preferred.
      * Must stay valid until done() is called. */

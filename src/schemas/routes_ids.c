@@ -17,7 +17,7 @@ static bool form_write(struct schemas_call *call, const struct schemas_schema *s
     if (!is_serialized && !is_resolved)
         return false;
     if (schemas_candidate_imports(call->state, schema->references, call->arena, &source, NULL) ||
-        schemas_parsed_make(&source, true, call->arena, &parsed, NULL))
+        schemas_parsed_create(&source, true, call->arena, &parsed, NULL))
         return false;
     schemas_parsed_write(parsed, is_resolved ? SCHEMAS_FORM_RESOLVED : SCHEMAS_FORM_DESCRIPTOR,
                          call->arena, out);

@@ -5,7 +5,7 @@
 /* --- compatibility checks --------------------------------------------------------------------- */
 
 struct verdict {
-    struct schemas_faults faults;
+    struct schemas_diffs diffs;
     const struct schemas_version *version; /* the incompatible version */
     struct schemas_config config;
 };
@@ -51,15 +51,15 @@ static void version_check(struct schemas_call *call, const struct schemas_candid
     if (schemas_candidate_imports(call->state, version->schema->references, &arena, &source,
                                   NULL) == ERR_NO_MEMORY)
         call->out->failed = true;
-    schemas_faults_init(&verdict->faults, &arena);
-    schemas_rules_check(&check, &source, &verdict->faults);
-    struct schemas_fault *faults = verdict->faults.first;
-    const size_t count = verdict->faults.count;
-    call->out->failed |= verdict->faults.failed;
-    schemas_faults_init(&verdict->faults, call->arena);
-    for (; faults; faults = faults->next)
-        schemas_faults_add(&verdict->faults, faults->kind, faults->path);
-    verdict->faults.count = count;
+    schemas_diffs_init(&verdict->diffs, &arena);
+    schemas_rules_check(&check, &source, &verdict->diffs);
+    struct schemas_diff *diffs = verdict->diffs.first;
+    const size_t count = verdict->diffs.count;
+    call->out->failed |= verdict->diffs.failed;
+    schemas_diffs_init(&verdict->diffs, call->arena);
+    for (; diffs; diffs = diffs->next)
+        schemas_diffs_add(&verdict->diffs, diffs->kind, diffs->path);
+    verdict->diffs.count = count;
     if (count > 0)
         verdict->version = version;
     arena_deinit(&arena);
@@ -70,7 +70,7 @@ static void subject_check(struct schemas_call *call, const struct schemas_candid
                           const struct schemas_subject *subject, struct verdict *verdict)
 {
     verdict->config = schemas_state_config(call->state, candidate->subject);
-    schemas_faults_init(&verdict->faults, call->arena);
+    schemas_diffs_init(&verdict->diffs, call->arena);
     if (verdict->config.level == SCHEMAS_LEVEL_NONE)
         return;
     for (size_t i = subject ? subject->count : 0; i > 0 && !verdict->version; i--) {
@@ -89,11 +89,11 @@ static void verdict_write(struct text *out, const struct verdict *verdict)
     struct text one;
     text_init(&one);
     text_add_text(out, "[");
-    for (const struct schemas_fault *fault = verdict->faults.first; fault; fault = fault->next) {
+    for (const struct schemas_diff *diff = verdict->diffs.first; diff; diff = diff->next) {
         text_clear(&one);
         text_add_format(&one, "{errorType:'%s', description:'%s at %.*s'}",
-                        schemas_faults_name(fault->kind), schemas_faults_words(fault->kind),
-                        (int)fault->path.size, (const char *)fault->path.data);
+                        schemas_diffs_name(diff->kind), schemas_diffs_description(diff->kind),
+                        (int)diff->path.size, (const char *)diff->path.data);
         schemas_json_write_text(out, text_slice(&one));
         text_add_text(out, ",");
     }
@@ -115,7 +115,7 @@ static void verdict_write(struct text *out, const struct verdict *verdict)
     text_deinit(&one);
 }
 
-static void check_answer(struct schemas_call *call, const struct verdict *verdict)
+static void check_respond(struct schemas_call *call, const struct verdict *verdict)
 {
     text_add_text(call->out,
                   verdict->version ? "{\"is_compatible\":false" : "{\"is_compatible\":true");
@@ -137,7 +137,7 @@ void schemas_routes_check(struct schemas_call *call)
     if (!name.data || !schemas_candidate_read(call, name, &candidate))
         return;
     subject_check(call, &candidate, schemas_state_subject(call->state, name), &verdict);
-    check_answer(call, &verdict);
+    check_respond(call, &verdict);
 }
 
 void schemas_routes_check_version(struct schemas_call *call)
@@ -159,15 +159,15 @@ void schemas_routes_check_version(struct schemas_call *call)
         return;
     }
     verdict.config = schemas_state_config(call->state, name);
-    schemas_faults_init(&verdict.faults, call->arena);
+    schemas_diffs_init(&verdict.diffs, call->arena);
     if (version && verdict.config.level != SCHEMAS_LEVEL_NONE)
         version_check(call, &candidate, version, &verdict);
-    check_answer(call, &verdict);
+    check_respond(call, &verdict);
 }
 
 /* --- lookup ----------------------------------------------------------------------------------- */
 
-void schemas_routes_look_up(struct schemas_call *call)
+void schemas_routes_lookup(struct schemas_call *call)
 {
     bool with_deleted = schemas_call_flag(call, "deleted");
     const struct schemas_subject *subject = schemas_routes_subject_find(call, with_deleted);
@@ -285,16 +285,16 @@ static void context_write(struct schemas_call *call, struct slice subject)
 }
 
 /* Permanently deletes soft-deleted versions that have the same id as the new one. */
-static void deleted_wipe(struct schemas_call *call, const struct schemas_subject *subject,
-                         const struct schemas_entry *entry)
+static void deleted_purge(struct schemas_call *call, const struct schemas_subject *subject,
+                          const struct schemas_entry *entry)
 {
     for (size_t i = 0; subject && i < subject->count; i++)
         if (subject->versions[i].is_deleted && subject->versions[i].schema->id == entry->id)
-            schemas_call_wipe_version(call, subject->name, &subject->versions[i]);
+            schemas_call_tombstone_version(call, subject->name, &subject->versions[i]);
 }
 
-static void incompatible_answer(struct schemas_call *call, const struct verdict *verdict,
-                                struct slice subject)
+static void incompatible_respond(struct schemas_call *call, const struct verdict *verdict,
+                                 struct slice subject)
 {
     struct text text;
     text_init(&text);
@@ -333,7 +333,7 @@ static void version_add(struct schemas_call *call, const struct schemas_candidat
         return;
     }
     context_write(call, entry.subject);
-    deleted_wipe(call, subject, &entry);
+    deleted_purge(call, subject, &entry);
     schemas_call_write_version(call, &entry);
     registered_write(call, &entry);
 }
@@ -364,7 +364,7 @@ void schemas_routes_register(struct schemas_call *call)
     if (mode != SCHEMAS_MODE_IMPORT)
         subject_check(call, &candidate, subject, &verdict);
     if (verdict.version)
-        incompatible_answer(call, &verdict, name);
+        incompatible_respond(call, &verdict, name);
     else
         version_add(call, &candidate, subject, mode);
 }

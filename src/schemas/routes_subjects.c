@@ -268,7 +268,7 @@ static size_t users_find(struct schemas_call *call, struct slice subject, int32_
     return count;
 }
 
-void schemas_routes_version_users(struct schemas_call *call)
+void schemas_routes_version_referenced_by(struct schemas_call *call)
 {
     const struct schemas_subject *subject;
     const struct schemas_version *version = version_find(call, true, &subject);
@@ -337,7 +337,7 @@ void schemas_routes_subject_delete(struct schemas_call *call)
             continue;
         text_add_format(call->out, "%s%d", count++ > 0 ? "," : "", subject->versions[i].number);
         if (is_permanent)
-            schemas_call_wipe_version(call, subject->name, &subject->versions[i]);
+            schemas_call_tombstone_version(call, subject->name, &subject->versions[i]);
     }
     text_add_text(call->out, "]");
     if (!is_permanent)
@@ -367,7 +367,7 @@ void schemas_routes_version_delete(struct schemas_call *call)
         return;
     text_add_format(call->out, "%d", version->number);
     if (is_permanent) {
-        schemas_call_wipe_version(call, subject->name, version);
+        schemas_call_tombstone_version(call, subject->name, version);
         return;
     }
     const struct schemas_schema *schema = version->schema;

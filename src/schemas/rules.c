@@ -37,7 +37,7 @@ bool schemas_rules_is_transitive(enum schemas_level level)
 }
 
 void schemas_rules_check(const struct schemas_check *check, const struct schemas_source *old,
-                         struct schemas_faults *faults)
+                         struct schemas_diffs *diffs)
 {
     bool is_full =
         check->level == SCHEMAS_LEVEL_FULL || check->level == SCHEMAS_LEVEL_FULL_TRANSITIVE;
@@ -48,17 +48,17 @@ void schemas_rules_check(const struct schemas_check *check, const struct schemas
     if (check->level == SCHEMAS_LEVEL_NONE)
         return;
     if (old->type != check->type) {
-        schemas_faults_add(faults, SCHEMAS_FAULT_SCHEMA_TYPE_CHANGED, SLICE_LITERAL("/"));
+        schemas_diffs_add(diffs, SCHEMAS_DIFF_SCHEMA_TYPE_CHANGED, SLICE_LITERAL("/"));
         return;
     }
-    enum err err = schemas_parsed_make(old, true, faults->arena, &parsed, NULL);
+    enum err err = schemas_parsed_create(old, true, diffs->arena, &parsed, NULL);
     if (err == ERR_INVALID)
-        schemas_faults_add(faults, SCHEMAS_FAULT_SCHEMA_UNREADABLE, SLICE_LITERAL("/"));
-    faults->failed |= err && err != ERR_INVALID;
+        schemas_diffs_add(diffs, SCHEMAS_DIFF_SCHEMA_UNREADABLE, SLICE_LITERAL("/"));
+    diffs->failed |= err && err != ERR_INVALID;
     if (err)
         return;
     if (is_forward)
-        schemas_parsed_compare(parsed, check->parsed, check->allows_properties, faults);
+        schemas_parsed_compare(parsed, check->parsed, check->allows_properties, diffs);
     if (is_backward)
-        schemas_parsed_compare(check->parsed, parsed, check->allows_properties, faults);
+        schemas_parsed_compare(check->parsed, parsed, check->allows_properties, diffs);
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "schemas/faults.h"
+#include "schemas/diffs.h"
 #include "schemas/parsed.h"
 
 enum schemas_level {
@@ -29,4 +29,4 @@ struct schemas_check {
 };
 /* Checks the new schema against one version, which is parsed into diffs->arena. */
 void schemas_rules_check(const struct schemas_check *check, const struct schemas_source *old,
-                         struct schemas_faults *faults);
+                         struct schemas_diffs *diffs);

@@ -11,13 +11,13 @@
 
 #include "schemas/json.h"
 
-static bool message_is_there(const struct schemas_faults *faults, struct slice wanted)
+static bool message_is_there(const struct schemas_diffs *diffs, struct slice wanted)
 {
-    for (const struct schemas_fault *fault = faults->first; fault; fault = fault->next) {
+    for (const struct schemas_diff *diff = diffs->first; diff; diff = diff->next) {
         struct text text;
         text_init(&text);
-        text_add_format(&text, "%s %.*s", schemas_faults_name(fault->kind), (int)fault->path.size,
-                        (const char *)fault->path.data);
+        text_add_format(&text, "%s %.*s", schemas_diffs_name(diff->kind), (int)diff->path.size,
+                        (const char *)diff->path.data);
         bool is_equal = slice_equal(text_slice(&text), wanted);
         text_deinit(&text);
         if (is_equal)
@@ -26,15 +26,15 @@ static bool message_is_there(const struct schemas_faults *faults, struct slice w
     return false;
 }
 
-static void complain(const struct schemas_json *recorded, const struct schemas_faults *faults)
+static void complain(const struct schemas_json *recorded, const struct schemas_diffs *diffs)
 {
     struct text text;
     text_init(&text);
     schemas_json_write(&text, recorded, SCHEMAS_JSON_AS_DECIMAL);
     print_error("%s\nfaults:", text.data);
-    for (const struct schemas_fault *fault = faults->first; fault; fault = fault->next)
-        print_error(" %s %.*s", schemas_faults_name(fault->kind), (int)fault->path.size,
-                    (const char *)fault->path.data);
+    for (const struct schemas_diff *diff = diffs->first; diff; diff = diff->next)
+        print_error(" %s %.*s", schemas_diffs_name(diff->kind), (int)diff->path.size,
+                    (const char *)diff->path.data);
     print_error("\n");
     text_deinit(&text);
 }
@@ -42,18 +42,18 @@ static void complain(const struct schemas_json *recorded, const struct schemas_f
 /* Checks the newest version first, as the registry does, and stops at the first incompatible
  * one. */
 static void versions_check(const struct schemas_check *check, const struct schemas_json *old,
-                           struct schemas_faults *faults)
+                           struct schemas_diffs *diffs)
 {
     if (!old)
         return;
     if (schemas_rules_is_transitive(check->level) || !old->next) {
-        versions_check(check, old->next, faults);
+        versions_check(check, old->next, diffs);
         const struct schemas_source source = {.type = check->type, .text = old->text};
-        if (faults->count == 0)
-            schemas_rules_check(check, &source, faults);
+        if (diffs->count == 0)
+            schemas_rules_check(check, &source, diffs);
         return;
     }
-    versions_check(check, old->next, faults);
+    versions_check(check, old->next, diffs);
 }
 
 static bool case_is_right(struct slice line)
@@ -69,20 +69,20 @@ static bool case_is_right(struct slice line)
                                           .text = schemas_json_get_text(recorded, "new")};
     assert_true(schemas_rules_level_read(schemas_json_get_text(recorded, "level"), &check.level));
     struct schemas_parsed *parsed = NULL;
-    if (schemas_parsed_make(&source, false, &arena, &parsed, &diag) != ERR_OK)
+    if (schemas_parsed_create(&source, false, &arena, &parsed, &diag) != ERR_OK)
         fail_msg("%s: %.*s", diag.text, (int)source.text.size, (const char *)source.text.data);
     check.parsed = parsed;
-    struct schemas_faults faults;
-    schemas_faults_init(&faults, &arena);
-    versions_check(&check, schemas_json_get(recorded, "old")->first, &faults);
-    assert_false(faults.failed);
+    struct schemas_diffs diffs;
+    schemas_diffs_init(&diffs, &arena);
+    versions_check(&check, schemas_json_get(recorded, "old")->first, &diffs);
+    assert_false(diffs.failed);
     bool is_compatible = schemas_json_get(recorded, "compatible")->kind == SCHEMAS_JSON_TRUE;
     const struct schemas_json *messages = schemas_json_get(recorded, "messages");
-    bool is_right = (faults.count == 0) == is_compatible && faults.count == messages->count;
+    bool is_right = (diffs.count == 0) == is_compatible && diffs.count == messages->count;
     for (const struct schemas_json *one = messages->first; one; one = one->next)
-        is_right &= message_is_there(&faults, one->text);
+        is_right &= message_is_there(&diffs, one->text);
     if (!is_right)
-        complain(recorded, &faults);
+        complain(recorded, &diffs);
     arena_deinit(&arena);
     return is_right;
 }

@@ -8,61 +8,61 @@
 #include "group/group.h"
 #include "record/build.h"
 
-#define READ_SIZE      ((size_t)1 << 20)
-#define BATCH_SIZE_MAX ((size_t)8 << 20)
-#define DIFFERENT_MAX  ((size_t)64 << 20) /* limit on one decompressed batch */
+#define READ_SIZE        ((size_t)1 << 20)
+#define BATCH_SIZE_MAX   ((size_t)8 << 20)
+#define DECOMPRESSED_MAX ((size_t)64 << 20) /* limit on one decompressed batch */
 /* The group in which Confluent's registries elect their leader. */
-#define ORIGINAL_GROUP "schema-registry"
+#define CONFLUENT_GROUP "schema-registry"
 
 struct schemas {
     struct core *core;
     struct arena arena;
     struct slice name; /* stored names of the topic and of Confluent's group */
-    struct slice original_group;
+    struct slice confluent_group;
     struct schemas_state state; /* owned by the worker thread while it runs, else by core 0 */
     size_t charged;             /* bytes charged to the budget for the state */
     size_t count;               /* number of schemas, as last counted on core 0 */
     struct list waiting;
-    struct schemas_ask *ask; /* the request being served, or NULL */
+    struct schemas_job *job; /* the request being served, or NULL */
     struct schemas_response response;
     const struct broker_topic *topic; /* a reference; NULL until the topic exists */
     int64_t offset;                   /* offset of the next record to read */
     int64_t offset_before;            /* its value before the batches in flight */
     struct broker_read read;
     struct core_work work;
-    struct slice batches; /* owned; the worker thread applies them */
-    size_t skipped;       /* invalid records that the worker skipped */
-    bool is_short;        /* the worker ran out of memory; the batches must be applied again */
-    struct group_describe original;
+    struct slice batches;  /* owned; the worker thread applies them */
+    size_t skipped;        /* invalid records that the worker skipped */
+    bool is_out_of_memory; /* the worker ran out of memory; the batches must be applied again */
+    struct group_describe confluent;
     struct broker_topic_create create;
     struct broker_append append;
-    struct schemas_ask load; /* a no-op request that preloads the topic for the first client */
-    bool is_refusing;
+    struct schemas_job load; /* a no-op request that preloads the topic for the first client */
+    bool is_stopping;
 };
 
 static void follow(struct schemas *schemas);
-static void ask_next(struct schemas *schemas);
+static void job_next(struct schemas *schemas);
 
 /* --- completing a request --------------------------------------------------------------------- */
 
 static void finish(struct schemas *schemas)
 {
-    struct schemas_ask *ask = schemas->ask;
+    struct schemas_job *job = schemas->job;
     struct schemas_response response = schemas->response;
     struct core *core = schemas->core;
-    schemas->ask = NULL; /* done() may submit the next request */
-    ask->done(ask, response.status, text_slice(&response.body));
+    schemas->job = NULL; /* done() may submit the next request */
+    job->done(job, response.status, text_slice(&response.body));
     schemas_routes_response_deinit(&response);
-    ask_next(schemas);
+    job_next(schemas);
     broker_release(core);
 }
 
-static void fail(struct schemas *schemas, int code, const char *words)
+static void fail(struct schemas *schemas, int code, const char *message)
 {
     struct schemas_response *response = &schemas->response;
     text_clear(&response->body);
     text_add_format(&response->body, "{\"error_code\":%d", code);
-    schemas_json_write_member(&response->body, "message", slice_text(words));
+    schemas_json_write_member(&response->body, "message", slice_text(message));
     text_add_text(&response->body, "}");
     response->status = code / 100;
     finish(schemas);
@@ -78,14 +78,14 @@ static void batch_apply(struct schemas *schemas, struct slice batch, struct code
     enum err err = batch_check(batch, &header);
     if (!err)
         err = codec_batch_records(batch, scratch, &records);
-    schemas->is_short |= err == ERR_NO_MEMORY;
+    schemas->is_out_of_memory |= err == ERR_NO_MEMORY;
     schemas->skipped += err && err != ERR_NO_MEMORY;
     if (err || header.attributes & BATCH_CONTROL)
         return;
-    while (!schemas->is_short && record_next(&records, &record) == ERR_OK) {
+    while (!schemas->is_out_of_memory && record_next(&records, &record) == ERR_OK) {
         err = schemas_state_apply(&schemas->state, record.key, record.value,
                                   header.base_timestamp_ms + record.timestamp_delta_ms);
-        schemas->is_short = err == ERR_NO_MEMORY;
+        schemas->is_out_of_memory = err == ERR_NO_MEMORY;
         schemas->skipped += err && err != ERR_NO_MEMORY;
     }
 }
@@ -97,8 +97,8 @@ static void batches_apply(struct core_work *work)
     struct slice rest = schemas->batches;
     struct batch_header header;
     struct codec_output scratch;
-    codec_output_init(&scratch, DIFFERENT_MAX);
-    while (!schemas->is_short && rest.size >= BATCH_HEADER_SIZE &&
+    codec_output_init(&scratch, DECOMPRESSED_MAX);
+    while (!schemas->is_out_of_memory && rest.size >= BATCH_HEADER_SIZE &&
            batch_header_read(rest, &header) == ERR_OK && header.size <= rest.size) {
         batch_apply(schemas, slice_make(rest.data, header.size), &scratch);
         rest = slice_make(rest.data + header.size, rest.size - header.size);
@@ -129,12 +129,12 @@ static void batches_applied(struct core *core, struct core_work *work)
     schemas->charged = schemas->state.size;
     budget_charge_always(budget, schemas->charged); /* bounded by the size of the topic */
     count_schemas(schemas);
-    if (!schemas->is_short) {
+    if (!schemas->is_out_of_memory) {
         follow(schemas);
         return;
     }
     /* Fail the request: if a schema in the topic were missed, its id would be assigned again. */
-    schemas->is_short = false;
+    schemas->is_out_of_memory = false;
     schemas->offset = schemas->offset_before;
     fail(schemas, 50301, "The server is out of memory");
 }
@@ -157,7 +157,7 @@ static bool read_copy(struct schemas *schemas)
 
 /* --- responding ------------------------------------------------------------------------------- */
 
-static void answer_written(struct broker_call *call)
+static void records_appended(struct broker_call *call)
 {
     struct schemas *schemas = CONTAINER_OF(call, struct schemas, append.call);
     buf_unref(schemas->append.batch.buf);
@@ -167,7 +167,7 @@ static void answer_written(struct broker_call *call)
         finish(schemas);
 }
 
-static enum err batch_make(struct schemas *schemas, struct buf_range *out)
+static enum err batch_build(struct schemas *schemas, struct buf_range *out)
 {
     struct build build;
     build_init(&build, BATCH_SIZE_MAX);
@@ -187,7 +187,7 @@ static enum err batch_make(struct schemas *schemas, struct buf_range *out)
     return err || buf ? err : ERR_NO_MEMORY;
 }
 
-static void answer_write(struct schemas *schemas)
+static void records_append(struct schemas *schemas)
 {
     if (strcmp(schemas->topic->config->cleanup_policy, "compact") != 0) {
         fail(schemas, 50001,
@@ -196,15 +196,15 @@ static void answer_write(struct schemas *schemas)
         return;
     }
     schemas->append =
-        (struct broker_append){.call.done = answer_written, .internal = true, .is_open = true};
-    enum err err = batch_make(schemas, &schemas->append.batch);
+        (struct broker_append){.call.done = records_appended, .internal = true, .is_open = true};
+    enum err err = batch_build(schemas, &schemas->append.batch);
     if (err)
         broker_call_fail(schemas->core, &schemas->append.call, err);
     else
         broker_append(schemas->core, schemas->topic, 0, &schemas->append);
 }
 
-static void topic_made(struct broker_call *call)
+static void topic_created(struct broker_call *call)
 {
     struct schemas *schemas = CONTAINER_OF(call, struct schemas, create.call);
     const struct broker_topic *topic = broker_topic_find(schemas->core, schemas->name);
@@ -214,14 +214,14 @@ static void topic_made(struct broker_call *call)
     }
     schemas->topic = broker_topic_ref(topic);
     schemas->offset = 0;
-    answer_write(schemas);
+    records_append(schemas);
 }
 
-static void topic_make(struct schemas *schemas)
+static void topic_create(struct schemas *schemas)
 {
     static const struct broker_setting_pair settings[] = {
         {SLICE_LITERAL("cleanup.policy"), SLICE_LITERAL("compact")}};
-    schemas->create = (struct broker_topic_create){.call.done = topic_made,
+    schemas->create = (struct broker_topic_create){.call.done = topic_created,
                                                    .name = schemas->name,
                                                    .partition_count = 1,
                                                    .replication_factor = -1,
@@ -231,22 +231,22 @@ static void topic_make(struct schemas *schemas)
 }
 
 /* Two writers would assign the same id twice. */
-static void original_described(struct broker_call *call)
+static void confluent_described(struct broker_call *call)
 {
-    struct schemas *schemas = CONTAINER_OF(call, struct schemas, original.call);
-    bool is_there = !call->err && schemas->original.member_count > 0;
-    arena_deinit(&schemas->original.arena);
+    struct schemas *schemas = CONTAINER_OF(call, struct schemas, confluent.call);
+    bool is_there = !call->err && schemas->confluent.member_count > 0;
+    arena_deinit(&schemas->confluent.arena);
     if (is_there)
         fail(schemas, 50004,
              "Another schema registry is running (consumer group schema-registry) and is the only "
              "writer: send the request to it, or stop it");
     else if (schemas->topic)
-        answer_write(schemas);
+        records_append(schemas);
     else
-        topic_make(schemas);
+        topic_create(schemas);
 }
 
-static void answer_made(struct core *core, struct core_work *work)
+static void response_built(struct core *core, struct core_work *work)
 {
     struct schemas *schemas = CONTAINER_OF(work, struct schemas, work);
     if (!schemas->response.records) {
@@ -257,20 +257,20 @@ static void answer_made(struct core *core, struct core_work *work)
         fail(schemas, 50301, "The server is out of memory");
         return;
     }
-    schemas->original = (struct group_describe){.call.done = original_described,
-                                                .group_id = schemas->original_group};
-    arena_init(&schemas->original.arena, 0);
-    group_describe(core, &schemas->original);
+    schemas->confluent = (struct group_describe){.call.done = confluent_described,
+                                                 .group_id = schemas->confluent_group};
+    arena_init(&schemas->confluent.arena, 0);
+    group_describe(core, &schemas->confluent);
 }
 
 /* Runs on a worker thread. */
-static void answer_make(struct core_work *work)
+static void response_build(struct core_work *work)
 {
     struct schemas *schemas = CONTAINER_OF(work, struct schemas, work);
-    if (schemas->ask->run)
-        schemas->ask->run(schemas->ask, &schemas->state);
+    if (schemas->job->run)
+        schemas->job->run(schemas->job, &schemas->state);
     else
-        schemas_routes_serve(&schemas->state, &schemas->ask->request, &schemas->response);
+        schemas_routes_serve(&schemas->state, &schemas->job->request, &schemas->response);
 }
 
 static void work_submit(struct schemas *schemas, void (*run)(struct core_work *work),
@@ -306,7 +306,7 @@ static void read_done(struct broker_call *call)
     }
     if (read->store.offset_next <= schemas->offset) {
         broker_read_release(read);
-        work_submit(schemas, answer_make, answer_made);
+        work_submit(schemas, response_build, response_built);
         return;
     }
     bool is_copied = read->store.size == 0 || read_copy(schemas);
@@ -321,7 +321,7 @@ static void read_done(struct broker_call *call)
 }
 
 /* Looks up the topic, which may have been deleted and recreated. */
-static void topic_look(struct schemas *schemas)
+static void topic_refresh(struct schemas *schemas)
 {
     const struct broker_topic *topic = broker_topic_find(schemas->core, schemas->name);
     if (schemas->topic && (!topic || !uuid_equal(&topic->id, &schemas->topic->id))) {
@@ -341,13 +341,13 @@ static void topic_look(struct schemas *schemas)
 /* Reads to the end of the topic, then serves the request. */
 static void follow(struct schemas *schemas)
 {
-    if (schemas->is_refusing) {
+    if (schemas->is_stopping) {
         fail(schemas, 50301, "The server is stopping");
         return;
     }
-    topic_look(schemas);
+    topic_refresh(schemas);
     if (!schemas->topic) {
-        work_submit(schemas, answer_make, answer_made);
+        work_submit(schemas, response_build, response_built);
         return;
     }
     schemas->read = (struct broker_read){.call.done = read_done,
@@ -359,12 +359,12 @@ static void follow(struct schemas *schemas)
     broker_read(schemas->core, broker_partition_at(schemas->topic, 0), &schemas->read);
 }
 
-static void ask_next(struct schemas *schemas)
+static void job_next(struct schemas *schemas)
 {
-    struct list *node = schemas->ask ? NULL : list_pop_front(&schemas->waiting);
+    struct list *node = schemas->job ? NULL : list_pop_front(&schemas->waiting);
     if (!node)
         return;
-    schemas->ask = LIST_ENTRY(node, struct schemas_ask, node);
+    schemas->job = LIST_ENTRY(node, struct schemas_job, node);
     schemas_routes_response_init(&schemas->response);
     broker_hold(schemas->core);
     follow(schemas);
@@ -372,7 +372,7 @@ static void ask_next(struct schemas *schemas)
 
 /* --- public functions ------------------------------------------------------------------------- */
 
-static void loaded(struct schemas_ask *ask, int status, struct slice body)
+static void loaded(struct schemas_job *job, int status, struct slice body)
 {
 }
 
@@ -383,21 +383,21 @@ size_t schemas_count(const struct schemas *schemas)
 
 void schemas_load(struct schemas *schemas)
 {
-    schemas->load = (struct schemas_ask){
+    schemas->load = (struct schemas_job){
         .request = {.method = SLICE_LITERAL("GET"), .path = SLICE_LITERAL("/")}, .done = loaded};
     if (broker_topic_find(schemas->core, schemas->name))
         schemas_serve(schemas, &schemas->load);
 }
 
-void schemas_refuse(struct schemas *schemas)
+void schemas_stop(struct schemas *schemas)
 {
-    schemas->is_refusing = true;
+    schemas->is_stopping = true;
 }
 
-void schemas_serve(struct schemas *schemas, struct schemas_ask *ask)
+void schemas_serve(struct schemas *schemas, struct schemas_job *job)
 {
-    list_push_back(&schemas->waiting, &ask->node);
-    ask_next(schemas);
+    list_push_back(&schemas->waiting, &job->node);
+    job_next(schemas);
 }
 
 enum err schemas_open(struct core *core, struct slice account, struct schemas **out)
@@ -408,9 +408,9 @@ enum err schemas_open(struct core *core, struct slice account, struct schemas **
         return ERR_NO_MEMORY;
     arena_init(&schemas->arena, 0);
     schemas->name = broker_tenant_topic(&owner, SLICE_LITERAL(SCHEMAS_TOPIC), &schemas->arena);
-    schemas->original_group =
-        broker_tenant_id(&owner, SLICE_LITERAL(ORIGINAL_GROUP), &schemas->arena);
-    if (!schemas->name.data || !schemas->original_group.data) {
+    schemas->confluent_group =
+        broker_tenant_id(&owner, SLICE_LITERAL(CONFLUENT_GROUP), &schemas->arena);
+    if (!schemas->name.data || !schemas->confluent_group.data) {
         arena_deinit(&schemas->arena);
         free(schemas);
         return ERR_NO_MEMORY;
@@ -426,7 +426,7 @@ void schemas_close(struct schemas *schemas)
 {
     if (!schemas)
         return;
-    if (schemas->ask)
+    if (schemas->job)
         schemas_routes_response_deinit(&schemas->response);
     if (schemas->topic)
         broker_topic_unref(schemas->topic);

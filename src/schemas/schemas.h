@@ -22,16 +22,16 @@ size_t schemas_count(const struct schemas *schemas);
 /* Starts reading the topic. */
 void schemas_load(struct schemas *schemas);
 /* Call at shutdown: waiting requests then fail with 503. */
-void schemas_refuse(struct schemas *schemas);
+void schemas_stop(struct schemas *schemas);
 
-struct schemas_ask {
+struct schemas_job {
     struct schemas_request request; /* must stay valid until done() is called */
-    /* Called once. It runs inside schemas_serve() only after schemas_refuse(). */
-    void (*done)(struct schemas_ask *ask, int status, struct slice body);
+    /* Called once. It runs inside schemas_serve() only after schemas_stop(). */
+    void (*done)(struct schemas_job *job, int status, struct slice body);
     /* If set, runs on a worker thread instead of the request's route. */
-    void (*run)(struct schemas_ask *ask, struct schemas_state *state);
+    void (*run)(struct schemas_job *job, struct schemas_state *state);
     struct list node; /* private */
 };
 /* Serves a request. It sees all records that were in the topic when it arrived, and a change is
  * acknowledged only when its records are durable. */
-void schemas_serve(struct schemas *schemas, struct schemas_ask *ask);
+void schemas_serve(struct schemas *schemas, struct schemas_job *job);

@@ -78,7 +78,7 @@ void schemas_state_init(struct schemas_state *state, uint64_t seed)
     map_init(&state->contexts, seed + 1);
 }
 
-static void schema_unuse(struct schemas_state *state, struct schemas_schema *schema)
+static void schema_unref(struct schemas_state *state, struct schemas_schema *schema)
 {
     if (--schema->use_count > 0)
         return;
@@ -95,7 +95,7 @@ static void version_remove(struct schemas_state *state, struct schemas_subject *
                            struct schemas_version *version)
 {
     size_t place = (size_t)(version - subject->versions);
-    schema_unuse(state, version->schema);
+    schema_unref(state, version->schema);
     free(version->key);
     memmove(version, version + 1, (subject->count - place - 1) * sizeof(*version));
     subject->count--;
@@ -224,7 +224,7 @@ struct schemas_config schemas_state_config(const struct schemas_state *state, st
 
 /* --- creation --------------------------------------------------------------------------------- */
 
-static struct schemas_context *context_make(struct schemas_state *state, struct slice name)
+static struct schemas_context *context_ensure(struct schemas_state *state, struct slice name)
 {
     struct schemas_context *context = schemas_state_context(state, name);
     if (context)
@@ -243,12 +243,12 @@ static struct schemas_context *context_make(struct schemas_state *state, struct 
     return NULL;
 }
 
-static struct schemas_subject *subject_make(struct schemas_state *state, struct slice name)
+static struct schemas_subject *subject_ensure(struct schemas_state *state, struct slice name)
 {
     struct schemas_subject *subject = schemas_state_subject(state, name);
     if (subject)
         return subject;
-    struct schemas_context *context = context_make(state, schemas_state_context_name(name));
+    struct schemas_context *context = context_ensure(state, schemas_state_context_name(name));
     subject = context ? calloc(1, sizeof(*subject) + name.size) : NULL;
     if (!subject)
         return NULL;
@@ -304,7 +304,7 @@ static struct schemas_schema *schema_new(struct schemas_state *state,
     return schema;
 }
 
-static struct schemas_version *version_make(struct schemas_subject *subject, int32_t number)
+static struct schemas_version *version_ensure(struct schemas_subject *subject, int32_t number)
 {
     struct schemas_version *version = schemas_state_version(subject, number);
     if (version)
@@ -377,7 +377,7 @@ static bool key_keep(struct schemas_version *version, const struct change *chang
 static enum err version_put(struct change *change, int32_t number, int32_t id,
                             const struct schemas_content *content)
 {
-    struct schemas_subject *subject = subject_make(change->state, change->subject);
+    struct schemas_subject *subject = subject_ensure(change->state, change->subject);
     uint8_t guid[SCHEMAS_DIGEST_SIZE];
     if (!subject)
         return ERR_NO_MEMORY;
@@ -390,13 +390,13 @@ static enum err version_put(struct change *change, int32_t number, int32_t id,
     if (!schema)
         return ERR_NO_MEMORY;
     schema->use_count++;
-    struct schemas_version *version = version_make(subject, number);
+    struct schemas_version *version = version_ensure(subject, number);
     if (!version) {
-        schema_unuse(change->state, schema);
+        schema_unref(change->state, schema);
         return ERR_NO_MEMORY;
     }
     if (version->schema)
-        schema_unuse(change->state, version->schema);
+        schema_unref(change->state, version->schema);
     version->schema = schema;
     version->timestamp_ms = change->timestamp_ms;
     version->is_deleted =
@@ -439,7 +439,7 @@ static enum err schema_apply(struct change *change)
 
 static enum err config_apply(struct change *change)
 {
-    struct schemas_subject *subject = subject_make(change->state, change->subject);
+    struct schemas_subject *subject = subject_ensure(change->state, change->subject);
     struct schemas_config config = {0};
     struct text text;
     if (!subject)
@@ -469,7 +469,7 @@ static enum err config_apply(struct change *change)
 
 static enum err mode_apply(struct change *change)
 {
-    struct schemas_subject *subject = subject_make(change->state, change->subject);
+    struct schemas_subject *subject = subject_ensure(change->state, change->subject);
     enum schemas_mode mode = SCHEMAS_MODE_UNSET;
     if (!subject)
         return ERR_NO_MEMORY;
@@ -508,7 +508,7 @@ static enum err context_apply(struct change *change)
     struct slice name = schemas_json_get_text(change->key, "context");
     if (!name.data)
         return ERR_INVALID;
-    return !change->value || context_make(change->state, name) ? ERR_OK : ERR_NO_MEMORY;
+    return !change->value || context_ensure(change->state, name) ? ERR_OK : ERR_NO_MEMORY;
 }
 
 static enum err change_apply(struct change *change)

@@ -373,7 +373,7 @@ static bool grant_add(struct security_acl_set *set, const struct security_acl *a
     return true;
 }
 
-bool security_acl_fits(const struct security_acl *acl, const struct security_acl_query *query)
+bool security_acl_matches(const struct security_acl *acl, const struct security_acl_query *query)
 {
     uint8_t address[SECURITY_ACL_ADDRESS_SIZE];
     struct slice user = security_acl_user(acl->principal);
@@ -527,7 +527,7 @@ void security_acl_set_free(struct security_acl_set *set)
 /* --- evaluation ------------------------------------------------------------------------------- */
 
 /* The result accumulated from the matching patterns. */
-struct verdict {
+struct result {
     const struct security_acl_query *query;
     uint32_t user; /* NONE if no rule names the user */
     unsigned allow;
@@ -536,37 +536,36 @@ struct verdict {
 };
 
 static inline void masks_read(const struct security_acl_set *set, const struct masks *masks,
-                              struct verdict *verdict)
+                              struct result *result)
 {
-    verdict->allow |= masks->allow;
-    verdict->deny |= masks->deny;
+    result->allow |= masks->allow;
+    result->deny |= masks->deny;
     for (uint32_t i = masks->hosts; i != NONE; i = set->hosts[i].next)
-        if (memcmp(set->hosts[i].address, verdict->query->address, SECURITY_ACL_ADDRESS_SIZE) ==
-            0) {
-            verdict->allow |= set->hosts[i].allow;
-            verdict->deny |= set->hosts[i].deny;
+        if (memcmp(set->hosts[i].address, result->query->address, SECURITY_ACL_ADDRESS_SIZE) == 0) {
+            result->allow |= set->hosts[i].allow;
+            result->deny |= set->hosts[i].deny;
         }
 }
 
 static inline void pattern_read(const struct security_acl_set *set, uint32_t index,
-                                struct verdict *verdict)
+                                struct result *result)
 {
     if (index == NONE)
         return;
-    verdict->has_pattern = true;
-    masks_read(set, &set->patterns[index].all, verdict);
-    const struct masks *own = verdict->user == NONE ? NULL : masks_find(set, index, verdict->user);
+    result->has_pattern = true;
+    masks_read(set, &set->patterns[index].all, result);
+    const struct masks *own = result->user == NONE ? NULL : masks_find(set, index, result->user);
     if (own)
-        masks_read(set, own, verdict);
+        masks_read(set, own, result);
 }
 
 /* Applies every prefix pattern that matches the name. *hash can then continue to the full name. */
 static inline void prefixes_read(const struct security_acl_set *set, struct hash *hash,
-                                 struct verdict *verdict)
+                                 struct result *result)
 {
-    unsigned resource = verdict->query->resource;
+    unsigned resource = result->query->resource;
     unsigned salt = salt_of(resource, SECURITY_ACL_PREFIXED);
-    struct slice name = verdict->query->name;
+    struct slice name = result->query->name;
     uint64_t possible = set->length_count[resource] > 0 ? UINT64_MAX : 0;
     for (size_t at = 0; possible && at < MIN(name.size, (size_t)START_SIZE); at++)
         possible &= set->starts[resource]->lengths[at][name.data[at]];
@@ -580,27 +579,27 @@ static inline void prefixes_read(const struct security_acl_set *set, struct hash
             continue;
         uint64_t whole = hash_prefix(hash, name, size, salt);
         if (has_prefix(set, whole))
-            pattern_read(set, pattern_find(set, whole, slice_make(name.data, size), salt), verdict);
+            pattern_read(set, pattern_find(set, whole, slice_make(name.data, size), salt), result);
     }
 }
 
 bool security_acl_allows(const struct security_acl_set *set, const struct security_acl_query *query)
 {
-    struct verdict verdict = {.query = query,
-                              .user = user_find(set, hash_of(set, query->user, 0), query->user)};
+    struct result result = {.query = query,
+                            .user = user_find(set, hash_of(set, query->user, 0), query->user)};
     struct hash hash = {.state = set->seed};
     unsigned bit = 1U << query->operation;
     unsigned salt = salt_of(query->resource, SECURITY_ACL_LITERAL);
-    if (verdict.user != NONE && set->users[verdict.user].is_super)
+    if (result.user != NONE && set->users[result.user].is_super)
         return true;
-    prefixes_read(set, &hash, &verdict);
+    prefixes_read(set, &hash, &result);
     uint64_t whole = hash_prefix(&hash, query->name, query->name.size, salt);
-    pattern_read(set, pattern_find(set, whole, query->name, salt), &verdict);
+    pattern_read(set, pattern_find(set, whole, query->name, salt), &result);
     if (!slice_equal_text(query->name, "*"))
-        pattern_read(set, set->anything[query->resource], &verdict);
-    if (!verdict.has_pattern)
+        pattern_read(set, set->anything[query->resource], &result);
+    if (!result.has_pattern)
         return set->allows_without;
-    return (verdict.allow & bit) && !(verdict.deny & bit);
+    return (result.allow & bit) && !(result.deny & bit);
 }
 
 /* Returns whether a pattern allows the operation and no rule covering the whole pattern denies
@@ -612,7 +611,7 @@ static bool pattern_allows(const struct security_acl_set *set, uint32_t index,
     struct security_acl_query whole = *query;
     struct hash hash = {.state = set->seed};
     whole.name = name_of(pattern);
-    struct verdict own = {.query = &whole, .user = user}, over = own;
+    struct result own = {.query = &whole, .user = user}, over = own;
     pattern_read(set, index, &own);
     if (!(own.allow >> query->operation & 1))
         return false;
@@ -626,7 +625,7 @@ bool security_acl_allows_any(const struct security_acl_set *set,
                              const struct security_acl_query *query)
 {
     uint32_t user = user_find(set, hash_of(set, query->user, 0), query->user);
-    struct verdict all = {.query = query, .user = user};
+    struct result all = {.query = query, .user = user};
     if (user != NONE && set->users[user].is_super)
         return true;
     pattern_read(set, set->anything[query->resource], &all);

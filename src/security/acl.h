@@ -82,7 +82,7 @@ NODISCARD bool security_acl_address(struct slice text, uint8_t out[SECURITY_ACL_
 struct security_acl_query;
 /* Given an ACL whose name or prefix matches, returns whether its user, host and operation also
  * match. A NULL address matches only the host "*". If several ACLs match, DENY wins. */
-bool security_acl_fits(const struct security_acl *acl, const struct security_acl_query *query);
+bool security_acl_matches(const struct security_acl *acl, const struct security_acl_query *query);
 
 struct security_acl_options {
     const struct security_acl *acls; /* each has passed security_acl_check */

@@ -25,22 +25,22 @@ bool security_acl_address(struct slice text, uint8_t out[SECURITY_ACL_ADDRESS_SI
     return inet_pton(AF_INET, copy, out + 12) == 1;
 }
 
-static enum err complain(struct diag *diag, const char *words)
+static enum err invalid(struct diag *diag, const char *reason)
 {
-    diag_set(diag, "%s", words);
+    diag_set(diag, "%s", reason);
     return ERR_INVALID;
 }
 
 enum err security_acl_check_kinds(const struct security_acl *acl, struct diag *diag)
 {
     if (acl->resource < SECURITY_ACL_TOPIC || acl->resource >= SECURITY_ACL_RESOURCE_END)
-        return complain(diag, "Unknown resource type");
+        return invalid(diag, "Unknown resource type");
     if (acl->pattern != SECURITY_ACL_LITERAL && acl->pattern != SECURITY_ACL_PREFIXED)
-        return complain(diag, "The pattern type must be LITERAL or PREFIXED");
+        return invalid(diag, "The pattern type must be LITERAL or PREFIXED");
     if (acl->operation < SECURITY_ACL_ALL || acl->operation >= SECURITY_ACL_OPERATION_END)
-        return complain(diag, "Unknown operation");
+        return invalid(diag, "Unknown operation");
     if (acl->permission != SECURITY_ACL_DENY && acl->permission != SECURITY_ACL_ALLOW)
-        return complain(diag, "The permission type must be ALLOW or DENY");
+        return invalid(diag, "The permission type must be ALLOW or DENY");
     return ERR_OK;
 }
 
@@ -51,17 +51,16 @@ enum err security_acl_check(const struct security_acl *acl, struct diag *diag)
     if (err)
         return err;
     if (acl->name.size == 0 || acl->name.size > SECURITY_ACL_NAME_SIZE_MAX)
-        return complain(diag, "The resource name must have 1 to 1024 bytes");
+        return invalid(diag, "The resource name must have 1 to 1024 bytes");
     if (acl->resource == SECURITY_ACL_CLUSTER &&
         !slice_equal_text(acl->name, SECURITY_ACL_CLUSTER_NAME))
-        return complain(diag, "The only valid name for the CLUSTER resource is kafka-cluster");
+        return invalid(diag, "The only valid name for the CLUSTER resource is kafka-cluster");
     const uint8_t *colon =
         acl->principal.size > 0 ? memchr(acl->principal.data, ':', acl->principal.size) : NULL;
     if (!colon || colon == acl->principal.data)
-        return complain(diag, "The principal must look like User:name");
+        return invalid(diag, "The principal must look like User:name");
     if (!slice_equal_text(acl->host, "*") && !security_acl_address(acl->host, address))
-        return complain(diag,
-                        "The host must be an IP address or *: names and networks never match");
+        return invalid(diag, "The host must be an IP address or *: names and networks never match");
     return ERR_OK;
 }
 

@@ -239,7 +239,7 @@ static bool naive(const struct model *model, const struct security_acl_query *qu
                          slice_equal_text(acl->principal, "User:*")) &&
                         (slice_equal_text(acl->host, "*") || slice_equal_text(acl->host, host));
         bool is_found = is_meant && implies(acl, query->operation);
-        assert_int_equal(security_acl_fits(acl, query), is_found);
+        assert_int_equal(security_acl_matches(acl, query), is_found);
         if (!is_found)
             continue;
         if (acl->permission == SECURITY_ACL_DENY)

@@ -230,9 +230,9 @@ static bool key_read(struct slice text, struct arena *arena, struct security_bea
     return true;
 }
 
-static enum err complain(struct diag *diag, const char *words)
+static enum err invalid(struct diag *diag, const char *reason)
 {
-    diag_set(diag, "%s", words);
+    diag_set(diag, "%s", reason);
     return ERR_INVALID;
 }
 
@@ -248,7 +248,7 @@ enum err security_bearer_load(struct security_bearer *bearer, struct slice set, 
     if (!set.data || !bearer->keys)
         return ERR_NO_MEMORY;
     if (!members_read(set, &keys, 1, arena) || keys.kind != WIRE_NATS_JSON_ARRAY)
-        return complain(diag, "it is not a key set: {\"keys\": [...]}");
+        return invalid(diag, "it is not a key set: {\"keys\": [...]}");
     wire_nats_json_init(&json, keys.text);
     CHECK(wire_nats_json_next(&json, &token) == ERR_OK);
     for (;;) {
@@ -260,15 +260,15 @@ enum err security_bearer_load(struct security_bearer *bearer, struct slice set, 
         CHECK(wire_nats_json_skip(&json, &token) == ERR_OK);
         struct slice text = slice_make(keys.text.data + start, json.position - start);
         if (token.kind != WIRE_NATS_JSON_OBJECT || !key_read(text, arena, key))
-            return complain(diag, "one of its keys is not an object or has a duplicate member");
+            return invalid(diag, "one of its keys is not an object or has a duplicate member");
         bearer->key_count += key->key != NULL;
         if (bearer->key_count == SECURITY_BEARER_KEYS_MAX)
-            return complain(diag, "it has more than 255 keys");
+            return invalid(diag, "it has more than 255 keys");
     }
     return bearer->key_count > 0
                ? ERR_OK
-               : complain(diag,
-                          "it has no key for signatures (RSA of 2048 bits or more, EC or OKP)");
+               : invalid(diag,
+                         "it has no key for signatures (RSA of 2048 bits or more, EC or OKP)");
 }
 
 void security_bearer_deinit(struct security_bearer *bearer)

@@ -142,7 +142,7 @@ void security_certificate_form(const struct ssl_st *ssl, enum security_certifica
     if (!certificate)
         return;
     const X509_NAME *name = X509_get_subject_name(certificate);
-    if (form == SECURITY_CERTIFICATE_WORDS) {
+    if (form == SECURITY_CERTIFICATE_NAMED) {
         add_name(name, go_word_of, out);
         return;
     }

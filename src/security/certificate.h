@@ -25,7 +25,7 @@ bool security_certificate_chain(const struct ssl_st *ssl, struct text *out);
 int64_t security_certificate_end_ms(const struct x509_st *certificate);
 /* Forms of the subject that nats-server tries in addition to security_certificate_name(). */
 enum security_certificate_form {
-    SECURITY_CERTIFICATE_WORDS,    /* with SERIALNUMBER and POSTALCODE instead of their OIDs */
+    SECURITY_CERTIFICATE_NAMED,    /* with SERIALNUMBER and POSTALCODE instead of their OIDs */
     SECURITY_CERTIFICATE_SHORT_DC, /* the short form, then the domain components */
     SECURITY_CERTIFICATE_SHORT,    /* Go's: common attributes only, in a fixed order */
 };

@@ -89,17 +89,18 @@ struct security_gssapi {
 /* --- opening ---------------------------------------------------------------------------------- */
 
 /* Sets diag to the library's error message, preferring that of the mechanism. */
-static void say(const struct functions *library, uint32_t major, uint32_t minor, struct diag *diag)
+static void set_error(const struct functions *library, uint32_t major, uint32_t minor,
+                      struct diag *diag)
 {
     uint32_t ignored, more = 0;
-    struct gss_bytes words = {0, NULL};
+    struct gss_bytes status = {0, NULL};
     bool is_minor = minor != 0;
     (void)library->gss_display_status(&ignored, is_minor ? minor : major,
                                       is_minor ? GSS_CODE_MINOR : GSS_CODE_MAJOR, NULL, &more,
-                                      &words);
-    diag_set(diag, "%.*s", (int)MIN(words.size, (size_t)300),
-             words.data ? (const char *)words.data : "unknown Kerberos error");
-    (void)library->gss_release_buffer(&ignored, &words);
+                                      &status);
+    diag_set(diag, "%.*s", (int)MIN(status.size, (size_t)300),
+             status.data ? (const char *)status.data : "unknown Kerberos error");
+    (void)library->gss_release_buffer(&ignored, &status);
 }
 
 static enum err load(struct functions *out, struct diag *diag)
@@ -156,7 +157,7 @@ static enum err acquire(struct security_gssapi *gssapi,
         major = library->gss_acquire_cred_from(&minor, name, GSS_FOREVER, &mechanisms, GSS_ACCEPT,
                                                &store, &gssapi->credential, NULL, NULL);
     if (GSS_IS_ERROR(major))
-        say(library, major, minor, &why);
+        set_error(library, major, minor, &why);
     if (name)
         (void)library->gss_release_name(&ignored, &name);
     if (!GSS_IS_ERROR(major))
@@ -202,7 +203,7 @@ void security_gssapi_close(struct security_gssapi *gssapi)
 
 static enum err refuse(struct security_gssapi_login *login, uint32_t major, uint32_t minor)
 {
-    say(&login->gssapi->library, major, minor, &login->why);
+    set_error(&login->gssapi->library, major, minor, &login->why);
     return ERR_ACCESS;
 }
 
@@ -219,7 +220,7 @@ static enum err keep(const struct security_gssapi_login *login, struct gss_bytes
 
 /* The offer is one byte of supported layers (1 means none) and the maximum message size. */
 static enum err offer_layer(struct security_gssapi_login *login, struct arena *arena,
-                            struct slice *out_answer)
+                            struct slice *out_reply)
 {
     const struct gss_bytes offer = {4, "\1\0\0\0"};
     struct gss_bytes wrapped = {0, NULL};
@@ -228,27 +229,27 @@ static enum err offer_layer(struct security_gssapi_login *login, struct arena *a
         login->gssapi->library.gss_wrap(&minor, login->context, 0, 0, &offer, NULL, &wrapped);
     login->stage = SECURITY_GSSAPI_LAYER;
     return GSS_IS_ERROR(major) ? refuse(login, major, minor)
-                               : keep(login, &wrapped, arena, out_answer);
+                               : keep(login, &wrapped, arena, out_reply);
 }
 
 static enum err take_token(struct security_gssapi_login *login, const struct gss_bytes *token,
-                           struct arena *arena, struct slice *out_answer)
+                           struct arena *arena, struct slice *out_reply)
 {
-    struct gss_bytes answer = {0, NULL};
+    struct gss_bytes reply = {0, NULL};
     uint32_t minor;
     uint32_t major = login->gssapi->library.gss_accept_sec_context(
         &minor, &login->context, login->gssapi->credential, token, NULL, &login->client, NULL,
-        &answer, NULL, NULL, NULL);
+        &reply, NULL, NULL, NULL);
     if (GSS_IS_ERROR(major)) {
-        (void)login->gssapi->library.gss_release_buffer(&(uint32_t){0}, &answer);
+        (void)login->gssapi->library.gss_release_buffer(&(uint32_t){0}, &reply);
         return refuse(login, major, minor);
     }
-    bool is_complete = (major & GSS_CONTINUE_NEEDED) == 0, is_empty = answer.size == 0;
-    enum err err = keep(login, &answer, arena, out_answer);
+    bool is_complete = (major & GSS_CONTINUE_NEEDED) == 0, is_empty = reply.size == 0;
+    enum err err = keep(login, &reply, arena, out_reply);
     if (err || !is_complete)
         return err;
     login->stage = SECURITY_GSSAPI_EMPTY;
-    return is_empty ? offer_layer(login, arena, out_answer) : ERR_OK;
+    return is_empty ? offer_layer(login, arena, out_reply) : ERR_OK;
 }
 
 /* Maps a principal such as "alice@REALM" to a user name. */
@@ -301,17 +302,17 @@ static enum err take_layer(struct security_gssapi_login *login, const struct gss
     return name_client(login, arena);
 }
 
-enum err security_gssapi_take(struct security_gssapi_login *login, struct slice message,
-                              struct arena *arena, struct slice *out_answer)
+enum err security_gssapi_step(struct security_gssapi_login *login, struct slice message,
+                              struct arena *arena, struct slice *out_reply)
 {
     const struct gss_bytes bytes = {message.size, (void *)(uintptr_t)message.data};
-    *out_answer = SLICE_LITERAL("");
+    *out_reply = SLICE_LITERAL("");
     switch (login->stage) {
     case SECURITY_GSSAPI_CONTEXT:
-        return take_token(login, &bytes, arena, out_answer);
+        return take_token(login, &bytes, arena, out_reply);
     case SECURITY_GSSAPI_EMPTY:
         if (message.size == 0)
-            return offer_layer(login, arena, out_answer);
+            return offer_layer(login, arena, out_reply);
         diag_set(&login->why, "the client sent another token after its ticket was accepted");
         return ERR_ACCESS;
     case SECURITY_GSSAPI_LAYER:

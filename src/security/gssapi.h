@@ -41,6 +41,6 @@ struct security_gssapi_login {
 /* Processes the client's next message and produces the response; name and response are allocated in
  * arena. The library may read files, so call this on a worker thread. Returns ERR_ACCESS if
  * authentication fails, or ERR_NO_MEMORY. */
-NODISCARD enum err security_gssapi_take(struct security_gssapi_login *login, struct slice message,
-                                        struct arena *arena, struct slice *out_answer);
+NODISCARD enum err security_gssapi_step(struct security_gssapi_login *login, struct slice message,
+                                        struct arena *arena, struct slice *out_reply);
 void security_gssapi_end(struct security_gssapi_login *login);

@@ -115,9 +115,9 @@ static enum err read_token(struct reader *reader, struct token *out)
     return out->text.data ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err complain(struct diag *diag, const char *words, struct slice shown)
+static enum err invalid(struct diag *diag, const char *reason, struct slice shown)
 {
-    diag_set(diag, "%s%.*s", words, (int)MIN(shown.size, (size_t)SHOWN),
+    diag_set(diag, "%s%.*s", reason, (int)MIN(shown.size, (size_t)SHOWN),
              shown.data ? (const char *)shown.data : "");
     return ERR_INVALID;
 }
@@ -147,16 +147,16 @@ static enum err read_options(struct reader *reader, struct security_jaas_option 
             return ERR_OK;
         }
         if (key.kind != TOKEN_WORD)
-            return complain(diag, "it does not end with a semicolon", SLICE_NULL);
+            return invalid(diag, "it does not end with a semicolon", SLICE_NULL);
         err = read_token(reader, &sign);
         if (!err)
             err = read_token(reader, &value);
         if (err)
             return err;
         if (sign.kind != TOKEN_SIGN || sign.sign != '=' || value.kind != TOKEN_WORD)
-            return complain(diag, "=\"value\" is missing after the option ", key.text);
+            return invalid(diag, "=\"value\" is missing after the option ", key.text);
         if (count == SECURITY_JAAS_OPTIONS_MAX)
-            return complain(diag, "it has more than 10000 options", SLICE_NULL);
+            return invalid(diag, "it has more than 10000 options", SLICE_NULL);
         options[count++] = (struct security_jaas_option){key.text, value.text};
     }
 }
@@ -176,17 +176,17 @@ enum err security_jaas_parse(struct slice text, struct arena *arena, struct secu
         return ERR_NO_MEMORY;
     enum err err = read_token(&reader, &name);
     if (!err && name.kind != TOKEN_WORD)
-        return complain(diag, "it does not begin with the name of a login module", SLICE_NULL);
+        return invalid(diag, "it does not begin with the name of a login module", SLICE_NULL);
     if (!err)
         err = read_token(&reader, &flag);
     if (!err && (flag.kind != TOKEN_WORD || !is_flag(flag.text)))
-        return complain(diag, "the word 'required' is missing after the login module", SLICE_NULL);
+        return invalid(diag, "the word 'required' is missing after the login module", SLICE_NULL);
     *out = (struct security_jaas){.class_name = name.text, .options = options};
     if (!err)
         err = read_options(&reader, options, &out->option_count, diag);
     if (!err)
         err = read_token(&reader, &end);
     if (!err && end.kind != TOKEN_END)
-        return complain(diag, "it may contain only one login module", SLICE_NULL);
+        return invalid(diag, "it may contain only one login module", SLICE_NULL);
     return err;
 }

@@ -193,11 +193,11 @@ static enum err substitute(const struct rule *rule, struct slice text, struct te
     enum err err = compile(rule->from, true, &from, &diag);
     while (!err && regex_groups(from, text, groups)) {
         int group_count = (int)regex_group_count(from) - 2;
-        struct slice before = groups[1], behind = groups[group_count + 2];
+        struct slice before = groups[1], after = groups[group_count + 2];
         text_add(out, before);
         add_replacement(rule, groups, group_count, out);
-        bool is_empty = before.size + behind.size == text.size;
-        text = behind;
+        bool is_empty = before.size + after.size == text.size;
+        text = after;
         if (!repeats || (is_empty && text.size == 0))
             break;
         if (is_empty) {

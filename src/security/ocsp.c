@@ -63,10 +63,10 @@ enum err security_ocsp_url(const struct security_ocsp *of, struct slice responde
 
 /* --- responses -------------------------------------------------------------------------------- */
 
-static OCSP_BASICRESP *parse(struct slice answer)
+static OCSP_BASICRESP *parse(struct slice der)
 {
-    const uint8_t *at = answer.data;
-    OCSP_RESPONSE *response = d2i_OCSP_RESPONSE(NULL, &at, (long)answer.size);
+    const uint8_t *at = der.data;
+    OCSP_RESPONSE *response = d2i_OCSP_RESPONSE(NULL, &at, (long)der.size);
     OCSP_BASICRESP *basic = NULL;
     if (response && OCSP_response_status(response) == OCSP_RESPONSE_STATUS_SUCCESSFUL)
         basic = OCSP_response_get1_basic(response);
@@ -93,38 +93,38 @@ static int64_t ms_of(const ASN1_GENERALIZEDTIME *time)
     return time && ASN1_TIME_to_tm(time, &parts) ? (int64_t)timegm(&parts) * 1000 : 0;
 }
 
-enum err security_ocsp_read(const struct security_ocsp *of, struct slice answer, unsigned skew_s,
+enum err security_ocsp_read(const struct security_ocsp *of, struct slice der, unsigned skew_s,
                             struct security_ocsp_status *out, struct diag *diag)
 {
     int status = V_OCSP_CERTSTATUS_UNKNOWN, reason;
     ASN1_GENERALIZEDTIME *revoked, *since = NULL, *next = NULL;
     OCSP_CERTID *id = OCSP_cert_to_id(NULL, of->certificate, of->issuer);
-    OCSP_BASICRESP *basic = id ? parse(answer) : NULL;
-    const char *fault = NULL;
+    OCSP_BASICRESP *basic = id ? parse(der) : NULL;
+    const char *error = NULL;
     if (!id)
-        fault = err_text(ERR_NO_MEMORY);
+        error = err_text(ERR_NO_MEMORY);
     else if (!basic)
-        fault = "not a successful OCSP response";
+        error = "not a successful OCSP response";
     else if (!OCSP_resp_find_status(basic, id, &status, &reason, &revoked, &since, &next))
-        fault = "the OCSP response is for another certificate";
+        error = "the OCSP response is for another certificate";
     else if (!is_signed(basic, of->issuer))
-        fault = "the OCSP response is not signed by the certificate's issuer";
+        error = "the OCSP response is not signed by the certificate's issuer";
     else if (!OCSP_check_validity(since, next, (long)skew_s, -1))
-        fault = "the OCSP response has expired or is not valid yet";
+        error = "the OCSP response has expired or is not valid yet";
     else
         *out = (struct security_ocsp_status){
             .name = OCSP_cert_status_str(status), .since_ms = ms_of(since), .next_ms = ms_of(next)};
     OCSP_BASICRESP_free(basic);
     OCSP_CERTID_free(id);
-    if (fault)
-        diag_set(diag, "%s", fault);
-    return fault ? ERR_INVALID : ERR_OK;
+    if (error)
+        diag_set(diag, "%s", error);
+    return error ? ERR_INVALID : ERR_OK;
 }
 
-bool security_ocsp_is_about(const struct security_ocsp *of, struct slice answer)
+bool security_ocsp_matches(const struct security_ocsp *of, struct slice der)
 {
     OCSP_CERTID *id = OCSP_cert_to_id(NULL, of->certificate, of->issuer);
-    OCSP_BASICRESP *basic = parse(answer);
+    OCSP_BASICRESP *basic = parse(der);
     bool is_about = id && basic && OCSP_resp_find(basic, id, -1) >= 0;
     OCSP_BASICRESP_free(basic);
     OCSP_CERTID_free(id);

@@ -26,8 +26,8 @@ struct security_ocsp_status {
     int64_t next_ms;  /* nextUpdate; 0 if absent */
 };
 /* Validates the signer, certificate and times of a response. Returns ERR_INVALID with a message. */
-NODISCARD enum err security_ocsp_read(const struct security_ocsp *of, struct slice answer,
+NODISCARD enum err security_ocsp_read(const struct security_ocsp *of, struct slice der,
                                       unsigned skew_s, struct security_ocsp_status *out,
                                       struct diag *diag);
 /* Returns whether the response is for this certificate, regardless of its status. */
-bool security_ocsp_is_about(const struct security_ocsp *of, struct slice answer);
+bool security_ocsp_matches(const struct security_ocsp *of, struct slice der);

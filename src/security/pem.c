@@ -11,14 +11,14 @@
 #define LINE_SIZE  64
 #define LABEL_SIZE 64 /* "CERTIFICATE", "ENCRYPTED PRIVATE KEY" */
 
-static struct slice behind(struct slice text, const uint8_t *at)
+static struct slice rest_from(struct slice text, const uint8_t *at)
 {
     return slice_make(at, (size_t)(text.data + text.size - at));
 }
 
-static const uint8_t *find(struct slice text, const char *words)
+static const uint8_t *find(struct slice text, const char *needle)
 {
-    return text.size > 0 ? memmem(text.data, text.size, words, strlen(words)) : NULL;
+    return text.size > 0 ? memmem(text.data, text.size, needle, strlen(needle)) : NULL;
 }
 
 /* Lines with a colon ("Proc-Type: 4,ENCRYPTED") are PEM headers and must not be rewrapped. */
@@ -51,11 +51,11 @@ void security_pem_lines(struct slice from, struct text *out)
 {
     const uint8_t *begin;
     while ((begin = find(from, BEGIN)) != NULL) {
-        struct slice label = behind(from, begin + strlen(BEGIN));
+        struct slice label = rest_from(from, begin + strlen(BEGIN));
         const uint8_t *dashes = find(label, DASHES);
-        const uint8_t *end = dashes ? find(behind(label, dashes), END) : NULL;
+        const uint8_t *end = dashes ? find(rest_from(label, dashes), END) : NULL;
         if (!end || dashes - label.data > LABEL_SIZE) {
-            text_add(out, behind(from, begin));
+            text_add(out, rest_from(from, begin));
             return;
         }
         label.size = (size_t)(dashes - label.data);
@@ -69,6 +69,6 @@ void security_pem_lines(struct slice from, struct text *out)
         else
             add_body(body, out);
         text_add_format(out, END "%.*s" DASHES "\n", (int)label.size, (const char *)label.data);
-        from = behind(from, end + strlen(END));
+        from = rest_from(from, end + strlen(END));
     }
 }

@@ -54,27 +54,27 @@ void security_sasl_deinit(struct security_sasl *sasl)
     OPENSSL_cleanse(&sasl->keys, sizeof(sasl->keys));
 }
 
-static enum security_sasl_next fail(struct security_sasl *sasl, const char *words)
+static enum security_sasl_next fail(struct security_sasl *sasl, const char *error_text)
 {
-    sasl->answer = slice_text(words);
+    sasl->reply = slice_text(error_text);
     return SECURITY_SASL_FAILED;
 }
 
 static enum security_sasl_next finish(struct security_sasl *sasl, enum security_login login,
-                                      struct slice answer)
+                                      struct slice reply)
 {
     sasl->login = login;
-    sasl->answer = answer;
+    sasl->reply = reply;
     return SECURITY_SASL_DONE;
 }
 
 static enum security_sasl_next fail_credentials(struct security_sasl *sasl)
 {
-    (void)snprintf(sasl->words, sizeof(sasl->words),
+    (void)snprintf(sasl->error_text, sizeof(sasl->error_text),
                    "Authentication failed during authentication due to invalid credentials with "
                    "SASL mechanism %s",
                    names[sasl->mechanism]);
-    return fail(sasl, sasl->words);
+    return fail(sasl, sasl->error_text);
 }
 
 /* --- PLAIN (RFC 4616): authorization id, NUL, name, NUL, password ----------------------------- */
@@ -94,9 +94,9 @@ static enum security_sasl_next plain_take(struct security_sasl *sasl, struct sli
         rest = slice_make(end + 1, rest.size - size - 1);
     }
     if (count != COUNT_OF(parts)) {
-        (void)snprintf(sasl->words, sizeof(sasl->words),
+        (void)snprintf(sasl->error_text, sizeof(sasl->error_text),
                        "Invalid SASL/PLAIN response: expected 3 tokens, got %zu", count);
-        return fail(sasl, sasl->words);
+        return fail(sasl, sasl->error_text);
     }
     if (parts[1].size == 0)
         return fail(sasl, "Authentication failed: username not specified");
@@ -109,7 +109,7 @@ static enum security_sasl_next plain_take(struct security_sasl *sasl, struct sli
         return fail(sasl, WRONG_PASSWORD);
     sasl->name = parts[1];
     sasl->given_password = parts[2];
-    return SECURITY_SASL_ASK;
+    return SECURITY_SASL_LOOKUP;
 }
 
 static enum security_sasl_next plain_end(struct security_sasl *sasl, bool is_right)
@@ -118,8 +118,8 @@ static enum security_sasl_next plain_end(struct security_sasl *sasl, bool is_rig
                     : fail(sasl, WRONG_PASSWORD);
 }
 
-static enum security_sasl_next plain_know(struct security_sasl *sasl,
-                                          const struct security_credential *credential)
+static enum security_sasl_next plain_credential(struct security_sasl *sasl,
+                                                const struct security_credential *credential)
 {
     sasl->stored_password = credential->password;
     if (credential->password.data && !security_password_is_hash(credential->password))
@@ -140,7 +140,7 @@ static enum security_sasl_next scram_end(struct security_sasl *sasl)
     if (sasl->is_token)
         sasl->name = sasl->owner;
     return finish(sasl, sasl->is_token ? SECURITY_LOGIN_DELEGATION_TOKEN : SECURITY_LOGIN_SCRAM,
-                  slice_make(sasl->scram.answer, sasl->scram.answer_size));
+                  slice_make(sasl->scram.reply, sasl->scram.reply_size));
 }
 
 static enum security_sasl_next scram_take(struct security_sasl *sasl, struct slice message)
@@ -153,7 +153,7 @@ static enum security_sasl_next scram_take(struct security_sasl *sasl, struct sli
         return fail_credentials(sasl);
     sasl->is_token = sasl->scram.is_token;
     sasl->name = slice_make(sasl->scram.name, sasl->scram.name_size);
-    return SECURITY_SASL_ASK;
+    return SECURITY_SASL_LOOKUP;
 }
 
 /* Copies the token's data, because the token may be deleted before the client responds. */
@@ -165,8 +165,8 @@ static bool keep_token(struct security_sasl *sasl, const struct security_credent
 }
 
 /* An unknown user also gets a salt and fails only at the proof. */
-static enum security_sasl_next scram_know(struct security_sasl *sasl,
-                                          const struct security_credential *credential)
+static enum security_sasl_next scram_credential(struct security_sasl *sasl,
+                                                const struct security_credential *credential)
 {
     enum security_scram_hash hash = sasl->mechanism == SECURITY_SASL_SCRAM_SHA_512
                                         ? SECURITY_SCRAM_SHA_512
@@ -183,8 +183,8 @@ static enum security_sasl_next scram_know(struct security_sasl *sasl,
             return fail_credentials(sasl);
     }
     sasl->has_offered = true;
-    sasl->answer = security_scram_offer(&sasl->scram, &sasl->keys, sasl->nonce);
-    return SECURITY_SASL_ANSWER;
+    sasl->reply = security_scram_offer(&sasl->scram, &sasl->keys, sasl->nonce);
+    return SECURITY_SASL_RESPOND;
 }
 
 /* --- OAUTHBEARER ------------------------------------------------------------------------------ */
@@ -211,8 +211,8 @@ static enum security_sasl_next bearer_work(struct security_sasl *sasl)
         sasl->why = "the token's subject is not a valid user name";
     if (sasl->why) {
         sasl->has_offered = true;
-        sasl->answer = SLICE_LITERAL(INVALID_TOKEN);
-        return SECURITY_SASL_ANSWER;
+        sasl->reply = SLICE_LITERAL(INVALID_TOKEN);
+        return SECURITY_SASL_RESPOND;
     }
     if (other.size > 0 && !slice_equal(other, claims.subject))
         return fail(sasl, "Authentication failed: Client requested an authorization id that is "
@@ -226,22 +226,22 @@ static enum security_sasl_next bearer_work(struct security_sasl *sasl)
 
 static enum security_sasl_next gssapi_work(struct security_sasl *sasl)
 {
-    struct slice answer;
-    if (security_gssapi_take(&sasl->gssapi, sasl->message, &sasl->arena, &answer) != ERR_OK) {
+    struct slice reply;
+    if (security_gssapi_step(&sasl->gssapi, sasl->message, &sasl->arena, &reply) != ERR_OK) {
         sasl->why = sasl->gssapi.why.text;
         return fail_credentials(sasl);
     }
     if (sasl->gssapi.stage == SECURITY_GSSAPI_DONE) {
         sasl->name = sasl->gssapi.name;
-        return finish(sasl, SECURITY_LOGIN_GSSAPI, answer);
+        return finish(sasl, SECURITY_LOGIN_GSSAPI, reply);
     }
-    sasl->answer = answer;
-    return SECURITY_SASL_ANSWER;
+    sasl->reply = reply;
+    return SECURITY_SASL_RESPOND;
 }
 
 /* --- dispatch --------------------------------------------------------------------------------- */
 
-enum security_sasl_next security_sasl_take(struct security_sasl *sasl, struct slice message)
+enum security_sasl_next security_sasl_step(struct security_sasl *sasl, struct slice message)
 {
     switch (sasl->mechanism) {
     case SECURITY_SASL_PLAIN:
@@ -256,8 +256,8 @@ enum security_sasl_next security_sasl_take(struct security_sasl *sasl, struct sl
     }
 }
 
-enum security_sasl_next security_sasl_know(struct security_sasl *sasl,
-                                           const struct security_credential *credential)
+enum security_sasl_next security_sasl_set_credential(struct security_sasl *sasl,
+                                                     const struct security_credential *credential)
 {
     struct security_credential kept = *credential;
     if (kept.password.size > 0) { /* the user may be changed or deleted during the exchange */
@@ -268,8 +268,8 @@ enum security_sasl_next security_sasl_know(struct security_sasl *sasl,
     sasl->account = arena_copy(&sasl->arena, kept.account);
     if (kept.account.data && !sasl->account.data)
         return fail_credentials(sasl);
-    return sasl->mechanism == SECURITY_SASL_PLAIN ? plain_know(sasl, &kept)
-                                                  : scram_know(sasl, &kept);
+    return sasl->mechanism == SECURITY_SASL_PLAIN ? plain_credential(sasl, &kept)
+                                                  : scram_credential(sasl, &kept);
 }
 
 enum security_sasl_next security_sasl_work(struct security_sasl *sasl)

@@ -32,11 +32,12 @@ struct security_credential {
 };
 
 enum security_sasl_next {
-    /* look up `name`, a user or (if is_token) a delegation token; then call security_sasl_know() */
-    SECURITY_SASL_ASK,
+    /* look up `name`, a user or (if is_token) a delegation token; then call
+       security_sasl_set_credential() */
+    SECURITY_SASL_LOOKUP,
     SECURITY_SASL_WORK, /* call security_sasl_work() on a worker thread; it takes milliseconds */
-    /* send the response; pass the client's next message to security_sasl_take() */
-    SECURITY_SASL_ANSWER,
+    /* send the response; pass the client's next message to security_sasl_step() */
+    SECURITY_SASL_RESPOND,
     SECURITY_SASL_DONE, /* send the response; the client is authenticated as `name` by `login` */
     /* the response is an error message that never reveals whether a user exists */
     SECURITY_SASL_FAILED,
@@ -48,7 +49,7 @@ struct security_sasl {
     struct slice name;
     struct slice account; /* the user's account; null means $G */
     bool is_token;
-    struct slice answer;
+    struct slice reply;
     int64_t expires_ms; /* wall-clock expiry of the credentials; 0 if they never expire */
     const char *why;    /* failure detail for the log, not for the client; may be NULL */
     /* For OAUTHBEARER. May change before each _work, which may be called again if the token's key
@@ -67,7 +68,7 @@ struct security_sasl {
     struct security_scram_keys keys;
     struct security_scram scram;
     struct arena arena;
-    char words[256];
+    char error_text[256];
 };
 
 struct security_sasl_options {
@@ -81,9 +82,9 @@ struct security_sasl_options {
 void security_sasl_init(struct security_sasl *sasl, const struct security_sasl_options *options);
 /* Processes a client message, which must stay valid until the next one or the end of the
  * exchange. */
-enum security_sasl_next security_sasl_take(struct security_sasl *sasl, struct slice message);
-enum security_sasl_next security_sasl_know(struct security_sasl *sasl,
-                                           const struct security_credential *credential);
+enum security_sasl_next security_sasl_step(struct security_sasl *sasl, struct slice message);
+enum security_sasl_next security_sasl_set_credential(struct security_sasl *sasl,
+                                                     const struct security_credential *credential);
 /* May run on any thread. */
 enum security_sasl_next security_sasl_work(struct security_sasl *sasl);
 /* Wipes the secrets. */

@@ -253,8 +253,8 @@ bool security_scram_final(struct security_scram *scram, const struct security_sc
     struct slice whole = slice_make(all, scram->size + 1 + text.size);
     if (!is_proven(keys, bytes, whole) || !hmac(keys->hash, keys->server_key, whole, signature))
         return false;
-    memcpy(scram->answer, "v=", 2);
-    scram->answer_size =
-        2 + base64_write(slice_make(signature, size), BASE64_PADDED, scram->answer + 2);
+    memcpy(scram->reply, "v=", 2);
+    scram->reply_size =
+        2 + base64_write(slice_make(signature, size), BASE64_PADDED, scram->reply + 2);
     return true;
 }

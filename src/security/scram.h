@@ -51,8 +51,8 @@ struct security_scram {
     bool is_token; /* the name is a delegation token's id */
     uint8_t name[SECURITY_SCRAM_MESSAGE_MAX];
     uint8_t text[2 * SECURITY_SCRAM_MESSAGE_MAX];
-    uint8_t answer[8 + SECURITY_SCRAM_KEY_MAX * 2];
-    size_t answer_size;
+    uint8_t reply[8 + SECURITY_SCRAM_KEY_MAX * 2];
+    size_t reply_size;
 };
 
 /* Parses the client's first message and sets name to the user to look up. Returns false if it is

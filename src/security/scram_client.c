@@ -112,11 +112,11 @@ struct slice security_scram_client_final(struct security_scram_client *client, s
     return slice_make(client->message, at);
 }
 
-bool security_scram_client_trusts(const struct security_scram_client *client, struct slice answer)
+bool security_scram_client_verify(const struct security_scram_client *client, struct slice reply)
 {
     uint8_t text[2 + SECURITY_SCRAM_KEY_MAX * 2] = {'v', '='};
     size_t size =
         2 + base64_write(slice_make(client->signature, security_scram_key_size(client->hash)),
                          BASE64_PADDED, text + 2);
-    return answer.size == size && CRYPTO_memcmp(answer.data, text, size) == 0;
+    return reply.size == size && CRYPTO_memcmp(reply.data, text, size) == 0;
 }

@@ -29,4 +29,4 @@ struct slice security_scram_client_first(struct security_scram_client *client,
  * too many iterations. Takes milliseconds. */
 struct slice security_scram_client_final(struct security_scram_client *client, struct slice offer);
 /* Verifies the server's signature, which proves that the server has the user's keys. */
-bool security_scram_client_trusts(const struct security_scram_client *client, struct slice answer);
+bool security_scram_client_verify(const struct security_scram_client *client, struct slice reply);

@@ -61,7 +61,7 @@ static void test_recorded(void **state)
         security_scram_final(&scram, &keys,
                              SLICE_LITERAL("c=biws,r=" CLIENT_NONCE SERVER_NONCE
                                            ",p=GEg/FrLvomUpRvcUkAANSfylrVmFu9pKo7THhxgbL/E=")));
-    assert_true(slice_equal_text(slice_make(scram.answer, scram.answer_size),
+    assert_true(slice_equal_text(slice_make(scram.reply, scram.reply_size),
                                  "v=/NoQgCqZKT1qeApXQ6W16J+dXK/TlLwCpAkEwodhS7U="));
     /* the proof of another password; a foreign nonce (CVE-2024-56128) */
     assert_false(
@@ -152,9 +152,9 @@ static void test_client(void **state)
     assert_true(slice_equal_text(security_scram_client_final(&client, SLICE_LITERAL(offer)),
                                  "c=biws,r=" CLIENT_NONCE SERVER_NONCE
                                  ",p=GEg/FrLvomUpRvcUkAANSfylrVmFu9pKo7THhxgbL/E="));
-    assert_true(security_scram_client_trusts(
+    assert_true(security_scram_client_verify(
         &client, SLICE_LITERAL("v=/NoQgCqZKT1qeApXQ6W16J+dXK/TlLwCpAkEwodhS7U=")));
-    assert_false(security_scram_client_trusts(
+    assert_false(security_scram_client_verify(
         &client, SLICE_LITERAL("v=/NoQgCqZKT1qeApXQ6W16J+dXK/TlLwCpAkEwodhS7V=")));
     static const char *const wrong[] = {"",
                                         "r=",

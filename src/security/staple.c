@@ -8,7 +8,7 @@
 #define STATUS_REQUEST 5 /* the TLS extension that must-staple requires */
 #define SKEW_SECONDS   300
 
-bool security_staple_is_must(struct security_tls *tls)
+bool security_staple_is_required(struct security_tls *tls)
 {
     SSL_CTX *context = security_tls_context(tls);
     const X509 *certificate = SSL_CTX_get0_certificate(context);
@@ -67,13 +67,13 @@ enum err security_staple_url(struct security_tls *tls, struct slice responder, s
     return err;
 }
 
-enum err security_staple_read(struct security_tls *tls, struct slice answer,
+enum err security_staple_read(struct security_tls *tls, struct slice der,
                               struct security_ocsp_status *out, struct diag *diag)
 {
     struct security_ocsp of;
     SSL_CTX *context = security_tls_context(tls);
     enum err err =
-        own(context, &of) ? security_ocsp_read(&of, answer, SKEW_SECONDS, out, diag) : refuse(diag);
+        own(context, &of) ? security_ocsp_read(&of, der, SKEW_SECONDS, out, diag) : refuse(diag);
     X509_free(of.issuer);
     SSL_CTX_free(context);
     return err;
@@ -81,24 +81,24 @@ enum err security_staple_read(struct security_tls *tls, struct slice answer,
 
 /* --- clients ---------------------------------------------------------------------------------- */
 
-static int show(SSL *ssl, void *arg)
+static int staple_callback(SSL *ssl, void *arg)
 {
-    const struct slice *answer = arg;
-    uint8_t *copy = OPENSSL_memdup(answer->data, answer->size);
+    const struct slice *der = arg;
+    uint8_t *copy = OPENSSL_memdup(der->data, der->size);
     if (!copy)
         return SSL_TLSEXT_ERR_NOACK;
-    SSL_set_tlsext_status_ocsp_resp(ssl, copy, (long)answer->size);
+    SSL_set_tlsext_status_ocsp_resp(ssl, copy, (long)der->size);
     return SSL_TLSEXT_ERR_OK;
 }
 
-bool security_staple_use(struct ssl_ctx_st *context, const struct slice *answer)
+bool security_staple_use(struct ssl_ctx_st *context, const struct slice *der)
 {
     struct security_ocsp of;
-    bool is_own = own(context, &of) && security_ocsp_is_about(&of, *answer);
+    bool is_own = own(context, &of) && security_ocsp_matches(&of, *der);
     X509_free(of.issuer);
     if (!is_own)
         return false;
-    SSL_CTX_set_tlsext_status_cb(context, show);
-    SSL_CTX_set_tlsext_status_arg(context, (void *)(uintptr_t)answer);
+    SSL_CTX_set_tlsext_status_cb(context, staple_callback);
+    SSL_CTX_set_tlsext_status_arg(context, (void *)(uintptr_t)der);
     return true;
 }

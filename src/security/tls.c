@@ -90,8 +90,8 @@ static enum err trust(SSL_CTX *context, const struct tls_keys *trusted)
     return add_anchors(context, trusted);
 }
 
-static enum err ask_clients(SSL_CTX *context, const struct security_tls_options *options,
-                            struct diag *diag)
+static enum err verify_clients(SSL_CTX *context, const struct security_tls_options *options,
+                               struct diag *diag)
 {
     struct tls_keys trusted;
     int mode = SSL_VERIFY_PEER;
@@ -125,8 +125,8 @@ static int any_host_accept(int is_good, X509_STORE_CTX *store)
     return 1;
 }
 
-static enum err ask_servers(SSL_CTX *context, const struct security_tls_options *options,
-                            struct diag *diag)
+static enum err verify_servers(SSL_CTX *context, const struct security_tls_options *options,
+                               struct diag *diag)
 {
     struct tls_keys trusted;
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER,
@@ -143,7 +143,7 @@ static enum err ask_servers(SSL_CTX *context, const struct security_tls_options 
 /* --- own certificates ------------------------------------------------------------------------- */
 
 /* SNI callback: selects the first certificate that matches the host, or else the default. */
-static int choose(SSL *ssl, int *alert, void *arg)
+static int select_by_sni(SSL *ssl, int *alert, void *arg)
 {
     const struct security_tls *tls = arg;
     const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
@@ -247,7 +247,7 @@ static enum err context_set(struct security_tls *tls, SSL_CTX *context, size_t i
     if (tls->peer.is_on) /* a resumed session presents no certificate to check */
         SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
     if (!options->is_outgoing) {
-        SSL_CTX_set_tlsext_servername_callback(context, choose);
+        SSL_CTX_set_tlsext_servername_callback(context, select_by_sni);
         SSL_CTX_set_tlsext_servername_arg(context, tls);
     }
     if (!SSL_CTX_set_min_proto_version(context, options->version_min) ||
@@ -264,8 +264,8 @@ static enum err context_set(struct security_tls *tls, SSL_CTX *context, size_t i
         err = take_keys(tls, context, &options->keys[index], diag);
     if (err)
         return err;
-    return options->is_outgoing ? ask_servers(context, options, diag)
-                                : ask_clients(context, options, diag);
+    return options->is_outgoing ? verify_servers(context, options, diag)
+                                : verify_clients(context, options, diag);
 }
 
 static enum err contexts_make(struct security_tls *tls, const struct security_tls_options *options,
@@ -384,8 +384,10 @@ const struct security_tls_peer *security_tls_peer(const struct ssl_st *ssl)
     return &tls->peer;
 }
 
-enum err security_tls_follows(const struct security_tls *before, const struct security_tls *after,
-                              const struct security_tls_changes *allowed, struct diag *diag)
+enum err security_tls_check_replacement(const struct security_tls *before,
+                                        const struct security_tls *after,
+                                        const struct security_tls_changes *allowed,
+                                        struct diag *diag)
 {
     const X509 *old = SSL_CTX_get0_certificate(before->contexts[0]);
     const X509 *new = SSL_CTX_get0_certificate(after->contexts[0]);
@@ -415,7 +417,7 @@ enum err security_tls_follows(const struct security_tls *before, const struct se
     return ERR_INVALID;
 }
 
-void security_tls_describe(const struct ssl_st *ssl, struct security_tls_facts *out)
+void security_tls_describe(const struct ssl_st *ssl, struct security_tls_info *out)
 {
     out->version = SSL_version(ssl) == SECURITY_TLS_1_3 ? "1.3" : "1.2";
     out->cipher = SSL_CIPHER_standard_name(SSL_get_current_cipher(ssl));

@@ -24,12 +24,12 @@ enum security_tls_clients {
 /* The policy for OCSP checks of client certificates. */
 struct security_tls_peer {
     bool is_on;
-    bool only_warns;     /* log failures but reject no client */
-    bool takes_unknown;  /* accept the status "unknown" */
-    bool takes_silence;  /* accept if the responder is unreachable, unless known revoked */
-    unsigned timeout_ms; /* per OCSP request */
-    unsigned skew_s;     /* allowed clock skew */
-    unsigned life_s;     /* lifetime of a response without nextUpdate */
+    bool only_warns;         /* log failures but reject no client */
+    bool allows_unknown;     /* accept the status "unknown" */
+    bool allows_unreachable; /* accept if the responder is unreachable, unless known revoked */
+    unsigned timeout_ms;     /* per OCSP request */
+    unsigned skew_s;         /* allowed clock skew */
+    unsigned life_s;         /* lifetime of a response without nextUpdate */
 };
 
 /* PEM data, or certificates and key together in PKCS#12. */
@@ -85,18 +85,18 @@ struct security_tls_changes {
     bool hosts;   /* fewer alternative names */
 };
 
-struct security_tls_facts {
+struct security_tls_info {
     const char *version; /* "1.3" */
     const char *cipher;  /* IANA's name */
 };
 /* Describes a connection whose handshake is complete. */
-void security_tls_describe(const struct ssl_st *ssl, struct security_tls_facts *out);
+void security_tls_describe(const struct ssl_st *ssl, struct security_tls_info *out);
 /* Validates that the new server certificate keeps the names of the old one, so that clients can
  * still verify them. Returns ERR_INVALID with a message in diag. */
-NODISCARD enum err security_tls_follows(const struct security_tls *before,
-                                        const struct security_tls *after,
-                                        const struct security_tls_changes *allowed,
-                                        struct diag *diag);
+NODISCARD enum err security_tls_check_replacement(const struct security_tls *before,
+                                                  const struct security_tls *after,
+                                                  const struct security_tls_changes *allowed,
+                                                  struct diag *diag);
 /* Returns whether an OCSP response is stapled. */
 bool security_tls_has_staple(const struct security_tls *tls);
 /* Returns the earliest expiry of its certificates, in milliseconds since 1970. */

@@ -13,9 +13,9 @@
 
 static const uint8_t jks_magic[] = {0xfe, 0xed, 0xfe, 0xed};
 
-static enum err complain(const struct security_tls_key *from, struct diag *diag, const char *words)
+static enum err invalid(const struct security_tls_key *from, struct diag *diag, const char *reason)
 {
-    diag_set(diag, "%s: %s", from->name, words);
+    diag_set(diag, "%s: %s", from->name, reason);
     return ERR_INVALID;
 }
 
@@ -45,13 +45,13 @@ static enum err read_key(const struct security_tls_key *from, struct slice text,
     if (out->key)
         return ERR_OK;
     if (ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE)
-        return complain(from, diag, "no private key in PEM (-----BEGIN PRIVATE KEY-----)");
-    return complain(from, diag,
-                    memmem(text.data, text.size, "ENCRYPTED", 9)
-                        ? (password ? "wrong password for the private key"
-                                    : "the private key is encrypted and no password is given "
-                                      "(ssl.key.password)")
-                        : "the private key is damaged");
+        return invalid(from, diag, "no private key in PEM (-----BEGIN PRIVATE KEY-----)");
+    return invalid(from, diag,
+                   memmem(text.data, text.size, "ENCRYPTED", 9)
+                       ? (password ? "wrong password for the private key"
+                                   : "the private key is encrypted and no password is given "
+                                     "(ssl.key.password)")
+                       : "the private key is damaged");
 }
 
 static enum err read_certificates(const struct security_tls_key *from, struct slice text,
@@ -71,9 +71,9 @@ static enum err read_certificates(const struct security_tls_key *from, struct sl
     }
     BIO_free(bio);
     if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
-        return complain(from, diag, "a certificate is damaged");
+        return invalid(from, diag, "a certificate is damaged");
     if (sk_X509_num(out->certificates) == 0)
-        return complain(from, diag, "no certificate in PEM (-----BEGIN CERTIFICATE-----)");
+        return invalid(from, diag, "no certificate in PEM (-----BEGIN CERTIFICATE-----)");
     return ERR_OK;
 }
 
@@ -111,12 +111,12 @@ static enum err take_bag(PKCS12 *store, const struct security_tls_key *from, str
      * copy. */
     bool has_mac = PKCS12_mac_present(store);
     if (!has_mac && !PKCS12_set_mac(store, from->password, -1, NULL, 0, 1, NULL))
-        return complain(from, diag, "this kind of PKCS#12 file is not supported");
+        return invalid(from, diag, "this kind of PKCS#12 file is not supported");
     bool has_password = PKCS12_verify_mac(store, from->password ? from->password : "", -1) == 1;
     if (!has_password && !PKCS12_verify_mac(store, NULL, 0))
-        return complain(from, diag, locked);
+        return invalid(from, diag, locked);
     if (!PKCS12_parse(store, from->password, &out->key, &own, &others))
-        return complain(
+        return invalid(
             from, diag,
             !has_mac ? locked
                      : "its encryption is too old for OpenSSL 3: write it again with 'keytool "
@@ -140,14 +140,14 @@ static enum err read_pkcs12(const struct security_tls_key *from, bool wants_key,
     const uint8_t *at = from->certificates.data;
     PKCS12 *store = d2i_PKCS12(NULL, &at, (long)from->certificates.size);
     if (!store)
-        return complain(from, diag, "it is neither PEM nor PKCS#12");
+        return invalid(from, diag, "it is neither PEM nor PKCS#12");
     enum err err = take_bag(store, from, out, diag);
     PKCS12_free(store);
     if (err)
         return err;
     if (sk_X509_num(out->certificates) == 0)
-        return complain(from, diag, "it holds no certificate");
-    return wants_key && !out->key ? complain(from, diag, "it holds no private key") : ERR_OK;
+        return invalid(from, diag, "it holds no certificate");
+    return wants_key && !out->key ? invalid(from, diag, "it holds no private key") : ERR_OK;
 }
 
 /* ---------------------------------------------------------------------------------------------- */
@@ -171,7 +171,7 @@ enum err security_tls_keys_read(const struct security_tls_key *from, bool wants_
                        : read_pem(from, wants_key, out, diag);
     if (err || !wants_key || X509_check_private_key(sk_X509_value(out->certificates, 0), out->key))
         return err;
-    return complain(from, diag, "the private key does not match the first certificate");
+    return invalid(from, diag, "the private key does not match the first certificate");
 }
 
 void security_tls_keys_free(struct tls_keys *keys)

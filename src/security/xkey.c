@@ -11,7 +11,7 @@
 #define VERSION_SIZE 4
 
 _Static_assert(SECURITY_XKEY_NONCE_SIZE == crypto_box_NONCEBYTES, "the nonce of a box");
-_Static_assert(SECURITY_XKEY_MORE == VERSION_SIZE + crypto_box_NONCEBYTES + crypto_box_MACBYTES,
+_Static_assert(SECURITY_XKEY_OVERHEAD == VERSION_SIZE + crypto_box_NONCEBYTES + crypto_box_MACBYTES,
                "the overhead of a box");
 
 void security_xkey_public(const uint8_t secret[SECURITY_NKEY_BYTES],
@@ -36,10 +36,10 @@ bool security_xkey_open(const uint8_t secret[SECURITY_NKEY_BYTES],
                         size_t *out_size)
 {
     const size_t head = VERSION_SIZE + SECURITY_XKEY_NONCE_SIZE;
-    if (sealed.size < SECURITY_XKEY_MORE || memcmp(sealed.data, VERSION, VERSION_SIZE) != 0 ||
+    if (sealed.size < SECURITY_XKEY_OVERHEAD || memcmp(sealed.data, VERSION, VERSION_SIZE) != 0 ||
         crypto_box_open_easy(out, sealed.data + head, sealed.size - head,
                              sealed.data + VERSION_SIZE, from, secret) != 0)
         return false;
-    *out_size = sealed.size - SECURITY_XKEY_MORE;
+    *out_size = sealed.size - SECURITY_XKEY_OVERHEAD;
     return true;
 }

@@ -39,7 +39,7 @@ static void test_vectors(void **state)
     assert_true(slice_equal(slice_make(out, out_size), TEXT));
     make_secret(0xa0, secret);
     assert_true(security_xkey_seal(secret, key, sealed + 4, TEXT, again));
-    assert_int_equal(size, TEXT.size + SECURITY_XKEY_MORE);
+    assert_int_equal(size, TEXT.size + SECURITY_XKEY_OVERHEAD);
     assert_memory_equal(again, sealed, size);
 }
 

@@ -30,41 +30,41 @@
 #define SILENCE_MAX_MS  60000
 #define CONNECTIONS_MAX 8
 
-static void refuse(struct conn *conn, const char *words)
+static void refuse(struct conn *conn, const char *message)
 {
-    if (conn_write(conn, SLICE_LITERAL("error ")) && conn_write(conn, slice_text(words)) &&
+    if (conn_write(conn, SLICE_LITERAL("error ")) && conn_write(conn, slice_text(message)) &&
         conn_write(conn, SLICE_LITERAL("\n")))
         conn_close(conn);
 }
 
-static void is_cut(void *arg, enum err err, const struct store_backup *cut)
+static void on_backup_started(void *arg, enum err err, const struct store_backup *cut)
 {
     struct server_backup *backup = arg;
     struct conn *conn = backup->conn;
-    struct text answer;
+    struct text response;
     conn_release(conn);
     if (err != ERR_OK) {
         backup->conn = NULL;
         refuse(conn, err_text(err));
         return;
     }
-    text_init(&answer);
-    text_add_format(&answer, "links %s\nfolder catalogue\nfolder journal\n", cut->folder);
+    text_init(&response);
+    text_add_format(&response, "links %s\nfolder catalogue\nfolder journal\n", cut->folder);
     for (size_t i = 0; i < cut->file_count; i++)
-        text_add_format(&answer, "file %llu %s\n", (unsigned long long)cut->files[i].size,
+        text_add_format(&response, "file %llu %s\n", (unsigned long long)cut->files[i].size,
                         cut->files[i].path);
-    text_add_text(&answer, "folder logs\n");
+    text_add_text(&response, "folder logs\n");
     for (size_t at = 0; at < cut->logs.size;) {
         const char *name = (const char *)cut->logs.data + at;
-        text_add_format(&answer, "tree logs/%s .cleaned\n", name);
+        text_add_format(&response, "tree logs/%s .cleaned\n", name);
         at += strlen(name) + 1;
     }
-    text_add_text(&answer, "go\n");
-    if (answer.failed)
+    text_add_text(&response, "go\n");
+    if (response.failed)
         conn_abort(conn, CONN_CLOSED_MEMORY);
     else
-        (void)conn_write(conn, text_slice(&answer));
-    text_deinit(&answer);
+        (void)conn_write(conn, text_slice(&response));
+    text_deinit(&response);
 }
 
 static void start(struct server_backup *backup, struct conn *conn)
@@ -73,7 +73,7 @@ static void start(struct server_backup *backup, struct conn *conn)
         refuse(conn, "another backup of this server is running");
         return;
     }
-    enum err err = store_backup_start(backup->store, is_cut, backup);
+    enum err err = store_backup_start(backup->store, on_backup_started, backup);
     if (err != ERR_OK) {
         refuse(conn, err == ERR_CLOSED ? "the server is stopping" : err_text(err));
         return;
@@ -124,17 +124,17 @@ static void closed(struct conn *conn, enum conn_close_reason reason)
 }
 
 /* A socket path is limited to 107 bytes, so a longer one is reached through /proc/self/fd. */
-static void address_make(struct sockaddr_un *out, const char *path, int folder_fd)
+static void address_init(struct sockaddr_un *out, const char *path, int dir_fd)
 {
     size_t size = sizeof(out->sun_path);
     out->sun_family = AF_UNIX;
     if (strlen(path) < size)
         (void)snprintf(out->sun_path, size, "%s", path);
     else
-        (void)snprintf(out->sun_path, size, "/proc/self/fd/%d/" NAME, folder_fd);
+        (void)snprintf(out->sun_path, size, "/proc/self/fd/%d/" NAME, dir_fd);
 }
 
-static enum err listen_at(struct server_backup *backup, struct core *core, int folder_fd,
+static enum err listen_at(struct server_backup *backup, struct core *core, int dir_fd,
                           struct diag *diag)
 {
     static const struct conn_ops ops = {.on_open = opened, .on_input = input, .on_close = closed};
@@ -145,14 +145,14 @@ static enum err listen_at(struct server_backup *backup, struct core *core, int f
         .arg = backup,
         .limits = {.idle_timeout_ms = SILENCE_MAX_MS, .connections_max = CONNECTIONS_MAX},
     };
-    address_make(&address, backup->path, folder_fd);
+    address_init(&address, backup->path, dir_fd);
     memcpy(&options.address, &address, sizeof(address));
     (void)backup->os->ops->unlink(backup->os, backup->path); /* left by a killed server */
     enum err err = listener_open(core, &options, &backup->listener, diag);
     /* until this chmod, the umask has kept other users out */
     if (err == ERR_OK && chmod(backup->path, S_IRUSR | S_IWUSR) != 0) {
         diag_set(diag, "cannot restrict the socket's permissions");
-        server_backup_refuse(backup);
+        server_backup_stop_listening(backup);
         err = ERR_ACCESS;
     }
     return err;
@@ -177,7 +177,7 @@ enum err server_backup_open(struct server_backup *backup, struct core *core, str
     return err;
 }
 
-void server_backup_refuse(struct server_backup *backup)
+void server_backup_stop_listening(struct server_backup *backup)
 {
     if (!backup->listener)
         return;
@@ -188,7 +188,7 @@ void server_backup_refuse(struct server_backup *backup)
 
 void server_backup_close(struct server_backup *backup)
 {
-    server_backup_refuse(backup);
+    server_backup_stop_listening(backup);
     backup->conn = NULL; /* the store ends a running backup itself */
     free(backup->path);
     backup->path = NULL;

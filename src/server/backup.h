@@ -18,6 +18,6 @@ struct server_backup {
 NODISCARD enum err server_backup_open(struct server_backup *backup, struct core *core,
                                       struct store *store, const char *data_dir, struct diag *diag);
 /* Closes the socket. A running backup continues until its connection closes. */
-void server_backup_refuse(struct server_backup *backup);
+void server_backup_stop_listening(struct server_backup *backup);
 /* Call after the reactor has stopped and before the store closes. */
 void server_backup_close(struct server_backup *backup);

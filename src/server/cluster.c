@@ -5,9 +5,9 @@
 #include <errno.h>
 
 #include "base/data_format.h"
+#include "broker/authorizer.h"
 #include "broker/cluster.h"
-#include "broker/guard.h"
-#include "broker/lead.h"
+#include "broker/leader.h"
 #include "kafka/kafka.h"
 #include "server/cluster_quotas.h"
 #include "server/settings_cluster.h"
@@ -58,9 +58,9 @@ enum err server_cluster_open(const struct server_options *options,
         .controller_login = wanted->controller_login,
         .between_login = wanted->between_login,
         .between = wanted->between ? wanted->between : "PLAINTEXT",
-        .leads = wanted->holds_partitions ? &broker_lead_ops : NULL,
-        .leads_arg = parts->broker,
-        .adopt_acls = broker_guard_adopt,
+        .leaders = wanted->holds_partitions ? &broker_leader_ops : NULL,
+        .leaders_arg = parts->broker,
+        .adopt_acls = broker_authorizer_adopt,
         .adopt_quotas = server_cluster_quotas_adopt,
         .adopt_arg = parts->broker,
         .log_config = broker_cluster_log_config,
@@ -88,7 +88,7 @@ enum err server_cluster_open(const struct server_options *options,
     else
         kafka_join(parts->kafka, *out);
     if (!err && wanted->holds_partitions)
-        broker_cluster_join(parts->broker, *out, &cluster_work);
+        broker_cluster_join(parts->broker, *out, &cluster_ops);
     return err;
 }
 
@@ -97,7 +97,7 @@ static void entry_found(void *arg, const char *name, bool is_directory)
     *(bool *)arg &= strcmp(name, "lost+found") == 0;
 }
 
-static int mark_set(struct os *os, const char *folder, const char *path, bool is_member)
+static int mark_set(struct os *os, const char *dir, const char *path, bool is_member)
 {
     int fd = is_member ? os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_EXCLUSIVE)
                        : os->ops->unlink(os, path);
@@ -105,7 +105,7 @@ static int mark_set(struct os *os, const char *folder, const char *path, bool is
         return fd == (is_member ? -EEXIST : -ENOENT) ? 0 : fd;
     if (is_member)
         (void)os->ops->close(os, fd);
-    fd = os->ops->open(os, folder, OS_OPEN_READ | OS_OPEN_DIRECTORY);
+    fd = os->ops->open(os, dir, OS_OPEN_READ | OS_OPEN_DIRECTORY);
     if (fd < 0)
         return fd;
     int error = os->ops->fsync(os, fd);

@@ -8,14 +8,14 @@
 #include "server/cluster_model_controller.h"
 #include "wire/kafka_produce.h"
 
-#define WRITERS       6 /* idempotent producers with acks=all */
-#define LOOSE         2 /* producers with acks=1, whose records may be lost */
-#define READERS       3
-#define RECORDS_MAX   4 /* per batch */
-#define VALUE_MAX     3000
-#define BATCH_MAX     ((size_t)1 << 20)
-#define ANSWER_MS_MAX 4000
-#define PAUSE_MS_MAX  300
+#define WRITERS            6 /* idempotent producers with acks=all */
+#define LEADER_ACK_WRITERS 2 /* producers with acks=1, whose records may be lost */
+#define READERS            3
+#define RECORDS_MAX        4 /* per batch */
+#define VALUE_MAX          3000
+#define BATCH_MAX          ((size_t)1 << 20)
+#define RESPONSE_MS_MAX    4000
+#define PAUSE_MS_MAX       300
 
 /* The known contents of a partition's log. */
 struct model_log {
@@ -55,7 +55,7 @@ struct clients {
     struct host host;
     const struct controller *controller;
     struct host *nodes[BROKERS + 1]; /* by id */
-    struct client writers[WRITERS + LOOSE];
+    struct client writers[WRITERS + LEADER_ACK_WRITERS];
     struct client readers[READERS];
     struct model_log logs[PARTITIONS];
     int64_t (*start_of)(void *arg, int32_t partition); /* highest log start of any replica */
@@ -126,12 +126,12 @@ static inline int64_t records_walk(struct world *world, struct slice bytes, int6
 
 /* --- leader selection and pacing -------------------------------------------------------------- */
 
-static inline bool is_loose(const struct client *client)
+static inline bool is_leader_ack(const struct client *client)
 {
     return client->number >= WRITERS;
 }
 
-static inline void client_rest(struct client *client, uint64_t ms_max)
+static inline void client_sleep(struct client *client, uint64_t ms_max)
 {
     struct host *host = &client->all->host;
     core_timer_set(host->core, &client->timer,
@@ -149,7 +149,7 @@ static inline void leader_choose(struct client *client)
     }
 }
 
-static inline void client_ask(struct client *client, struct cluster_ask *ask)
+static inline void client_send(struct client *client, struct cluster_request *ask)
 {
     struct clients *all = client->all;
     struct world *world = all->host.world;
@@ -157,14 +157,14 @@ static inline void client_ask(struct client *client, struct cluster_ask *ask)
     (void)snprintf(client->address.host, sizeof(client->address.host), "10.0.0.%u",
                    all->nodes[id]->address);
     client->address.port = 9092;
-    ask->timeout_ms = 200 + (unsigned)dice(world, ANSWER_MS_MAX);
+    ask->timeout_ms = 200 + (unsigned)dice(world, RESPONSE_MS_MAX);
     ask->arg = client;
-    cluster_channel_ask(client->channel, &client->address, ask);
+    cluster_channel_send(client->channel, &client->address, ask);
 }
 
 /* --- producers -------------------------------------------------------------------------------- */
 
-static inline void batch_make(struct client *writer)
+static inline void batch_build(struct client *writer)
 {
     struct world *world = writer->all->host.world;
     struct build build;
@@ -181,7 +181,7 @@ static inline void batch_make(struct client *writer)
         be64_put(value, record_of(writer, i));
         ENSURE(world, build_add(&build, &record) == ERR_OK);
     }
-    if (!is_loose(writer)) {
+    if (!is_leader_ack(writer)) {
         build.header.producer_id = 1000 + writer->number;
         build.header.producer_epoch = 0;
         build.header.base_sequence = (int32_t)writer->made;
@@ -193,7 +193,7 @@ static inline void batch_make(struct client *writer)
 }
 
 /* Returns true for retriable error codes. */
-static inline bool is_passing(int16_t code)
+static inline bool is_retriable(int16_t code)
 {
     static const int16_t codes[] = {
         3,   /* unknown topic */
@@ -217,7 +217,7 @@ static inline bool is_passing(int16_t code)
 static inline void code_check(const struct client *client, int16_t code)
 {
     const struct world *world = client->all->host.world;
-    if (code && !is_passing(code))
+    if (code && !is_retriable(code))
         fail_msg("LEAT_SEED=%llu at %.3f s: %s answers client %u with error %d",
                  (unsigned long long)world->seed, (double)world->now_ns / 1e9, client->address.host,
                  client->number, code);
@@ -244,21 +244,21 @@ static inline void produced(void *arg, const void *message, const char *why)
             &response->responses[0].partition_responses[0];
         code = partition->error_code;
         code_check(writer, code);
-        if (!code && !is_loose(writer))
+        if (!code && !is_leader_ack(writer))
             batch_acked(writer, partition->base_offset);
     }
     writer->code = code;
-    if (!code || is_loose(writer)) {
+    if (!code || is_leader_ack(writer)) {
         writer->made += writer->count;
         writer->batch.size = 0;
     }
-    client_rest(writer, PAUSE_MS_MAX);
+    client_sleep(writer, PAUSE_MS_MAX);
 }
 
 static inline void writer_run(struct core *core, struct core_timer *timer)
 {
     struct client *writer = CONTAINER_OF(timer, struct client, timer);
-    struct cluster_ask ask = {
+    struct cluster_request ask = {
         .request = &kafka_produce_request_codec,
         .message = &writer->produce,
         .response = &kafka_produce_response_codec,
@@ -268,10 +268,10 @@ static inline void writer_run(struct core *core, struct core_timer *timer)
     if (writer->batch.size == 0) {
         if (writer->all->is_over)
             return;
-        batch_make(writer);
+        batch_build(writer);
     }
     kafka_produce_request_init(&writer->produce);
-    writer->produce.acks = is_loose(writer) ? 1 : -1;
+    writer->produce.acks = is_leader_ack(writer) ? 1 : -1;
     writer->produce.timeout_ms = 3000;
     writer->produce.topic_data = &writer->produce_topic;
     writer->produce.topic_data_count = 1;
@@ -280,7 +280,7 @@ static inline void writer_run(struct core *core, struct core_timer *timer)
     writer->produce_partition = (struct kafka_produce_request_partition){
         writer->partition, slice_make(writer->batch.data, writer->batch.size)};
     leader_choose(writer);
-    client_ask(writer, &ask);
+    client_send(writer, &ask);
 }
 
 /* --- consumers -------------------------------------------------------------------------------- */
@@ -315,13 +315,13 @@ static inline void fetched(void *arg, const void *message, const char *why)
         reader->partition = (int32_t)dice(world, PARTITIONS);
         reader->leader = 0;
     }
-    client_rest(reader, PAUSE_MS_MAX);
+    client_sleep(reader, PAUSE_MS_MAX);
 }
 
 static inline void reader_run(struct core *core, struct core_timer *timer)
 {
     struct client *reader = CONTAINER_OF(timer, struct client, timer);
-    struct cluster_ask ask = {
+    struct cluster_request ask = {
         .request = &kafka_fetch_request_codec,
         .message = &reader->fetch,
         .response = &kafka_fetch_response_codec,
@@ -346,7 +346,7 @@ static inline void reader_run(struct core *core, struct core_timer *timer)
     reader->fetch_partition.partition_max_bytes = 1 << 16;
     leader_choose(reader);
     reader->fetch_partition.current_leader_epoch = reader->leader_epoch;
-    client_ask(reader, &ask);
+    client_send(reader, &ask);
 }
 
 /* --- all clients ------------------------------------------------------------------------------ */
@@ -359,10 +359,10 @@ static inline void client_open(struct clients *all, struct client *client, unsig
     client->partition = (int32_t)number % PARTITIONS;
     codec_output_init(&client->batch, BATCH_MAX);
     client->channel =
-        cluster_channel_new(all->host.core, "client", (struct cluster_secure){NULL, NULL});
+        cluster_channel_new(all->host.core, "client", (struct cluster_security){NULL, NULL});
     ENSURE(all->host.world, client->channel);
     core_timer_init(&client->timer, run);
-    client_rest(client, PAUSE_MS_MAX);
+    client_sleep(client, PAUSE_MS_MAX);
 }
 
 static inline void clients_open(struct clients *all, struct world *world,
@@ -373,7 +373,7 @@ static inline void clients_open(struct clients *all, struct world *world,
         all->logs[i].acked = -1;
     host_init(&all->host, world, "clients");
     host_boot(&all->host);
-    for (unsigned i = 0; i < WRITERS + LOOSE; i++)
+    for (unsigned i = 0; i < WRITERS + LEADER_ACK_WRITERS; i++)
         client_open(all, &all->writers[i], i, writer_run);
     for (unsigned i = 0; i < READERS; i++)
         client_open(all, &all->readers[i], i, reader_run);
@@ -388,7 +388,7 @@ static inline void client_close(struct client *client)
 
 static inline void clients_close(struct clients *all)
 {
-    for (unsigned i = 0; i < WRITERS + LOOSE; i++)
+    for (unsigned i = 0; i < WRITERS + LEADER_ACK_WRITERS; i++)
         client_close(&all->writers[i]);
     for (unsigned i = 0; i < READERS; i++)
         client_close(&all->readers[i]);

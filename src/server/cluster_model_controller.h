@@ -26,7 +26,7 @@
 #define PARTITIONS          2
 #define IN_SYNC_MIN         2
 #define SESSION_MS          5000
-#define LOOK_MS             100
+#define POLL_MS             100
 #define CONTROLLER_ID       100
 #define CONTROLLER_PORT     9093
 #define CLUSTER_ID          "dSkvBBG6SyqjLBQl3NwP_Q"
@@ -39,14 +39,14 @@
 #define CONTROL_FOOTER      4
 
 static const struct uuid topic_id = {{7, 7, 7}};
-static const struct uuid folder_lost = {{[15] = 2}};
+static const struct uuid dir_lost = {{[15] = 2}};
 
 struct model_broker {
     bool is_known;
     bool is_fenced;
     bool is_leaving; /* in controlled shutdown */
     bool has_session;
-    uint64_t heard_ns;
+    uint64_t heartbeat_ns;
     struct uuid incarnation;
     struct uuid folder;
     int64_t epoch;
@@ -160,7 +160,7 @@ static inline void snapshot_mark_add(struct controller *c, uint8_t type)
 
 /* Creates a snapshot that repeats all records so far. Starting or lagging nodes read it instead of
  * the log. */
-static inline void snapshot_make(struct controller *c)
+static inline void snapshot_create(struct controller *c)
 {
     c->snapshot.size = 0;
     snapshot_mark_add(c, CONTROL_HEADER);
@@ -238,7 +238,7 @@ static inline void partition_add(struct controller *c, int32_t index)
 
 /* --- elections -------------------------------------------------------------------------------- */
 
-static inline struct uuid *folder_at(struct model_partition *partition, int32_t id)
+static inline struct uuid *dir_at(struct model_partition *partition, int32_t id)
 {
     for (unsigned i = 0; i < BROKERS; i++)
         if (partition->replicas[i] == id)
@@ -255,7 +255,7 @@ static inline bool is_active(const struct controller *c, int32_t id)
 static inline bool can_lead(const struct controller *c, struct model_partition *partition,
                             int32_t id)
 {
-    return id > 0 && is_active(c, id) && !uuid_equal(folder_at(partition, id), &folder_lost);
+    return id > 0 && is_active(c, id) && !uuid_equal(dir_at(partition, id), &dir_lost);
 }
 
 /* Elects from the ISR, else from the eligible replicas, else the last leader. Returns -1 on
@@ -292,7 +292,7 @@ static inline bool reassignment_ends(struct model_partition *partition, unsigned
 /* in_sync is the new ISR, unless an election changes it. unclean is the set of brokers that may
  * have lost records. */
 static inline void partition_change(struct controller *c, int32_t index, unsigned in_sync,
-                                    unsigned forgetful)
+                                    unsigned unclean)
 {
     struct model_partition *partition = &c->partitions[index];
     unsigned eligible = 0, before = partition->members;
@@ -300,7 +300,7 @@ static inline void partition_change(struct controller *c, int32_t index, unsigne
     in_sync &= partition->members;
     if (__builtin_popcount(in_sync) < MIN(IN_SYNC_MIN, __builtin_popcount(partition->members)))
         eligible =
-            (partition->eligible | partition->in_sync) & partition->members & ~in_sync & ~forgetful;
+            (partition->eligible | partition->in_sync) & partition->members & ~in_sync & ~unclean;
     int32_t leader = leader_find(c, partition, in_sync, eligible);
     if (leader > 0 && !(in_sync & 1u << leader)) {
         in_sync = 1u << leader;
@@ -344,13 +344,13 @@ static inline void reassign(struct controller *c, int32_t index, unsigned target
 }
 
 /* Removes the broker from every ISR and from all leaderships. */
-static inline void broker_remove(struct controller *c, int32_t id, bool is_forgetful)
+static inline void broker_remove(struct controller *c, int32_t id, bool is_unclean)
 {
     for (int32_t i = 0; i < PARTITIONS; i++)
-        partition_change(c, i, c->partitions[i].in_sync & ~(1u << id), is_forgetful ? 1u << id : 0);
+        partition_change(c, i, c->partitions[i].in_sync & ~(1u << id), is_unclean ? 1u << id : 0);
 }
 
-static inline void leaders_look(struct controller *c)
+static inline void leaders_elect(struct controller *c)
 {
     for (int32_t i = 0; i < PARTITIONS; i++)
         if (c->partitions[i].leader < 0)
@@ -365,11 +365,12 @@ static inline void broker_fence(struct controller *c, int32_t id)
     records_write(c);
 }
 
-static inline void sessions_look(struct controller *c)
+static inline void sessions_expire(struct controller *c)
 {
     for (int32_t id = 1; id <= BROKERS; id++) {
         struct model_broker *broker = &c->brokers[id];
-        if (!broker->has_session || core_now_ns(c->host.core) - broker->heard_ns < SESSION_MS * MS)
+        if (!broker->has_session ||
+            core_now_ns(c->host.core) - broker->heartbeat_ns < SESSION_MS * MS)
             continue;
         broker->has_session = false;
         if (!broker->is_fenced)
@@ -405,7 +406,7 @@ static inline int16_t on_registration(struct controller *c,
     broker->is_known = true;
     broker->incarnation = request->incarnation_id;
     broker->has_session = true;
-    broker->heard_ns = core_now_ns(c->host.core);
+    broker->heartbeat_ns = core_now_ns(c->host.core);
     broker_add(c, id);
     records_write(c);
     response->broker_epoch = broker->epoch;
@@ -413,7 +414,7 @@ static inline int16_t on_registration(struct controller *c,
 }
 
 /* A broker may shut down once it leads no partition and every active broker has seen that. */
-static inline bool may_go(struct controller *c, int32_t id)
+static inline bool may_shut_down(struct controller *c, int32_t id)
 {
     struct model_broker *broker = &c->brokers[id];
     for (int32_t i = 0; i < PARTITIONS; i++)
@@ -443,20 +444,20 @@ static inline int16_t on_heartbeat(struct controller *c,
     if (!broker->is_known || request->broker_epoch != broker->epoch)
         return CLUSTER_CODE_STALE_BROKER_EPOCH;
     broker->has_session = true;
-    broker->heard_ns = core_now_ns(c->host.core);
+    broker->heartbeat_ns = core_now_ns(c->host.core);
     broker->seen = request->current_metadata_offset;
     bool is_caught_up = broker->seen >= broker->epoch;
     if (request->want_shut_down) {
         if (!broker->is_fenced && !broker->is_leaving)
             leave_begin(c, id);
-        response->should_shut_down = broker->is_fenced || may_go(c, id);
+        response->should_shut_down = broker->is_fenced || may_shut_down(c, id);
         if (response->should_shut_down && !broker->is_fenced)
             broker_fence(c, id);
         broker->has_session = !response->should_shut_down;
     } else if (broker->is_fenced && !request->want_fence && is_caught_up) {
         broker->is_fenced = false;
         broker_add(c, id);
-        leaders_look(c);
+        leaders_elect(c);
         records_write(c);
     } else if (!broker->is_fenced && request->want_fence) {
         broker_fence(c, id);
@@ -530,8 +531,8 @@ static inline int16_t on_alter(struct controller *c,
 }
 
 /* A replica in a lost log directory cannot lead or be in sync. */
-static inline int16_t on_folders(struct controller *c,
-                                 const struct kafka_assign_replicas_to_dirs_request *request)
+static inline int16_t on_assign_dirs(struct controller *c,
+                                     const struct kafka_assign_replicas_to_dirs_request *request)
 {
     int32_t id = request->broker_id;
     if (request->broker_epoch != c->brokers[id].epoch)
@@ -542,8 +543,8 @@ static inline int16_t on_folders(struct controller *c,
         for (size_t j = 0; j < folder->topics_count; j++) {
             int32_t index = folder->topics[j].partitions[0].partition_index;
             struct model_partition *partition = &c->partitions[index];
-            unsigned gone = uuid_equal(&folder->id, &folder_lost) ? 1u << id : 0;
-            *folder_at(partition, id) = folder->id;
+            unsigned gone = uuid_equal(&folder->id, &dir_lost) ? 1u << id : 0;
+            *dir_at(partition, id) = folder->id;
             partition->partition_epoch++;
             partition_add(c, index);
             partition_change(c, index, partition->in_sync & ~gone, 0);

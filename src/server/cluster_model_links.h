@@ -17,8 +17,8 @@ struct link {
     uint64_t until_ns;
 };
 
-static inline void link_answer(struct link *link, const struct wire_kafka_frame *frame,
-                               const struct kafka_codec *codec, const void *response)
+static inline void link_respond(struct link *link, const struct wire_kafka_frame *frame,
+                                const struct kafka_codec *codec, const void *response)
 {
     int16_t version = frame->header.request_api_version;
     struct wire_writer w;
@@ -33,8 +33,8 @@ static inline void link_answer(struct link *link, const struct wire_kafka_frame 
 
 /* --- the metadata ----------------------------------------------------------------------------- */
 
-static inline void metadata_answer(struct link *link, const struct wire_kafka_frame *frame,
-                                   int64_t offset, int16_t error)
+static inline void metadata_respond(struct link *link, const struct wire_kafka_frame *frame,
+                                    int64_t offset, int16_t error)
 {
     struct controller *c = link->controller;
     char host[16];
@@ -65,7 +65,7 @@ static inline void metadata_answer(struct link *link, const struct wire_kafka_fr
         partition.records.bytes = log_from(c, offset);
         partition.records.size = partition.records.bytes.size;
     }
-    link_answer(link, frame, &kafka_fetch_response_codec, &response);
+    link_respond(link, frame, &kafka_fetch_response_codec, &response);
 }
 
 static inline void on_metadata(struct link *link, const struct wire_kafka_frame *frame,
@@ -77,9 +77,9 @@ static inline void on_metadata(struct link *link, const struct wire_kafka_frame 
                                                      arena, &request) == ERR_OK);
     const struct kafka_fetch_request_partition *asked = &request.topics[0].partitions[0];
     if (asked->current_leader_epoch != c->epoch) {
-        metadata_answer(link, frame, 0, CLUSTER_CODE_FENCED_EPOCH);
+        metadata_respond(link, frame, 0, CLUSTER_CODE_FENCED_EPOCH);
     } else if (asked->fetch_offset < c->end || asked->high_watermark < c->end) {
-        metadata_answer(link, frame, asked->fetch_offset, CLUSTER_CODE_NONE);
+        metadata_respond(link, frame, asked->fetch_offset, CLUSTER_CODE_NONE);
     } else {
         link->is_waiting = true;
         link->frame = *frame;
@@ -121,23 +121,23 @@ static inline void on_snapshot(struct link *link, const struct wire_kafka_frame 
     } else {
         partition.error_code = CODE_NO_SNAPSHOT;
     }
-    link_answer(link, frame, &kafka_fetch_snapshot_response_codec, &response);
+    link_respond(link, frame, &kafka_fetch_snapshot_response_codec, &response);
 }
 
-static inline void links_answer(struct controller *c, bool is_all)
+static inline void links_respond(struct controller *c, bool is_all)
 {
     list_for_each (node, &c->links) {
         struct link *link = LIST_ENTRY(node, struct link, node);
         if (!link->is_waiting || (!is_all && link->until_ns > core_now_ns(c->host.core)))
             continue;
         link->is_waiting = false;
-        metadata_answer(link, &link->frame, link->offset, CLUSTER_CODE_NONE);
+        metadata_respond(link, &link->frame, link->offset, CLUSTER_CODE_NONE);
     }
 }
 
 static inline void links_wake(struct controller *c)
 {
-    links_answer(c, true);
+    links_respond(c, true);
 }
 
 /* --- other requests --------------------------------------------------------------------------- */
@@ -155,7 +155,7 @@ static inline void on_versions(struct link *link, const struct wire_kafka_frame 
     kafka_api_versions_response_init(&response);
     response.api_keys = keys;
     response.api_keys_count = COUNT_OF(keys);
-    link_answer(link, frame, &kafka_api_versions_response_codec, &response);
+    link_respond(link, frame, &kafka_api_versions_response_codec, &response);
 }
 
 static inline void on_describe(struct link *link, const struct wire_kafka_frame *frame)
@@ -165,7 +165,7 @@ static inline void on_describe(struct link *link, const struct wire_kafka_frame 
     response.cluster_id = SLICE_LITERAL(CLUSTER_ID);
     response.controller_id = CONTROLLER_ID;
     response.endpoint_type = 2;
-    link_answer(link, frame, &kafka_describe_cluster_response_codec, &response);
+    link_respond(link, frame, &kafka_describe_cluster_response_codec, &response);
 }
 
 /* Nodes request elections only for partitions without a leader. */
@@ -173,9 +173,9 @@ static inline void on_elections(struct link *link, const struct wire_kafka_frame
 {
     struct kafka_elect_leaders_response response;
     kafka_elect_leaders_response_init(&response);
-    leaders_look(link->controller);
+    leaders_elect(link->controller);
     records_write(link->controller);
-    link_answer(link, frame, &kafka_elect_leaders_response_codec, &response);
+    link_respond(link, frame, &kafka_elect_leaders_response_codec, &response);
 }
 
 #define DECODE(type)                                                                               \
@@ -209,25 +209,25 @@ static inline void link_take(struct link *link, const struct wire_kafka_frame *f
     case KAFKA_API_BROKER_REGISTRATION: {
         DECODE(broker_registration);
         response.error_code = on_registration(c, &request, &response);
-        link_answer(link, frame, &kafka_broker_registration_response_codec, &response);
+        link_respond(link, frame, &kafka_broker_registration_response_codec, &response);
         return;
     }
     case KAFKA_API_BROKER_HEARTBEAT: {
         DECODE(broker_heartbeat);
         response.error_code = on_heartbeat(c, &request, &response);
-        link_answer(link, frame, &kafka_broker_heartbeat_response_codec, &response);
+        link_respond(link, frame, &kafka_broker_heartbeat_response_codec, &response);
         return;
     }
     case KAFKA_API_ALTER_PARTITION: {
         DECODE(alter_partition);
         response.error_code = on_alter(c, &request, &response, arena);
-        link_answer(link, frame, &kafka_alter_partition_response_codec, &response);
+        link_respond(link, frame, &kafka_alter_partition_response_codec, &response);
         return;
     }
     case KAFKA_API_ASSIGN_REPLICAS_TO_DIRS: {
         DECODE(assign_replicas_to_dirs);
-        response.error_code = on_folders(c, &request);
-        link_answer(link, frame, &kafka_assign_replicas_to_dirs_response_codec, &response);
+        response.error_code = on_assign_dirs(c, &request);
+        link_respond(link, frame, &kafka_assign_replicas_to_dirs_response_codec, &response);
         return;
     }
     default:
@@ -278,9 +278,9 @@ static inline void link_on_close(struct conn *conn, enum conn_close_reason reaso
 static inline void controller_timer_run(struct core *core, struct core_timer *timer)
 {
     struct controller *c = CONTAINER_OF(timer, struct controller, timer);
-    sessions_look(c);
-    links_answer(c, false);
-    core_timer_set(core, timer, core_now_ns(core) + LOOK_MS * MS);
+    sessions_expire(c);
+    links_respond(c, false);
+    core_timer_set(core, timer, core_now_ns(core) + POLL_MS * MS);
 }
 
 /* Writes the initial records: features, min.insync.replicas, and a topic without leaders. */
@@ -292,7 +292,7 @@ static inline void metadata_begin(struct controller *c)
     default_add(c, "min.insync.replicas", "2");
     records_write(c);
     if (dice(c->host.world, 2)) /* the topic is newer than the snapshot */
-        snapshot_make(c);
+        snapshot_create(c);
     kafka_topic_record_init(&topic.topic);
     topic.topic.name = SLICE_LITERAL(TOPIC_NAME);
     topic.topic.topic_id = topic_id;
@@ -343,7 +343,7 @@ static inline void controller_change(struct controller *c)
 {
     c->epoch++;
     for (int32_t id = 1; id <= BROKERS; id++)
-        c->brokers[id].heard_ns = core_now_ns(c->host.core);
+        c->brokers[id].heartbeat_ns = core_now_ns(c->host.core);
     for (unsigned i = 0; i < c->host.world->host_count; i++)
         if (c->host.world->hosts[i] != &c->host)
             os_fake_net_reset(c->host.world->net, c->host.address,

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "broker/authorizer.h"
 #include "broker/cluster.h"
-#include "broker/guard.h"
-#include "broker/lead.h"
+#include "broker/leader.h"
 #include "cluster/state.h"
 #include "kafka/kafka.h"
 #include "server/cluster_model_controller.h"
@@ -117,9 +117,9 @@ static inline bool node_cluster_open(struct node *node)
         .shares_topic = {1, BROKERS, IN_SYNC_MIN, true},
         .replicas = node->replicas,
         .between = ENDPOINT_NAME,
-        .leads = &broker_lead_ops,
-        .leads_arg = node->broker,
-        .adopt_acls = broker_guard_adopt,
+        .leaders = &broker_leader_ops,
+        .leaders_arg = node->broker,
+        .adopt_acls = broker_authorizer_adopt,
         .adopt_arg = node->broker,
         .log_config = broker_cluster_log_config,
         .log_config_arg = node->broker,
@@ -129,7 +129,7 @@ static inline bool node_cluster_open(struct node *node)
     if (node_fails(node, cluster_open(&options, &node->cluster, &diag), &diag))
         return false;
     kafka_join(node->kafka, node->cluster);
-    broker_cluster_join(node->broker, node->cluster, &cluster_work);
+    broker_cluster_join(node->broker, node->cluster, &cluster_ops);
     return true;
 }
 
@@ -137,8 +137,8 @@ static inline bool node_cluster_open(struct node *node)
  * whose memory a real process would simply abandon at exit. */
 static inline void node_close(struct node *node)
 {
-    if (node->cluster && node->cluster->leads)
-        cluster_leads_end(node->cluster->leads);
+    if (node->cluster && node->cluster->leaders)
+        cluster_leaders_end(node->cluster->leaders);
     host_settle(&node->host);
     if (node->listener)
         listener_close(node->listener);

@@ -11,16 +11,16 @@
 #include "server/cluster_model_links.h"
 #include "server/cluster_model_logs.h"
 
-#define SEED_COUNT  12
-#define BEGIN_MS    5000
-#define FAULTS_MS   60000
-#define GAP_MS_MAX  4000  /* between two faults */
-#define LAST_MS_MAX 15000 /* duration of a fault */
-#define HEAL_MS     60000
-#define BACK_MS     15000 /* includes the expiry of the old session */
-#define FOLLOWED_MS 2000
-#define HOUR_MS     3600000
-#define DISK_BYTES  ((uint64_t)1 << 30)
+#define SEED_COUNT      12
+#define BEGIN_MS        5000
+#define FAULTS_MS       60000
+#define GAP_MS_MAX      4000  /* between two faults */
+#define DURATION_MS_MAX 15000 /* duration of a fault */
+#define HEAL_MS         60000
+#define BACK_MS         15000 /* includes the expiry of the old session */
+#define FOLLOWED_MS     2000
+#define HOUR_MS         3600000
+#define DISK_BYTES      ((uint64_t)1 << 30)
 
 /* Faults injected into a node. */
 enum fault {
@@ -74,7 +74,7 @@ static void node_kill(struct trial *t, struct node *node, bool is_power)
         os_fake_cut_power(fake, os_fake_operation_count(fake) + 1, false);
     node_close(node);
     os_fake_crash(fake, dice(&t->world, UINT64_MAX), policy);
-    t->until_ns[node->id][FAULT_POWER] = later_ns(t, LAST_MS_MAX);
+    t->until_ns[node->id][FAULT_POWER] = later_ns(t, DURATION_MS_MAX);
 }
 
 /* Starts the node; a failed start is retried a little later. */
@@ -119,7 +119,7 @@ static void fault_on_node(struct trial *t, struct node *node)
     struct os_fake *fake = node->host.fake;
     struct os *os = node->host.os;
     enum fault kind = (enum fault)dice(&t->world, FAULT_COUNT);
-    uint64_t until_ns = later_ns(t, LAST_MS_MAX);
+    uint64_t until_ns = later_ns(t, DURATION_MS_MAX);
     t->until_ns[node->id][kind] = until_ns;
     if (host_logger(&node->host))
         (void)fprintf(stderr, "%8.3f %-10s gets fault %d until %.3f\n",
@@ -138,13 +138,13 @@ static void fault_on_node(struct trial *t, struct node *node)
             node_leave(node);
         break;
     case FAULT_PAUSE:
-        node->host.rest_ns = until_ns;
+        node->host.next_turn_ns = until_ns;
         break;
     case FAULT_SLOW:
         node->host.turn_ns = (1 + dice(&t->world, 50)) * MS;
         break;
     case FAULT_SLOW_DISK:
-        node->host.helper_ns_max = dice(&t->world, 500) * MS;
+        node->host.worker_ns_max = dice(&t->world, 500) * MS;
         break;
     case FAULT_FULL_DISK:
         node->host.was_full = true;
@@ -176,7 +176,7 @@ static void fault_on_net(struct trial *t)
 {
     unsigned from = 1 + (unsigned)dice(&t->world, t->world.host_count);
     unsigned to = 1 + (unsigned)dice(&t->world, t->world.host_count);
-    uint64_t until_ns = later_ns(t, LAST_MS_MAX);
+    uint64_t until_ns = later_ns(t, DURATION_MS_MAX);
     switch (dice(&t->world, 5)) {
     case 0:
         link_cut(t, to, from, until_ns);
@@ -192,7 +192,7 @@ static void fault_on_net(struct trial *t)
         controller_change(&t->controller);
         break;
     default:
-        t->controller.host.rest_ns = until_ns;
+        t->controller.host.next_turn_ns = until_ns;
     }
 }
 
@@ -214,15 +214,17 @@ static void damage(struct trial *t)
 {
     struct node *node = &t->nodes[1 + dice(&t->world, BROKERS)];
     int32_t partition = (int32_t)dice(&t->world, PARTITIONS);
-    int64_t high = t->is_flipped[partition] ? 0 : INT64_MAX;
+    int64_t high_watermark = t->is_flipped[partition] ? 0 : INT64_MAX;
     for (int32_t id = 1; id <= BROKERS; id++) {
         const struct cluster_replica *replica = replica_of(&t->nodes[id], partition);
-        high = MIN(high, replica ? MIN(replica->mark.high, store_log_durable(replica->log)) : 0);
+        high_watermark =
+            MIN(high_watermark,
+                replica ? MIN(replica->mark.high_watermark, store_log_durable(replica->log)) : 0);
     }
-    if (high == 0)
+    if (high_watermark == 0)
         return;
     node_kill(t, node, false);
-    t->is_flipped[partition] = bit_flip(node, partition, high);
+    t->is_flipped[partition] = bit_flip(node, partition, high_watermark);
 }
 
 static void metadata_change(struct trial *t)
@@ -230,7 +232,7 @@ static void metadata_change(struct trial *t)
     static const char *const limits[] = {NULL, "-1", "150000", "400000"};
     struct controller *c = &t->controller;
     if (dice(&t->world, 2)) {
-        snapshot_make(c);
+        snapshot_create(c);
         return;
     }
     const char *limit = limits[dice(&t->world, COUNT_OF(limits))];
@@ -270,7 +272,7 @@ static void faults_end(struct trial *t, bool is_all)
         struct node *node = &t->nodes[id];
         if (is_all) {
             t->until_ns[id][FAULT_POWER] = 0;
-            node->host.rest_ns = 0;
+            node->host.next_turn_ns = 0;
             os_fake_cut_power(node->host.fake, 0, false);
             os_fake_wall_set(node->host.fake, os->ops->wall_ms(os));
         }
@@ -279,7 +281,7 @@ static void faults_end(struct trial *t, bool is_all)
         if (t->until_ns[id][FAULT_SLOW] <= now_ns)
             node->host.turn_ns = TURN_NS;
         if (t->until_ns[id][FAULT_SLOW_DISK] <= now_ns)
-            node->host.helper_ns_max = HELPER_NS;
+            node->host.worker_ns_max = WORKER_NS;
     }
     for (unsigned from = 1; from <= t->world.host_count; from++)
         for (unsigned to = 1; to <= t->world.host_count; to++)
@@ -288,7 +290,7 @@ static void faults_end(struct trial *t, bool is_all)
                 os_fake_net_cut(t->world.net, from, to, false);
             }
     if (is_all)
-        t->controller.host.rest_ns = 0;
+        t->controller.host.next_turn_ns = 0;
 }
 
 static void run(struct trial *t, uint64_t until_ns)
@@ -305,7 +307,7 @@ static bool is_healed(const struct trial *t)
     for (int32_t id = 1; id <= BROKERS; id++) {
         const struct node *node = &t->nodes[id];
         if (!is_up(node) || node->is_leaving || !is_active(&t->controller, id) ||
-            cluster_membership_epoch(node->cluster->membership) != t->controller.brokers[id].epoch)
+            cluster_lifecycle_epoch(node->cluster->lifecycle) != t->controller.brokers[id].epoch)
             return false;
     }
     for (int32_t i = 0; i < PARTITIONS; i++)
@@ -468,18 +470,18 @@ static bool log_read(struct trial *t, const struct node *node, int32_t partition
 
 /* Checks that each producer's records appear once and in order, including all acknowledged
  * records. */
-struct tally {
+struct counts {
     struct trial *t;
     int32_t partition;
-    uint32_t seen[WRITERS + LOOSE];
+    uint32_t seen[WRITERS + LEADER_ACK_WRITERS];
 };
 
 static void record_count(void *arg, int64_t offset, uint64_t record)
 {
-    struct tally *tally = arg;
-    uint32_t *seen = &tally->seen[(record >> 32) - 1];
-    record_known(&tally->t->clients, tally->partition, offset, record);
-    ENSURE(&tally->t->world,
+    struct counts *counts = arg;
+    uint32_t *seen = &counts->seen[(record >> 32) - 1];
+    record_known(&counts->t->clients, counts->partition, offset, record);
+    ENSURE(&counts->t->world,
            (record >> 32) - 1 >= WRITERS || *seen == 0 || (uint32_t)record == *seen + 1);
     *seen = (uint32_t)record;
 }
@@ -517,7 +519,7 @@ static struct span logs_read(struct trial *t, int32_t partition, struct codec_ou
 
 static void log_check_all(struct trial *t, int32_t partition, struct codec_output *logs)
 {
-    struct tally tally = {.t = t, .partition = partition};
+    struct counts counts = {.t = t, .partition = partition};
     struct span span = logs_read(t, partition, logs);
     ENSURE(&t->world, !t->keeps_all || span.from == 0);
     for (int32_t id = 1; id <= BROKERS && t->clients.is_compacted; id++)
@@ -535,11 +537,11 @@ static void log_check_all(struct trial *t, int32_t partition, struct codec_outpu
         }
         ENSURE(&t->world, slice_equal(first, other));
     }
-    (void)records_walk(&t->world, first, 0, record_count, &tally);
+    (void)records_walk(&t->world, first, 0, record_count, &counts);
     for (unsigned i = 0; i < WRITERS; i++)
         if (t->clients.writers[i].partition == partition)
-            ENSURE(&t->world, tally.seen[i] == t->clients.writers[i].made ||
-                                  (tally.seen[i] == 0 && span.from > 0));
+            ENSURE(&t->world, counts.seen[i] == t->clients.writers[i].made ||
+                                  (counts.seen[i] == 0 && span.from > 0));
 }
 
 static void logs_check(struct trial *t)
@@ -629,10 +631,10 @@ static bool is_followed(const struct trial *t)
     const struct node *node = &t->nodes[t->controller.partitions[0].leader];
     const struct store_log_key key = {topic_id, 0};
     const struct cluster_replica *replica = cluster_replicas_find(node->replicas, &key);
-    const struct cluster_lead *lead = replica ? replica->lead : NULL;
-    bool is_so = lead && lead->epoch == t->controller.partitions[0].leader_epoch;
-    for (size_t i = 0; is_so && i < lead->peer_count; i++)
-        is_so = lead->peers[i].end >= 0;
+    const struct cluster_isr *isr = replica ? replica->isr : NULL;
+    bool is_so = isr && isr->epoch == t->controller.partitions[0].leader_epoch;
+    for (size_t i = 0; is_so && i < isr->follower_count; i++)
+        is_so = isr->followers[i].end >= 0;
     return is_so;
 }
 

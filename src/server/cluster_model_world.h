@@ -20,7 +20,7 @@
 #define MS           UINT64_C(1000000)
 #define HOSTS_MAX    5
 #define TURN_NS      20000 /* duration of a turn on a healthy machine */
-#define HELPER_NS    (2 * MS)
+#define WORKER_NS    (2 * MS)
 #define MEMORY_BYTES ((size_t)256 << 20)
 
 struct world {
@@ -44,13 +44,13 @@ struct host {
     struct budget budget;
     struct reactor *reactor; /* NULL if no process is running */
     struct core *core;
-    uint64_t rest_ns; /* earliest time of the next turn */
-    uint64_t turn_ns; /* duration of a turn */
-    bool was_full;    /* its disk has been full */
-    /* One simulated worker thread, which takes up to helper_ns_max per job. */
+    uint64_t next_turn_ns; /* earliest time of the next turn */
+    uint64_t turn_ns;      /* duration of a turn */
+    bool was_full;         /* its disk has been full */
+    /* One simulated worker thread, which takes up to worker_ns_max per job. */
     struct core_queue works;
     uint64_t work_until_ns; /* completion time of the first job */
-    uint64_t helper_ns_max;
+    uint64_t worker_ns_max;
 };
 
 #define ENSURE(world, x)                                                                           \
@@ -92,7 +92,7 @@ static inline void host_init(struct host *host, struct world *world, const char 
     host->world = world;
     host->name = name;
     host->turn_ns = TURN_NS;
-    host->helper_ns_max = HELPER_NS;
+    host->worker_ns_max = WORKER_NS;
     host->fake = os_fake_new(dice(world, UINT64_MAX));
     host->os = os_fake_os(host->fake);
     host->address = os_fake_net_join(world->net, host->fake);
@@ -111,7 +111,7 @@ static inline void host_boot(struct host *host)
                                       .logger = host_logger(host)};
     ENSURE(host->world, reactor_open(&options, &host->reactor) == ERR_OK);
     host->core = reactor_core(host->reactor, 0);
-    host->rest_ns = 0;
+    host->next_turn_ns = 0;
 }
 
 /* --- blocking work, which a reactor without threads would run at the start of its next turn --- */
@@ -143,7 +143,7 @@ static inline void host_work(struct host *host)
     works_move(&host->works, &host->core->inline_work);
     works_move(&host->core->inline_work, &one);
     if (host->works.first && host->work_until_ns == 0)
-        host->work_until_ns = host->world->now_ns + dice(host->world, host->helper_ns_max + 1);
+        host->work_until_ns = host->world->now_ns + dice(host->world, host->worker_ns_max + 1);
 }
 
 /* Completes all work in flight, as reactor_run() does before it returns. */
@@ -191,7 +191,7 @@ static inline struct host *world_next(struct world *world, uint64_t until_ns, ui
         uint64_t wake_ns = os_fake_net_wake_ns(host->fake);
         if (host->works.first)
             wake_ns = MIN(wake_ns, host->work_until_ns);
-        uint64_t at_ns = MAX(MAX(host->rest_ns, world->now_ns), wake_ns);
+        uint64_t at_ns = MAX(MAX(host->next_turn_ns, world->now_ns), wake_ns);
         if (at_ns < until_ns) {
             until_ns = at_ns;
             found = host;
@@ -217,7 +217,7 @@ static inline bool world_step(struct world *world, uint64_t until_ns)
     world_advance(world, at_ns);
     if (!host)
         return false;
-    host->rest_ns = world->now_ns + host->turn_ns;
+    host->next_turn_ns = world->now_ns + host->turn_ns;
     world->turns++;
     host_work(host);
     core_run_once(host->core, -1);

@@ -155,7 +155,7 @@ static enum err complain_oddity(const struct server_conf_cursor *cursor, size_t 
 {
     struct server_conf_place place = server_conf_cursor_place(cursor);
     const char *words =
-        server_conf_encoding_oddity(slice_make(cursor->bytes.data + cursor->at, size));
+        server_conf_encoding_check(slice_make(cursor->bytes.data + cursor->at, size));
     return words ? server_conf_complain(diag, &place, "the text here has %s", words) : ERR_OK;
 }
 

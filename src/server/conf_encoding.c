@@ -127,11 +127,11 @@ enum err server_conf_encoding_read(const struct server_conf_source *source, cons
     return err;
 }
 
-const char *server_conf_encoding_oddity(struct slice text)
+const char *server_conf_encoding_check(struct slice text)
 {
     static const struct {
         const char *bytes;
-        const char *words;
+        const char *message;
     } odd[] = {
         {"\xe2\x80\x98", "a typographic quote (\xe2\x80\x98): write ' or \" instead"},
         {"\xe2\x80\x99", "a typographic quote (\xe2\x80\x99): write ' or \" instead"},
@@ -149,7 +149,7 @@ const char *server_conf_encoding_oddity(struct slice text)
     };
     for (size_t i = 0; i < COUNT_OF(odd); i++)
         if (starts_with(text, odd[i].bytes, strlen(odd[i].bytes)))
-            return odd[i].words;
+            return odd[i].message;
     if (!text_is_utf8(text))
         return "bytes that are not UTF-8: the file was saved in an old code page, save it as UTF-8";
     if (text.size > 0 && memchr(text.data, 0, text.size))

@@ -12,6 +12,6 @@ NODISCARD enum err server_conf_encoding_read(const struct server_conf_source *so
                                              struct slice *out, struct diag *diag);
 /* Describes characters that were probably not intended: invalid UTF-8, a leading typographic quote,
  * or an unusual space. Returns NULL if the string has no such character. */
-const char *server_conf_encoding_oddity(struct slice text);
+const char *server_conf_encoding_check(struct slice text);
 /* Encodes a code point as UTF-8 (at most 4 bytes) and returns its size. */
 size_t server_conf_encoding_put(uint8_t *out, uint32_t code);

@@ -262,14 +262,14 @@ static enum err add_line(struct server_conf_properties *properties, const struct
         err = unescape(properties->arena, value_of(whole, end), &line->place, &value, diag);
     if (err)
         return err;
-    const char *oddity = server_conf_encoding_oddity(key);
-    if (!oddity)
-        oddity = server_conf_encoding_oddity(value);
-    if (!oddity && is_quoted(value))
-        oddity = "quotes, which become part of the value in a properties file: remove them";
-    if (oddity)
+    const char *problem = server_conf_encoding_check(key);
+    if (!problem)
+        problem = server_conf_encoding_check(value);
+    if (!problem && is_quoted(value))
+        problem = "quotes, which become part of the value in a properties file: remove them";
+    if (problem)
         return server_conf_complain(diag, &line->place, "%.*s has %s",
-                                    (int)MIN(key.size, KEY_SHOWN), (const char *)key.data, oddity);
+                                    (int)MIN(key.size, KEY_SHOWN), (const char *)key.data, problem);
     return server_conf_properties_set(properties, key, value, &line->place);
 }
 
@@ -297,7 +297,8 @@ static bool has_suffix(const char *name)
     return size > suffix && strcasecmp(name + size - suffix, SUFFIX) == 0;
 }
 
-bool server_conf_properties_is(const struct server_conf_text *text, int (*judge)(struct slice key))
+bool server_conf_properties_is(const struct server_conf_text *text,
+                               int (*classify)(struct slice key))
 {
     struct reader reader = {.text = text->bytes, .line = 1, .file = text->name};
     bool has_known = false, has_other = false;
@@ -313,7 +314,7 @@ bool server_conf_properties_is(const struct server_conf_text *text, int (*judge)
         size_t end = key_end(line), equals = end;
         while (equals < line.size && is_blank(line.data[equals]))
             equals++;
-        int verdict = judge(slice_make(line.data, end));
+        int verdict = classify(slice_make(line.data, end));
         has_known |= verdict > 0 && equals < line.size && line.data[equals] == '=';
         has_other |= verdict < 0;
     }

@@ -35,4 +35,5 @@ struct server_conf_value server_conf_properties_map(const struct server_conf_pro
 /* Returns true if text is in Properties syntax rather than that of nats-server.conf. It must have
  * no '{', and either its name ends in .properties, or the callback classifies a key followed by '='
  * as Kafka's (> 0) and no key as nats-server's (< 0). */
-bool server_conf_properties_is(const struct server_conf_text *text, int (*judge)(struct slice key));
+bool server_conf_properties_is(const struct server_conf_text *text,
+                               int (*classify)(struct slice key));

@@ -7,16 +7,16 @@
 #include "kafka/kick.h"
 #include "nats/kick.h"
 
-struct farewell {
-    console_left_fn done;
+struct completion {
+    console_disconnected_fn done;
     void *arg;
 };
 
-static void nats_left(void *arg, const char *reason)
+static void on_nats_kicked(void *arg, const char *reason)
 {
-    struct farewell *farewell = arg;
-    farewell->done(farewell->arg, reason == NULL);
-    free(farewell);
+    struct completion *completion = arg;
+    completion->done(completion->arg, reason == NULL);
+    free(completion);
 }
 
 /* Parses the number in an id such as "nats-7". */
@@ -27,7 +27,7 @@ static bool read_id(struct slice id, const char *beginning, uint64_t *out)
            text_parse_u64(slice_make(id.data + size, id.size - size), out);
 }
 
-void server_disconnect(void *arg, struct slice id, console_left_fn done, void *done_arg)
+void server_disconnect(void *arg, struct slice id, console_disconnected_fn done, void *done_arg)
 {
     const struct server_disconnect *rooms = arg;
     uint64_t number;
@@ -35,11 +35,12 @@ void server_disconnect(void *arg, struct slice id, console_left_fn done, void *d
         kafka_kick_client(rooms->kafka, number, done, done_arg);
         return;
     }
-    struct farewell *farewell = read_id(id, "nats-", &number) ? malloc(sizeof(*farewell)) : NULL;
-    if (!farewell) {
+    struct completion *completion =
+        read_id(id, "nats-", &number) ? malloc(sizeof(*completion)) : NULL;
+    if (!completion) {
         done(done_arg, false);
         return;
     }
-    *farewell = (struct farewell){done, done_arg};
-    nats_kick_client(rooms->nats, number, false, nats_left, farewell);
+    *completion = (struct completion){done, done_arg};
+    nats_kick_client(rooms->nats, number, false, on_nats_kicked, completion);
 }

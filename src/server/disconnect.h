@@ -12,4 +12,4 @@ struct server_disconnect {
 };
 
 /* A console_disconnect_fn; arg is a struct server_disconnect. */
-void server_disconnect(void *arg, struct slice id, console_left_fn done, void *done_arg);
+void server_disconnect(void *arg, struct slice id, console_disconnected_fn done, void *done_arg);

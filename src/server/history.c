@@ -97,7 +97,7 @@ static void note_loss(struct server_history *history)
 }
 
 /* Evicts the entry that has been idle longest, but never an active entry. */
-static bool make_room(struct server_history *history, bool is_partition)
+static bool evict(struct server_history *history, bool is_partition)
 {
     struct entry *oldest = NULL, *entry;
     size_t position = 0;
@@ -120,7 +120,7 @@ static struct entry *entry_add(struct server_history *history, uint64_t key, con
     struct budget *budget = reactor_budget(history->options.reactor);
     size_t size = sizeof(struct entry) + name.size;
     bool is_partition = strcmp(type, PARTITION) == 0;
-    if (!make_room(history, is_partition))
+    if (!evict(history, is_partition))
         return NULL;
     if (!budget_try(budget, size, BUDGET_STAYS)) {
         note_loss(history);
@@ -156,7 +156,7 @@ static void entry_set(struct server_history *history, const char *type, struct s
 }
 
 /* Marks the values of all topics, or of all groups, as unknown after an allocation failure. */
-static void entries_lack(struct server_history *history, bool are_topics)
+static void entries_set_unknown(struct server_history *history, bool are_topics)
 {
     struct entry *entry;
     size_t position = 0;
@@ -202,11 +202,11 @@ static void step_end(struct server_history *history)
     step_next(history);
 }
 
-static void connections_are_there(void *arg, const struct query_rows *rows)
+static void on_connections(void *arg, const struct query_rows *rows)
 {
     struct server_history *history = arg;
-    bool is_known = !query_look_failed(rows);
-    history->own[CONNECTIONS].value = is_known ? (double)query_look_count(rows) : NAN;
+    bool is_known = !query_snapshot_failed(rows);
+    history->own[CONNECTIONS].value = is_known ? (double)query_snapshot_count(rows) : NAN;
     history->has_gaps |= !is_known;
     broker_release(history->core);
     step_end(history);
@@ -216,39 +216,40 @@ static void set_partition(struct server_history *history, const struct query_row
 {
     struct text name;
     text_init(&name);
-    text_add(&name, query_look_text(rows, row, 1));
+    text_add(&name, query_snapshot_text(rows, row, 1));
     text_add_text(&name, "/");
-    text_add(&name, query_look_text(rows, row, 2));
-    text_add_format(&name, "/%" PRId64, query_look_integer(rows, row, 3));
+    text_add(&name, query_snapshot_text(rows, row, 2));
+    text_add_format(&name, "/%" PRId64, query_snapshot_integer(rows, row, 3));
     if (name.failed)
         note_loss(history);
     else
-        entry_set(history, PARTITION, text_slice(&name), (double)query_look_integer(rows, row, 4));
+        entry_set(history, PARTITION, text_slice(&name),
+                  (double)query_snapshot_integer(rows, row, 4));
     text_deinit(&name);
 }
 
 /* The rows of a group are adjacent. A group with a single partition gets no partition entry. */
-static void lag_is_there(void *arg, const struct query_rows *rows)
+static void on_lag(void *arg, const struct query_rows *rows)
 {
     struct server_history *history = arg;
-    size_t count = query_look_count(rows);
-    if (query_look_failed(rows))
-        entries_lack(history, false);
+    size_t count = query_snapshot_count(rows);
+    if (query_snapshot_failed(rows))
+        entries_set_unknown(history, false);
     for (size_t i = 0, end; i < count; i = end) {
-        struct slice type = query_look_text(rows, i, 0);
-        struct slice group = query_look_text(rows, i, 1);
+        struct slice type = query_snapshot_text(rows, i, 0);
+        struct slice group = query_snapshot_text(rows, i, 1);
         double lag = 0;
-        for (end = i; end < count && slice_equal(query_look_text(rows, end, 0), type) &&
-                      slice_equal(query_look_text(rows, end, 1), group);
+        for (end = i; end < count && slice_equal(query_snapshot_text(rows, end, 0), type) &&
+                      slice_equal(query_snapshot_text(rows, end, 1), group);
              end++) {
-            lag += (double)query_look_integer(rows, end, 4);
-            if (query_look_integer(rows, end, 5) > 1)
+            lag += (double)query_snapshot_integer(rows, end, 4);
+            if (query_snapshot_integer(rows, end, 5) > 1)
                 set_partition(history, rows, end);
         }
         entry_set(history, (const char *)type.data, group, lag);
     }
-    query_look(history->options.connections, history->core, &history->caller, connections_are_there,
-               history);
+    query_snapshot(history->options.connections, history->core, &history->caller, on_connections,
+                   history);
 }
 
 /* Returns NULL if out of memory. */
@@ -267,15 +268,16 @@ static struct total *total_add(struct server_history *history, struct slice name
 /* Returns the topic's records per second since the previous sample. All records of a newly created
  * topic count. Cluster topics are an exception at first: they appear when the metadata arrives, but
  * are older. */
-static double written_of(struct server_history *history, const struct query_rows *rows, size_t row,
+static double write_rate(struct server_history *history, const struct query_rows *rows, size_t row,
                          double seconds)
 {
-    struct slice name = query_look_text(rows, row, TOPIC_NAME);
+    struct slice name = query_snapshot_text(rows, row, TOPIC_NAME);
     struct total *total = map_get_u64(&history->totals, hash_siphash(history->seed, name));
-    uint64_t id = hash_siphash(history->seed, query_look_text(rows, row, TOPIC_ID)) | 1;
-    int64_t written = query_look_integer(rows, row, TOPIC_WRITTEN);
-    bool is_new = total ? total->id && total->id != id
-                        : history->knows_cluster || !query_look_integer(rows, row, TOPIC_CLUSTER);
+    uint64_t id = hash_siphash(history->seed, query_snapshot_text(rows, row, TOPIC_ID)) | 1;
+    int64_t written = query_snapshot_integer(rows, row, TOPIC_WRITTEN);
+    bool is_new = total
+                      ? total->id && total->id != id
+                      : history->knows_cluster || !query_snapshot_integer(rows, row, TOPIC_CLUSTER);
     if (!total)
         total = total_add(history, name);
     if (!total)
@@ -283,7 +285,8 @@ static double written_of(struct server_history *history, const struct query_rows
     total->step = history->step;
     total->id = id;
     if (is_new) /* the offsets of a stream need not begin at 0 */
-        total->written = written < 0 ? 0 : written - query_look_integer(rows, row, TOPIC_RECORDS);
+        total->written =
+            written < 0 ? 0 : written - query_snapshot_integer(rows, row, TOPIC_RECORDS);
     if (written < 0) /* a partition did not respond; retry at the next step */
         return NAN;
     int64_t count = total->written < 0 ? 0 : MAX(written - total->written, (int64_t)0);
@@ -307,30 +310,30 @@ static void totals_clean(struct server_history *history)
         }
 }
 
-static void topics_are_there(void *arg, const struct query_rows *rows)
+static void on_topics(void *arg, const struct query_rows *rows)
 {
     struct server_history *history = arg;
     double seconds = (double)(history->now_ns - history->counted_ns) / (double)NS_PER_S;
     bool has_cluster = false;
-    for (size_t i = 0; i < query_look_count(rows); i++) {
-        double rate = written_of(history, rows, i, seconds);
-        entry_set(history, TOPIC, query_look_text(rows, i, TOPIC_NAME), rate);
-        history->own[WRITTEN].value += query_look_integer(rows, i, TOPIC_INTERNAL) ? 0 : rate;
-        has_cluster |= query_look_integer(rows, i, TOPIC_CLUSTER) > 0;
+    for (size_t i = 0; i < query_snapshot_count(rows); i++) {
+        double rate = write_rate(history, rows, i, seconds);
+        entry_set(history, TOPIC, query_snapshot_text(rows, i, TOPIC_NAME), rate);
+        history->own[WRITTEN].value += query_snapshot_integer(rows, i, TOPIC_INTERNAL) ? 0 : rate;
+        has_cluster |= query_snapshot_integer(rows, i, TOPIC_CLUSTER) > 0;
     }
     history->knows_cluster |= has_cluster;
-    if (query_look_failed(rows)) {
-        entries_lack(history, true);
+    if (query_snapshot_failed(rows)) {
+        entries_set_unknown(history, true);
         history->own[WRITTEN].value = NAN;
     } else {
         totals_clean(history);
         history->counted_ns = history->now_ns;
     }
-    query_look(history->options.behind, history->core, &history->caller, lag_is_there, history);
+    query_snapshot(history->options.lagging, history->core, &history->caller, on_lag, history);
 }
 
 /* Returns the increase of a counter since the previous step, and stores its new value. */
-static double grown(struct server_history *history, enum measure measure, double total)
+static double counter_delta(struct server_history *history, enum measure measure, double total)
 {
     double before = history->own[measure].total;
     history->own[measure].total = total;
@@ -346,8 +349,9 @@ static void read_server(struct server_history *history)
         sent += metric_get(&core_metrics(reactor_core(reactor, i))->bytes_out);
         received += metric_get(&core_metrics(reactor_core(reactor, i))->bytes_in);
     }
-    history->own[SENT].value = grown(history, SENT, (double)sent) / history->seconds;
-    history->own[RECEIVED].value = grown(history, RECEIVED, (double)received) / history->seconds;
+    history->own[SENT].value = counter_delta(history, SENT, (double)sent) / history->seconds;
+    history->own[RECEIVED].value =
+        counter_delta(history, RECEIVED, (double)received) / history->seconds;
     broker_space(history->core, &size, &left);
     history->own[FREE].value = (double)left;
     history->own[COMMIT].value = commits ? 0 : NAN;
@@ -355,7 +359,7 @@ static void read_server(struct server_history *history)
         return;
     store_commit_times(history->options.store, commits);
     uint64_t count = metric_get(&commits->count);
-    double time_ns = grown(history, COMMIT, (double)metric_get(&commits->sum));
+    double time_ns = counter_delta(history, COMMIT, (double)metric_get(&commits->sum));
     if (count > history->commit_count)
         history->own[COMMIT].value = time_ns / 1e6 / (double)(count - history->commit_count);
     history->commit_count = count;
@@ -385,7 +389,7 @@ static void step_begin(struct core *core, struct core_timer *timer)
         return;
     }
     broker_hold(core);
-    query_look(history->options.topics, core, &history->caller, topics_are_there, history);
+    query_snapshot(history->options.topics, core, &history->caller, on_topics, history);
 }
 
 /* --- the table -------------------------------------------------------------------------------- */
@@ -456,8 +460,8 @@ static void add_rows(const struct server_history *history, const struct row *row
 static bool may_describe(const struct server_history *history, const struct query_rows *rows,
                          enum security_acl_resource resource, struct slice name)
 {
-    return broker_guard_allows(history->core, query_rows_caller(rows), resource,
-                               SECURITY_ACL_DESCRIBE, name);
+    return broker_authorizer_allows(history->core, query_rows_caller(rows), resource,
+                                    SECURITY_ACL_DESCRIBE, name);
 }
 
 /* A JetStream consumer is visible to callers that may describe its stream's topic. */

@@ -16,8 +16,8 @@ struct server_history;
 struct server_history_options {
     struct reactor *reactor;
     const struct store *store;
-    const struct query_table *topics; /* source of the topic counters */
-    const struct query_table *behind; /* partitions with consumer lag */
+    const struct query_table *topics;  /* source of the topic counters */
+    const struct query_table *lagging; /* partitions with consumer lag */
     const struct query_table *connections;
 };
 

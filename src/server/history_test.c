@@ -95,13 +95,13 @@ static void rows_are_there(void *arg, const struct query_rows *rows)
 {
     struct world *world = arg;
     text_clear(&world->text);
-    for (size_t i = 0; i < query_look_count(rows); i++)
-        if (query_look_integer(rows, i, 3) == SERVER_SERIES_SECONDS) {
-            text_add(&world->text, query_look_text(rows, i, 1));
+    for (size_t i = 0; i < query_snapshot_count(rows); i++)
+        if (query_snapshot_integer(rows, i, 3) == SERVER_SERIES_SECONDS) {
+            text_add(&world->text, query_snapshot_text(rows, i, 1));
             text_add_text(&world->text, " ");
-            text_add(&world->text, slice_or_empty(query_look_text(rows, i, 2)));
+            text_add(&world->text, slice_or_empty(query_snapshot_text(rows, i, 2)));
             text_add_text(&world->text, " ");
-            text_add(&world->text, query_look_text(rows, i, 5));
+            text_add(&world->text, query_snapshot_text(rows, i, 5));
             text_add_text(&world->text, "\n");
         }
 }
@@ -117,7 +117,7 @@ static void look(struct core *core, void *arg)
         "history",
         "measure TEXT, type TEXT, name TEXT, seconds INTEGER, until INTEGER, numbers TEXT",
         history_fill, arg};
-    query_look(&table, core, &caller, rows_are_there, arg);
+    query_snapshot(&table, core, &caller, rows_are_there, arg);
 }
 
 static void expect(struct world *world, const char *line)
@@ -158,7 +158,7 @@ static void open_fn(struct core *core, void *arg)
         .reactor = world->f->reactor,
         .store = &world->f->store,
         .topics = &tables[0],
-        .behind = &tables[1],
+        .lagging = &tables[1],
         .connections = &tables[2],
     };
     assert_int_equal(server_history_open(&options, &world->history), ERR_OK);

@@ -38,7 +38,7 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
     };
     enum err err = settings->has_http ? admin_open(&options, &http->admin) : ERR_OK;
     if (!err && (settings->has_http || settings->has_registry) && !settings->is_nats_server)
-        err = server_registry_open(&http->registry, &options, settings->has_registry);
+        err = server_schemas_http_open(&http->registry, &options, settings->has_registry);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
     return err;
@@ -116,7 +116,7 @@ static enum err add_console(struct server_http *http, struct reactor *reactor,
         (struct server_disconnect){.nats = http->login.nats, .kafka = http->tables.kafka};
     const struct console_options options = {
         .reactor = reactor,
-        .exchange = nats_exchange(http->login.nats),
+        .bus = nats_bus(http->login.nats),
         .base_path = settings->http_base_path,
         .view_prefix = settings->nats->view_prefix,
         .kafka_port = places->kafka_count > 0 ? port_of(places->kafka[0]) : 0,
@@ -143,13 +143,13 @@ static enum err open_query(struct server_http *http, const struct server_pages_o
                                           .kafka = pages->kafka,
                                           .pages = &http->pages.set,
                                           .recent = pages->recent,
-                                          .guard = settings->guard};
+                                          .authorizer = settings->authorizer};
     server_tables_init(&http->tables);
     const struct server_history_options history = {
         .reactor = pages->reactor,
         .store = pages->store,
         .topics = &query_tables[QUERY_TABLES_TOPICS],
-        .behind = &http->tables.behind,
+        .lagging = &http->tables.lagging,
         .connections = &http->tables.tables[SERVER_TABLES_CONNECTIONS],
     };
     enum err err = server_history_open(&history, &http->tables.history);
@@ -157,7 +157,7 @@ static enum err open_query(struct server_http *http, const struct server_pages_o
         .reactor = pages->reactor,
         .data_dir = pages->data_dir,
         .view_prefix = settings->nats->view_prefix,
-        .schemas_find = http->registry.schemas ? server_registry_find : NULL,
+        .schemas_find = http->registry.schemas ? server_schemas_http_find : NULL,
         .schemas_arg = &http->registry,
         .tables = http->tables.tables,
         .table_count = COUNT_OF(http->tables.tables),
@@ -198,7 +198,7 @@ enum err server_http_listen(struct server_http *http, struct server_pages_option
     pages->registry_metrics = &http->registry.metrics;
     pages->asks_login = settings->monitoring_asks_login;
     server_pages_init(&http->pages, pages);
-    err = server_registry_listen(&http->registry, http->admin, settings, diag);
+    err = server_schemas_http_listen(&http->registry, http->admin, settings, diag);
     if (!err)
         warn_of_exposure(http, settings, core_logger(core));
     if (!err && pages->cluster && settings->cluster.holds_partitions)
@@ -209,12 +209,12 @@ enum err server_http_listen(struct server_http *http, struct server_pages_option
     err = open_query(http, pages, settings);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
-    if (!err && console_is_there())
+    if (!err && console_is_available())
         err = add_console(http, pages->reactor, places, settings, diag);
     return err;
 }
 
-void server_http_secure(struct server_http *http, struct security_tls *tls)
+void server_http_set_tls(struct server_http *http, struct security_tls *tls)
 {
     admin_secure(http->admin, tls);
     if (http->registry.admin)
@@ -225,9 +225,9 @@ static void review_run(struct core *core, struct core_message *message)
 {
     struct server_http *http = CONTAINER_OF(message, struct server_http, review);
     http->is_reviewing = false;
-    admin_review(http->admin, server_login_counts, &http->login);
+    admin_review(http->admin, server_login_is_valid, &http->login);
     if (http->registry.admin)
-        admin_review(http->registry.admin, server_login_counts, &http->login);
+        admin_review(http->registry.admin, server_login_is_valid, &http->login);
 }
 
 void server_http_reload(struct server_http *http)
@@ -239,9 +239,9 @@ void server_http_reload(struct server_http *http)
     core_send(reactor_core(http->login.reactor, 0), 0, &http->review);
 }
 
-void server_http_refuse(struct server_http *http)
+void server_http_stop(struct server_http *http)
 {
-    server_registry_refuse(&http->registry);
+    server_schemas_http_stop(&http->registry);
     if (http->listener)
         listener_close(http->listener);
     http->listener = NULL;
@@ -255,7 +255,7 @@ bool server_http_close(struct server_http *http)
 {
     if (query_is_abandoned(http->query))
         return false;
-    server_registry_close(&http->registry);
+    server_schemas_http_close(&http->registry);
     if (http->admin)
         admin_close(http->admin);
     query_close(http->query);

@@ -9,7 +9,7 @@
 #include "server/login.h"
 #include "server/pages.h"
 #include "server/ready.h"
-#include "server/registry.h"
+#include "server/schemas_http.h"
 #include "server/settings.h"
 #include "server/tables.h"
 
@@ -25,7 +25,7 @@ struct server_http {
     struct console *console; /* may be NULL */
     struct join *join;       /* NULL unless the node holds cluster partitions */
     struct server_disconnect disconnect;
-    struct server_registry registry;
+    struct server_schemas_http registry;
     struct server_pages pages; /* also exists without HTTP, for requests over NATS */
 };
 
@@ -38,11 +38,11 @@ NODISCARD enum err server_http_listen(struct server_http *http, struct server_pa
                                       const struct server_places *places,
                                       const struct server_settings *settings, struct diag *diag);
 /* Enables TLS for new connections, including those to the schema registry's port. */
-void server_http_secure(struct server_http *http, struct security_tls *tls);
+void server_http_set_tls(struct server_http *http, struct security_tls *tls);
 /* Call on core 0 after nats_reload(). Ends the requests of users that were removed. */
 void server_http_reload(struct server_http *http);
 /* Stops accepting connections and queries, at shutdown. */
-void server_http_refuse(struct server_http *http);
+void server_http_stop(struct server_http *http);
 /* Call after the reactor has stopped. */
 /* Returns false, and closes nothing, if an abandoned query may still be running. */
 bool server_http_close(struct server_http *http);

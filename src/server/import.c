@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "broker/broker.h"
 #include "import/copy.h"
-#include "import/folder.h"
+#include "import/log_dirs.h"
 #include "server/import_access.h"
 #include "store/format.h"
 #include "store/store.h"
@@ -24,20 +24,20 @@
 #define DAMAGE_LINE "damaged segments\n" /* in the marker, for a run that resumes */
 #define MEMORY_SIZE ((size_t)256 << 20)
 #define SHOWN_MAX   20
-#define TELL_SIZE   8192
+#define LINE_SIZE   8192
 #define PROGRESS_NS 200000000u
 
 struct importer {
     const struct server_import_options *options;
     struct os *os;
     const char *data;
-    struct import_folder folder;
+    struct import_log_dirs source;
     int marker_fd;
     uint64_t marker_size;
     struct text done; /* names of the completed logs, one per line */
     uint64_t bytes;
     uint64_t bytes_all;
-    uint64_t told_ns;
+    uint64_t reported_ns;
     size_t refused_count;
     bool is_damaged;
 };
@@ -45,9 +45,9 @@ struct importer {
 /* --- progress and warnings --- */
 
 PRINTF_LIKE(2, 3)
-static void tell(const struct importer *self, const char *format, ...)
+static void print_line(const struct importer *self, const char *format, ...)
 {
-    char line[TELL_SIZE];
+    char line[LINE_SIZE];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(line, sizeof(line), format, arguments);
@@ -58,9 +58,9 @@ static void tell(const struct importer *self, const char *format, ...)
 static void progress(struct importer *self, bool is_last)
 {
     uint64_t now_ns = self->os->ops->mono_ns(self->os);
-    if (!is_last && now_ns - self->told_ns < PROGRESS_NS)
+    if (!is_last && now_ns - self->reported_ns < PROGRESS_NS)
         return;
-    self->told_ns = now_ns;
+    self->reported_ns = now_ns;
     self->options->progress(self->options->arg, self->bytes, self->bytes_all, is_last);
 }
 
@@ -75,13 +75,13 @@ static void setting_refused(void *arg, struct slice topic, struct slice setting,
 {
     struct importer *self = arg;
     if (self->refused_count++ < SHOWN_MAX)
-        tell(self, "topic %.*s: the setting %.*s is not imported: %s", (int)topic.size,
-             (const char *)topic.data, (int)setting.size, (const char *)setting.data, why);
+        print_line(self, "topic %.*s: the setting %.*s is not imported: %s", (int)topic.size,
+                   (const char *)topic.data, (int)setting.size, (const char *)setting.data, why);
 }
 
 static bool fail(const struct importer *self, const char *what, enum err err)
 {
-    tell(self, "%s: %s", what, err_text(err));
+    print_line(self, "%s: %s", what, err_text(err));
     return false;
 }
 
@@ -158,15 +158,16 @@ static enum err partition_import(struct importer *self, const struct import_topi
                                .arg = self};
     enum err err = error < 0 ? err_from_errno(-error) : import_copy_run(&copy);
     if (copy.lost_bytes > 0)
-        tell(self, "%.*s-%u: %llu bytes are not complete records and were skipped",
-             (int)topic->name.size, (const char *)topic->name.data, partition->index,
-             (unsigned long long)copy.lost_bytes);
+        print_line(self, "%.*s-%u: %llu bytes are not complete records and were skipped",
+                   (int)topic->name.size, (const char *)topic->name.data, partition->index,
+                   (unsigned long long)copy.lost_bytes);
     if (copy.old_bytes > 0)
-        tell(self,
-             "%.*s-%u: %llu bytes have the record format of Kafka before 0.11 and were skipped: "
-             "copy these records with a consumer and a producer",
-             (int)topic->name.size, (const char *)topic->name.data, partition->index,
-             (unsigned long long)copy.old_bytes);
+        print_line(
+            self,
+            "%.*s-%u: %llu bytes have the record format of Kafka before 0.11 and were skipped: "
+            "copy these records with a consumer and a producer",
+            (int)topic->name.size, (const char *)topic->name.data, partition->index,
+            (unsigned long long)copy.old_bytes);
     self->is_damaged |= copy.is_damaged;
     if (err == ERR_OK && copy.is_damaged)
         err = complete(self, DAMAGE_LINE);
@@ -187,14 +188,14 @@ static void size_add(void *arg, const char *name, bool is_directory)
 
 static bool logs_import(struct importer *self)
 {
-    list_for_each (node, &self->folder.topics) {
+    list_for_each (node, &self->source.topics) {
         const struct import_topic *topic = LIST_ENTRY(node, struct import_topic, node);
         for (const struct import_partition *each = topic->partitions; each; each = each->next) {
             struct leftover from = {self, each->dir};
             (void)self->os->ops->list(self->os, each->dir, size_add, &from);
         }
     }
-    list_for_each (node, &self->folder.topics) {
+    list_for_each (node, &self->source.topics) {
         const struct import_topic *topic = LIST_ENTRY(node, struct import_topic, node);
         for (const struct import_partition *each = topic->partitions; each; each = each->next) {
             enum err err = partition_import(self, topic, each);
@@ -208,15 +209,16 @@ static bool logs_import(struct importer *self)
 
 /* --- the catalogue --- */
 
-static void fact_make(const struct store_lost *lost, struct text *out_key, struct text *out_value)
+static void record_build(const struct store_lost *lost, struct text *out_key,
+                         struct text *out_value)
 {
     struct importer *self = lost->arg;
     const struct import_topic *topic =
-        lost->topic ? import_folder_find(&self->folder, lost->topic) : NULL;
+        lost->topic ? import_log_dirs_find(&self->source, lost->topic) : NULL;
     if (!topic) {
         /* a producer may hold an id that appears in no log yet */
         struct store_lost all = *lost;
-        all.producer_next = MAX(all.producer_next, self->folder.producer_next);
+        all.producer_next = MAX(all.producer_next, self->source.producer_next);
         broker_facts_lost(&all, out_key, out_value);
         return;
     }
@@ -236,14 +238,14 @@ static void fact_make(const struct store_lost *lost, struct text *out_key, struc
 static int64_t start_find(void *arg, const struct store_log_key *key)
 {
     const struct importer *self = arg;
-    const struct import_topic *topic = import_folder_find(&self->folder, &key->topic);
+    const struct import_topic *topic = import_log_dirs_find(&self->source, &key->topic);
     const struct import_partition *each = topic ? topic->partitions : NULL;
     while (each && each->index != key->partition)
         each = each->next;
     return each ? each->start : 0;
 }
 
-static bool catalogue_make(struct importer *self)
+static bool catalogue_create(struct importer *self)
 {
     struct budget budget;
     struct reactor *reactor = NULL;
@@ -264,20 +266,20 @@ static bool catalogue_make(struct importer *self)
                                     .journal_piece_bytes = (size_t)8 << 20,
                                     .open_files_max = 64,
                                     .recover = STORE_RECOVER_CATALOGUE | STORE_RECOVER_IMPORT,
-                                    .lost = fact_make,
+                                    .lost = record_build,
                                     .lost_start = start_find,
                                     .lost_arg = self};
     if (err == ERR_OK)
         err = store_open(&options, &store, &diag);
     if (err == ERR_OK) {
-        err = server_import_access_store(self->options, &self->folder, store);
+        err = server_import_access_store(self->options, &self->source, store);
         diag_set(&diag, "cannot import the ACLs and SCRAM users: %s", err_text(err));
         store_close(store);
     }
     reactor_close(reactor);
     if (err == ERR_OK)
         return true;
-    tell(self, "%s", diag.text[0] ? diag.text : err_text(err));
+    print_line(self, "%s", diag.text[0] ? diag.text : err_text(err));
     return false;
 }
 
@@ -296,42 +298,43 @@ static enum err marker_remove(struct importer *self)
     return error < 0 ? err_from_errno(-error) : ERR_OK;
 }
 
-struct look {
+struct contents {
     bool has_marker;
-    bool has_else;
+    bool has_other;
 };
 
 static void data_found(void *arg, const char *name, bool is_directory)
 {
-    struct look *look = arg;
+    struct contents *contents = arg;
     if (strcmp(name, MARKER) == 0)
-        look->has_marker = true;
+        contents->has_marker = true;
     else if (strcmp(name, "lost+found") != 0)
-        look->has_else = true;
+        contents->has_other = true;
 }
 
 /* Prepares the data directory, which must be new or hold an interrupted import. */
-static bool data_make(struct importer *self)
+static bool data_dir_prepare(struct importer *self)
 {
     char path[PATH_SIZE];
-    struct look look = {0};
+    struct contents contents = {0};
     struct os *os = self->os;
     struct diag diag = {""};
     uint64_t format;
     if (store_format_read(os, self->data, &format, &diag) != ERR_OK) {
-        tell(self, "%s", diag.text);
+        print_line(self, "%s", diag.text);
         return false;
     }
     int error = os->ops->mkdir(os, self->data);
     if (error >= 0)
-        error = os->ops->list(os, self->data, data_found, &look);
+        error = os->ops->list(os, self->data, data_found, &contents);
     if (error < 0)
         return fail(self, self->data, err_from_errno(-error));
-    if (look.has_else && !look.has_marker) {
-        tell(self,
-             "%s is in use: an import needs a new directory (--data). To add topics to an existing "
-             "server, use MirrorMaker",
-             self->data);
+    if (contents.has_other && !contents.has_marker) {
+        print_line(
+            self,
+            "%s is in use: an import needs a new directory (--data). To add topics to an existing "
+            "server, use MirrorMaker",
+            self->data);
         return false;
     }
     enum err err = marker_open(self);
@@ -346,38 +349,42 @@ static bool run(struct importer *self)
 {
     struct diag diag = {""};
     size_t topics = 0, partitions = 0;
-    if (import_folder_read(&self->folder, self->os, self->options->dirs, self->options->dir_count,
-                           &diag) != ERR_OK) {
-        tell(self, "%s", diag.text);
+    if (import_log_dirs_read(&self->source, self->os, self->options->dirs, self->options->dir_count,
+                             &diag) != ERR_OK) {
+        print_line(self, "%s", diag.text);
         return false;
     }
-    if (!self->folder.was_stopped)
-        tell(self,
-             "the broker was not shut down cleanly: records not yet written to disk are missing");
-    if (!self->folder.has_metadata)
-        tell(self, "topic settings are not in these directories, nor are ACLs and SCRAM users: add "
+    if (!self->source.was_stopped)
+        print_line(
+            self,
+            "the broker was not shut down cleanly: records not yet written to disk are missing");
+    if (!self->source.has_metadata)
+        print_line(self,
+                   "topic settings are not in these directories, nor are ACLs and SCRAM users: add "
                    "metadata.log.dir, or set them again (Kafka 3 with ZooKeeper)");
-    if (!data_make(self) || !logs_import(self) || !catalogue_make(self))
+    if (!data_dir_prepare(self) || !logs_import(self) || !catalogue_create(self))
         return false;
     enum err err = marker_remove(self);
     if (err != ERR_OK)
         return fail(self, self->data, err);
     if (self->refused_count > SHOWN_MAX)
-        tell(self, "and %zu more settings", self->refused_count - SHOWN_MAX);
-    server_import_access_omissions(self->options, &self->folder);
-    list_for_each (node, &self->folder.topics) {
+        print_line(self, "and %zu more settings", self->refused_count - SHOWN_MAX);
+    server_import_access_omissions(self->options, &self->source);
+    list_for_each (node, &self->source.topics) {
         const struct import_topic *topic = LIST_ENTRY(node, struct import_topic, node);
         topics++;
         for (const struct import_partition *each = topic->partitions; each; each = each->next)
             partitions++;
     }
-    tell(self, "imported %zu topics with %zu partitions into %s. Start the server: leatd --data %s",
-         topics, partitions, self->data, self->data);
+    print_line(self,
+               "imported %zu topics with %zu partitions into %s. Start the server: leatd --data %s",
+               topics, partitions, self->data, self->data);
     if (!self->is_damaged && !is_complete(self, DAMAGE_LINE))
         return true;
-    tell(self,
-         "records are missing, because segments of the broker are damaged. Import an intact "
-         "replica or backup into a new directory, or use this directory without these records");
+    print_line(
+        self,
+        "records are missing, because segments of the broker are damaged. Import an intact "
+        "replica or backup into a new directory, or use this directory without these records");
     return false;
 }
 
@@ -388,7 +395,7 @@ bool server_import(const struct server_import_options *options)
     text_init(&self.done);
     bool is_done = run(&self);
     text_deinit(&self.done);
-    import_folder_deinit(&self.folder);
+    import_log_dirs_deinit(&self.source);
     if (self.marker_fd >= 0)
         self.os->ops->close(self.os, self.marker_fd);
     return is_done;

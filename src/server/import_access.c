@@ -3,12 +3,12 @@
 #include "server/import_access.h"
 
 #include "base/text.h"
-#include "broker/guard.h"
+#include "broker/authorizer.h"
 #include "cluster/record.h"
 #include "store/rebuild.h"
 #include "users/scram.h"
 
-static void line_say(const struct server_import_options *options, struct text *line)
+static void line_print(const struct server_import_options *options, struct text *line)
 {
     if (line->size > 0)
         options->say(options->arg, line->failed ? err_text(ERR_NO_MEMORY) : line->data);
@@ -19,7 +19,7 @@ static void line_say(const struct server_import_options *options, struct text *l
 
 struct access {
     const struct server_import_options *options;
-    struct list facts;
+    struct list pending;
     struct text key;
     struct text line;
 };
@@ -29,18 +29,18 @@ static enum err acls_add(struct access *access, const struct map *records, size_
 {
     const struct import_record *record;
     size_t position = 0;
-    enum err err = records->count > BROKER_GUARD_ACLS_MAX ? ERR_LIMIT : ERR_OK;
+    enum err err = records->count > BROKER_AUTHORIZER_ACLS_MAX ? ERR_LIMIT : ERR_OK;
     while (err == ERR_OK && (record = map_next(records, &position))) {
         struct diag why = {""};
         text_clear(&access->key);
-        if (broker_guard_import(record->value, &access->key, &why) == ERR_OK) {
-            err = rebuild_fact_add(&access->facts, &access->key, record->value);
+        if (broker_authorizer_import(record->value, &access->key, &why) == ERR_OK) {
+            err = rebuild_fact_add(&access->pending, &access->key, record->value);
             ++*out_count;
             continue;
         }
         text_add_format(&access->line, "not imported: an ACL for the resource '%.*s': %s",
                         (int)record->name.size, (const char *)record->name.data, why.text);
-        line_say(access->options, &access->line);
+        line_print(access->options, &access->line);
     }
     return err;
 }
@@ -53,7 +53,7 @@ static enum err secret_add(struct access *access)
     users_scram_import_secret(access->options->os, &access->key, &value);
     enum err err = value.failed
                        ? ERR_NO_MEMORY
-                       : rebuild_fact_add(&access->facts, &access->key, text_slice(&value));
+                       : rebuild_fact_add(&access->pending, &access->key, text_slice(&value));
     text_deinit(&value);
     return err;
 }
@@ -66,7 +66,7 @@ static enum err users_add(struct access *access, const struct map *records, size
     while (err == ERR_OK && (record = map_next(records, &position))) {
         text_clear(&access->key);
         if (users_scram_import(record->value, &access->key)) {
-            err = rebuild_fact_add(&access->facts, &access->key, record->value);
+            err = rebuild_fact_add(&access->pending, &access->key, record->value);
             ++*out_count;
             continue;
         }
@@ -74,32 +74,32 @@ static enum err users_add(struct access *access, const struct map *records, size
                         "not imported: a SCRAM credential of the user '%.*s': its name, salt or "
                         "iteration count is beyond Leat's limits. Use leat user create",
                         (int)record->name.size, (const char *)record->name.data);
-        line_say(access->options, &access->line);
+        line_print(access->options, &access->line);
     }
     return err == ERR_OK && *out_count > 0 ? secret_add(access) : err;
 }
 
 enum err server_import_access_store(const struct server_import_options *options,
-                                    const struct import_folder *folder, struct store *store)
+                                    const struct import_log_dirs *source, struct store *store)
 {
     struct access access = {.options = options};
     size_t acl_count = 0, user_count = 0;
-    list_init(&access.facts);
+    list_init(&access.pending);
     text_init(&access.key);
     text_init(&access.line);
-    enum err err = acls_add(&access, &folder->acls, &acl_count);
+    enum err err = acls_add(&access, &source->acls, &acl_count);
     if (err == ERR_OK)
-        err = users_add(&access, &folder->credentials, &user_count);
+        err = users_add(&access, &source->credentials, &user_count);
     if (err == ERR_OK)
-        err = rebuild_facts_put(store, &access.facts);
-    rebuild_facts_free(&access.facts);
+        err = rebuild_facts_put(store, &access.pending);
+    rebuild_facts_free(&access.pending);
     if (err == ERR_OK && acl_count + user_count > 0)
         text_add_format(&access.line,
                         "imported ACLs: %zu, SCRAM credentials: %zu. They take effect only if the "
                         "server's configuration has authorizer.class.name and a SASL listener, as "
                         "the broker's had",
                         acl_count, user_count);
-    line_say(options, &access.line);
+    line_print(options, &access.line);
     text_deinit(&access.key);
     text_deinit(&access.line);
     return err;
@@ -115,44 +115,44 @@ static bool is_about_nodes(uint32_t type)
            type != CLUSTER_RECORD_REMOVE_DELEGATION_TOKEN;
 }
 
-static void types_add(const struct import_folder *folder, bool about_nodes, const char *title,
+static void types_add(const struct import_log_dirs *source, bool about_nodes, const char *title,
                       struct text *line)
 {
-    for (uint32_t type = 0; type < COUNT_OF(folder->omitted); type++) {
+    for (uint32_t type = 0; type < COUNT_OF(source->omitted); type++) {
         const char *name = cluster_record_name(type);
-        if (folder->omitted[type] == 0 || is_about_nodes(type) != about_nodes)
+        if (source->omitted[type] == 0 || is_about_nodes(type) != about_nodes)
             continue;
-        text_add_format(line, "%s%zu ", line->size > 0 ? ", " : title, folder->omitted[type]);
+        text_add_format(line, "%s%zu ", line->size > 0 ? ", " : title, source->omitted[type]);
         if (type == CLUSTER_RECORD_CONFIG)
             text_add_text(line, "CONFIG (settings of brokers, groups and client metrics)");
         else if (name)
             text_add_text(line, name);
         else
             text_add_format(line, "of the unknown type %u%s", type,
-                            type + 1 == COUNT_OF(folder->omitted) ? " or above" : "");
+                            type + 1 == COUNT_OF(source->omitted) ? " or above" : "");
     }
 }
 
 void server_import_access_omissions(const struct server_import_options *options,
-                                    const struct import_folder *folder)
+                                    const struct import_log_dirs *source)
 {
     struct text line;
     text_init(&line);
-    types_add(folder, true, "metadata records that a single server does not need: ", &line);
-    line_say(options, &line);
-    types_add(folder, false, "metadata records that are not imported, set them again: ", &line);
-    line_say(options, &line);
-    if (folder->absent_topic_count > 0)
+    types_add(source, true, "metadata records that a single server does not need: ", &line);
+    line_print(options, &line);
+    types_add(source, false, "metadata records that are not imported, set them again: ", &line);
+    line_print(options, &line);
+    if (source->absent_topic_count > 0)
         text_add_format(&line,
                         "topics that have no partition in these directories are not imported: %zu",
-                        folder->absent_topic_count);
-    line_say(options, &line);
-    if (folder->metadata_lost_bytes > 0)
+                        source->absent_topic_count);
+    line_print(options, &line);
+    if (source->metadata_lost_bytes > 0)
         text_add_format(
             &line,
             "%llu bytes of the metadata log are damaged or incomplete and were skipped: "
             "check the topic settings, ACLs and users before clients connect",
-            (unsigned long long)folder->metadata_lost_bytes);
-    line_say(options, &line);
+            (unsigned long long)source->metadata_lost_bytes);
+    line_print(options, &line);
     text_deinit(&line);
 }

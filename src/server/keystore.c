@@ -111,8 +111,8 @@ static bool is_key(struct slice a, struct slice b)
 /* Returns NULL if the setting has no dynamic value or an empty one. */
 static const char *value_of(const struct view *view, const char *setting, struct arena *arena)
 {
-    char room[KEY_SIZE_MAX];
-    struct slice key = key_of(view->listener, setting, room), value = SLICE_NULL;
+    char buffer[KEY_SIZE_MAX];
+    struct slice key = key_of(view->listener, setting, buffer), value = SLICE_NULL;
     const struct entry *entry = broker_table_find(view->core, BROKER_TABLE_KEYSTORE, key);
     value = entry ? entry->value : value;
     for (size_t i = 0; view->alter && i < view->alter->change_count; i++) {
@@ -152,8 +152,8 @@ static bool change_key(const struct view *view, const char *kind, struct arena *
     return file || chain || text || password;
 }
 
-static enum err adapt(const struct view *view, const struct server_tls *from, struct arena *arena,
-                      struct server_tls *out)
+static enum err apply_overrides(const struct view *view, const struct server_tls *from,
+                                struct arena *arena, struct server_tls *out)
 {
     struct server_tls_key *key = arena_alloc_array(arena, 1, sizeof(*key));
     *out = *from;
@@ -169,13 +169,14 @@ static enum err adapt(const struct view *view, const struct server_tls *from, st
     return ERR_OK;
 }
 
-enum err server_keystore_adapt(const struct core *core, const struct server_tls *from,
+enum err server_keystore_apply(const struct core *core, const struct server_tls *from,
                                struct arena *arena, struct server_tls *out)
 {
     const struct view view = {.core = core, .listener = from->name};
     *out = *from;
     /* Kafka listener names are upper case; the names of other ports are lower case */
-    return islower((unsigned char)from->name[0]) ? ERR_OK : adapt(&view, from, arena, out);
+    return islower((unsigned char)from->name[0]) ? ERR_OK
+                                                 : apply_overrides(&view, from, arena, out);
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -194,11 +195,11 @@ struct change {
     enum err err;
 };
 
-static enum err refuse(struct change *change, struct slice name, const char *words)
+static enum err reject(struct change *change, struct slice name, const char *message)
 {
     change->alter->is_misasked = true;
     diag_set(&change->alter->call.diag, "%.*s %s", (int)MIN(name.size, SHOWN),
-             (const char *)name.data, words);
+             (const char *)name.data, message);
     return ERR_INVALID;
 }
 
@@ -206,7 +207,7 @@ static const char *find_listener(const struct change *change, struct slice key,
                                  const struct setting **out)
 {
     const struct server_settings *settings = change->keystores->settings;
-    char room[KEY_SIZE_MAX];
+    char buffer[KEY_SIZE_MAX];
     *out = NULL;
     for (size_t i = 0; i < settings->kafka_listener_count; i++) {
         const struct server_kafka_listener *listener = &settings->kafka_listeners[i];
@@ -215,7 +216,7 @@ static const char *find_listener(const struct change *change, struct slice key,
             strncasecmp((const char *)key.data, listener->name, size) != 0)
             continue;
         for (size_t j = 0; j < COUNT_OF(known); j++)
-            if (is_key(key, key_of(listener->name, known[j].name, room)))
+            if (is_key(key, key_of(listener->name, known[j].name, buffer)))
                 *out = &known[j];
         return listener->name;
     }
@@ -228,18 +229,18 @@ static enum err check(struct change *change, const struct broker_setting_change 
     struct slice key = key_in(one->name);
     const struct setting *setting;
     if (!key.data)
-        return refuse(
+        return reject(
             change, one->name,
             "can be changed for single listeners only: prefix it with listener.name.<name>.");
     *out_listener = find_listener(change, key, &setting);
     if (!*out_listener)
-        return refuse(change, one->name, "does not name a TLS listener");
+        return reject(change, one->name, "does not name a TLS listener");
     if (!setting)
-        return refuse(change, one->name, "cannot be changed while the server runs");
+        return reject(change, one->name, "cannot be changed while the server runs");
     if (one->op != BROKER_SETTING_SET && one->op != BROKER_SETTING_DELETE)
-        return refuse(change, one->name, "is not a list");
+        return reject(change, one->name, "is not a list");
     if (one->value.size > VALUE_SIZE_MAX)
-        return refuse(change, one->name, "exceeds 65536 bytes");
+        return reject(change, one->name, "exceeds 65536 bytes");
     return ERR_OK;
 }
 
@@ -251,10 +252,13 @@ static enum err try_listener(struct change *change, struct core *core, const cha
         if (strcmp(change->tls[i].name, listener) == 0)
             return ERR_OK;
     struct server_tls from;
-    enum err err = server_secure_copy(change->keystores->secure, listener, &change->arena, &from);
+    enum err err =
+        server_tls_reload_copy(change->keystores->secure, listener, &change->arena, &from);
     if (!err)
-        change->now[change->tls_count] = server_secure_now(change->keystores->secure, listener);
-    return err ? err : adapt(&view, &from, &change->arena, &change->tls[change->tls_count++]);
+        change->now[change->tls_count] =
+            server_tls_reload_current(change->keystores->secure, listener);
+    return err ? err
+               : apply_overrides(&view, &from, &change->arena, &change->tls[change->tls_count++]);
 }
 
 static void change_end(struct core *core, struct change *change, enum err err)
@@ -270,11 +274,11 @@ static enum err store_prepare(struct broker_table_change *table_change, struct b
     enum err err = ERR_OK;
     for (size_t i = 0; i < change->alter->change_count && !err; i++) {
         const struct broker_setting_change *one = &change->alter->changes[i];
-        char room[KEY_SIZE_MAX];
+        char buffer[KEY_SIZE_MAX];
         struct slice key = key_in(one->name);
         for (size_t j = 0; j < key.size; j++)
-            room[j] = (char)tolower(key.data[j]);
-        key = slice_make(room, key.size);
+            buffer[j] = (char)tolower(key.data[j]);
+        key = slice_make(buffer, key.size);
         if (one->op == BROKER_SETTING_DELETE) {
             err = broker_table_change_remove(table_change, key);
             continue;
@@ -296,7 +300,7 @@ static void store_done(struct broker_call *call)
     struct change *change = CONTAINER_OF(call, struct change, store);
     struct core *core = change->keystores->secure->options.core;
     if (!call->err)
-        server_secure_again(change->keystores->secure);
+        server_tls_reload_force(change->keystores->secure);
     change_end(core, change, call->err);
 }
 
@@ -305,13 +309,13 @@ static void try_run(struct core_work *work)
 {
     struct change *change = CONTAINER_OF(work, struct change, work);
     for (size_t i = 0; i < change->tls_count && !change->err; i++) {
-        struct security_tls *made = NULL;
+        struct security_tls *loaded = NULL;
         change->err =
-            server_tls_open(&change->tls[i], change->os, &made, &change->alter->call.diag);
+            server_tls_open(&change->tls[i], change->os, &loaded, &change->alter->call.diag);
         if (!change->err && change->now[i])
-            change->err = security_tls_follows(change->now[i], made, &change->tls[i].allowed,
-                                               &change->alter->call.diag);
-        security_tls_unref(made);
+            change->err = security_tls_check_replacement(
+                change->now[i], loaded, &change->tls[i].allowed, &change->alter->call.diag);
+        security_tls_unref(loaded);
     }
 }
 

@@ -57,7 +57,7 @@ static struct slice address_of(const struct admin_call *call, char out[INET6_ADD
 }
 
 /* Logs and audits a failed login, without the password. */
-static void tell_failure(struct core *core, const struct attempt *attempt)
+static void report_failure(struct core *core, const struct attempt *attempt)
 {
     char memory[INET6_ADDRSTRLEN];
     struct slice address = address_of(attempt->call, memory);
@@ -88,7 +88,7 @@ static void fail_now(struct core *core, struct core_timer *timer)
     attempt_end(CONTAINER_OF(timer, struct attempt, timer));
 }
 
-static void client_is_gone(void *arg)
+static void on_disconnect(void *arg)
 {
     struct attempt *attempt = arg;
     core_timer_cancel(reactor_core(attempt->login->reactor, 0), &attempt->timer);
@@ -101,13 +101,13 @@ static void fail(struct attempt *attempt)
 {
     struct core *core = reactor_core(attempt->login->reactor, 0);
     uint64_t until_ns = attempt->began_ns + (uint64_t)attempt->login->failure_delay_ms * 1000000;
-    tell_failure(core, attempt);
+    report_failure(core, attempt);
     if (!admin_peer(attempt->call) || core_now_ns(core) >= until_ns) {
         attempt_end(attempt);
         return;
     }
     core_timer_set(core, &attempt->timer, until_ns);
-    admin_watch(attempt->call, &(struct admin_watch){.gone = client_is_gone, .arg = attempt});
+    admin_watch(attempt->call, &(struct admin_watch){.gone = on_disconnect, .arg = attempt});
 }
 
 static void finish(struct attempt *attempt)
@@ -129,7 +129,7 @@ static void attempt_run(struct core_work *work)
 {
     struct attempt *attempt = CONTAINER_OF(work, struct attempt, work);
     if (attempt->is_nats)
-        attempt->principal = nats_login_judge(attempt->config, &attempt->given);
+        attempt->principal = nats_login_authenticate(attempt->config, &attempt->given);
     else
         attempt->next = security_sasl_work(&attempt->sasl);
 }
@@ -188,10 +188,10 @@ static bool read_bearer(struct slice authorization, struct attempt *attempt)
 }
 
 /* If NATS clients need a certificate in addition to the token, HTTP clients do too. */
-static bool takes_token(const struct attempt *attempt)
+static bool accepts_token(const struct attempt *attempt)
 {
     return attempt->config->token.data && attempt->login->has_nats &&
-           (attempt->login->nats_asks_names || admin_certified(attempt->call));
+           (attempt->login->nats_asks_names || admin_verified_tls(attempt->call));
 }
 
 static void check_token(struct attempt *attempt, struct slice token)
@@ -204,11 +204,11 @@ static void check_token(struct attempt *attempt, struct slice token)
 
 /* Returns the user that the client certificate maps to on the NATS or a Kafka port, or NULL if a
  * certificate alone does not authenticate a client there. */
-static const struct security_principal *find_certified(const struct server_login *login,
-                                                       struct nats_config *config,
-                                                       const struct admin_call *call)
+static const struct security_principal *certificate_user(const struct server_login *login,
+                                                         struct nats_config *config,
+                                                         const struct admin_call *call)
 {
-    const struct ssl_st *ssl = admin_certified(call);
+    const struct ssl_st *ssl = admin_verified_tls(call);
     const struct security_principal *principal = NULL;
     struct security_principal_options options = {.login = SECURITY_LOGIN_CERTIFICATE,
                                                  .name = security_principal_anonymous.name};
@@ -220,7 +220,7 @@ static const struct security_principal *find_certified(const struct server_login
     if (login->has_nats && config->tls.maps)
         principal = nats_login_certificate(config, ssl, SLICE_NULL);
     text_init(&name);
-    if (!principal && login->has_kafka_names && admin_certified_user(call, &name) == ERR_OK &&
+    if (!principal && login->has_kafka_names && admin_certificate_user(call, &name) == ERR_OK &&
         security_principal_name_is_valid(text_slice(&name))) {
         options.name = text_slice(&name);
         principal = security_principal_new(&options);
@@ -230,14 +230,14 @@ static const struct security_principal *find_certified(const struct server_login
 }
 
 /* Handles a request without an Authorization header. */
-static void admit_silent(const struct server_login *login, struct admin_call *call)
+static void admit_without_credentials(const struct server_login *login, struct admin_call *call)
 {
     struct nats_config *config = nats_config_now(login->nats);
-    const struct security_principal *principal = find_certified(login, config, call);
+    const struct security_principal *principal = certificate_user(login, config, call);
     bool is_open =
         login->kafka_is_open || (login->nats_asks_names && !nats_config_needs_login(config));
     if (!principal)
-        principal = is_open ? &security_principal_anonymous : nats_login_silent(config);
+        principal = is_open ? &security_principal_anonymous : nats_login_no_auth_user(config);
     nats_config_unref(config);
     admin_admit(call, principal);
 }
@@ -251,16 +251,16 @@ static void check(struct server_login *login, struct attempt *attempt)
     attempt->is_nats = nats_config_user(attempt->config, name) != NULL;
     attempt->next = SECURITY_SASL_WORK;
     if (!attempt->is_nats)
-        attempt->next = security_sasl_take(&attempt->sasl, message);
-    if (attempt->next == SECURITY_SASL_ASK) {
+        attempt->next = security_sasl_step(&attempt->sasl, message);
+    if (attempt->next == SECURITY_SASL_LOOKUP) {
         kafka_password_find(core, name, &credential);
         /* Browsers send only names and passwords, so the user "token" passes the token. */
         if (slice_equal_text(name, "token") && !credential.password.data && !credential.keys &&
-            takes_token(attempt)) {
+            accepts_token(attempt)) {
             check_token(attempt, attempt->given.pass);
             return;
         }
-        attempt->next = security_sasl_know(&attempt->sasl, &credential);
+        attempt->next = security_sasl_set_credential(&attempt->sasl, &credential);
     }
     if (attempt->next != SECURITY_SASL_WORK) {
         finish(attempt);
@@ -275,7 +275,7 @@ void server_login(void *arg, struct slice authorization, struct admin_call *call
     struct server_login *login = arg;
     struct attempt *attempt;
     if (!authorization.data) {
-        admit_silent(login, call);
+        admit_without_credentials(login, call);
         return;
     }
     attempt = calloc(1, sizeof(*attempt));
@@ -293,30 +293,30 @@ void server_login(void *arg, struct slice authorization, struct admin_call *call
                        &(struct security_sasl_options){.mechanism = SECURITY_SASL_PLAIN});
     if (read_basic(authorization, attempt))
         check(login, attempt);
-    else if (takes_token(attempt) && read_bearer(authorization, attempt))
+    else if (accepts_token(attempt) && read_bearer(authorization, attempt))
         check_token(attempt, attempt->given.auth_token);
     else
         finish(attempt);
 }
 
-bool server_login_counts(void *arg, const struct security_principal *principal)
+bool server_login_is_valid(void *arg, const struct security_principal *principal)
 {
     const struct server_login *login = arg;
     struct nats_config *config = nats_config_now(login->nats);
     struct security_credential credential = {.password = SLICE_NULL};
-    bool counts = false;
+    bool is_valid = false;
     if (principal == &security_principal_anonymous) {
-        counts =
+        is_valid =
             login->kafka_is_open || (login->nats_asks_names && !nats_config_needs_login(config));
     } else if (principal->owner) { /* the NATS configuration that defines the user */
         const struct security_principal *now =
             nats_login_renew(principal, principal->owner, config);
-        counts = now && !now->permissions && !principal->permissions;
+        is_valid = now && !now->permissions && !principal->permissions;
         security_principal_unref(now);
     } else {
         kafka_password_find(reactor_core(login->reactor, 0), principal->name, &credential);
-        counts = credential.password.data || credential.keys;
+        is_valid = credential.password.data || credential.keys;
     }
     nats_config_unref(config);
-    return counts;
+    return is_valid;
 }

@@ -26,4 +26,4 @@ struct server_login {
 void server_login(void *arg, struct slice authorization, struct admin_call *call);
 /* Returns true if the principal still exists with the same rights; arg as above. A user with
  * subject permissions must log in again after every reload, since they may have changed. */
-bool server_login_counts(void *arg, const struct security_principal *principal);
+bool server_login_is_valid(void *arg, const struct security_principal *principal);

@@ -12,14 +12,14 @@
 #include "server/conf_file.h"
 #include "server/cpus.h"
 #include "server/import.h"
+#include "server/log_ring.h"
 #include "server/nats.h"
 #include "server/private_folder.h"
-#include "server/recent.h"
-#include "server/secure.h"
 #include "server/server.h"
 #include "server/settings_changes.h"
 #include "server/settings_print.h"
 #include "server/signal.h"
+#include "server/tls_reload.h"
 
 #define PATH_SIZE_MAX 4096
 /* Descriptors that are asked for; fewer do. */
@@ -28,7 +28,7 @@
 struct program {
     struct os *os;
     struct logger logger;
-    struct server_recent *recent; /* NULL: out of memory */
+    struct server_log_ring *recent; /* NULL: out of memory */
     struct server_conf_file source;
     struct server_settings_input input;
     struct server *server;                  /* NULL: not open yet */
@@ -42,7 +42,7 @@ static void log_write(struct logger *logger, struct slice line)
     struct program *program = CONTAINER_OF(logger, struct program, logger);
     char form[LOG_LINE_SIZE_MAX + SERVER_NATS_LINE_MORE];
     if (program->recent)
-        server_recent_add(program->recent, line);
+        server_log_ring_add(program->recent, line);
     if (program->settings && program->settings->is_nats_server)
         line = slice_make(form, server_nats_line(program->pid, line, form));
     fwrite(line.data, 1, line.size, stderr);
@@ -84,7 +84,7 @@ static bool load_again(struct program *program, struct server_settings *settings
     enum err err = server_settings_load(settings, &input, &diag);
     if (err && err != ERR_INVALID)
         log_error(&program->logger, "server", "configuration not reloaded: %s", diag.text);
-    for (const struct server_report_note *each = settings->report.refusals.first; err && each;
+    for (const struct server_diagnostics_note *each = settings->report.refusals.first; err && each;
          each = each->next)
         log_error(&program->logger, "server", "configuration not reloaded: %s", each->words);
     return err == ERR_OK;
@@ -94,9 +94,10 @@ static bool load_again(struct program *program, struct server_settings *settings
 static void say_refused(const struct server_settings *settings, enum err err,
                         const struct diag *diag)
 {
-    const struct server_report_notes *refusals = &settings->report.refusals;
+    const struct server_diagnostics_notes *refusals = &settings->report.refusals;
     size_t said = 0;
-    for (const struct server_report_note *each = refusals->first; each; each = each->next, said++)
+    for (const struct server_diagnostics_note *each = refusals->first; each;
+         each = each->next, said++)
         fprintf(stderr, "%s: %s\n", settings->is_nats_server ? "nats-server" : "leatd",
                 each->words);
     if (refusals->count > said)
@@ -110,7 +111,7 @@ static void say_idle(struct program *program, const struct server_settings *sett
 {
     struct text words;
     text_init(&words);
-    server_report_warning(&settings->report, &words);
+    server_diagnostics_warning(&settings->report, &words);
     if (words.size > 0)
         log_warn(&program->logger, "server", "%s", words.data);
     text_deinit(&words);
@@ -131,7 +132,7 @@ static bool check_certificates(const struct program *program,
 {
     struct text words;
     text_init(&words);
-    server_secure_check(settings, program->os, &words);
+    server_tls_reload_check(settings, program->os, &words);
     bool is_fine = words.size == 0;
     if (!is_fine)
         fprintf(stderr, "%s", words.data);

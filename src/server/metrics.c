@@ -188,7 +188,7 @@ static double idle_of(struct server_pages *pages)
     return busy < 1 ? 1 - busy : 0;
 }
 
-static void add_share(struct text *out, const char *name, const char *help, double value)
+static void add_ratio(struct text *out, const char *name, const char *help, double value)
 {
     exposition_family(out, name, "gauge", help);
     text_add_format(out, "%s %.4f\n", name, value);
@@ -247,9 +247,9 @@ static void add_kafka(const struct metrics *metrics, struct text *out)
     text_add_text(out, "kafka_broker_info{address=");
     exposition_label(out, address);
     text_add_format(out, ",id=\"%d\"} 1\n", id);
-    add_share(out, "kafka_network_socketserver_networkprocessoravgidle_percent",
+    add_ratio(out, "kafka_network_socketserver_networkprocessoravgidle_percent",
               "Fraction of time that the cores are idle.", idle);
-    add_share(out, "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
+    add_ratio(out, "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
               "Fraction of time that the cores are idle.", idle);
     exposition_gauge(out, "kafka_server_socket_server_metrics_connection_count",
                      "Connections of Kafka clients.",
@@ -378,7 +378,7 @@ static void add_redpanda(const struct metrics *metrics, struct text *out)
 
 /* --- the pages -------------------------------------------------------------------------------- */
 
-static void topics_are_there(void *arg, struct text *topics)
+static void on_topics(void *arg, struct text *topics)
 {
     static void (*const adds[ADMIN_TOPICS_NAMES])(const struct metrics *, struct text *) = {
         [ADMIN_TOPICS_LEAT] = add_leat,
@@ -402,7 +402,7 @@ static void topics_are_there(void *arg, struct text *topics)
 }
 
 /* Runs on a worker thread: listing descriptors and sorting telemetry are slow with many clients. */
-static void beside_run(struct core_work *work)
+static void worker_run(struct core_work *work)
 {
     struct metrics *metrics = CONTAINER_OF(work, struct metrics, work);
     server_usage_process_read(&metrics->process, metrics->os);
@@ -412,14 +412,14 @@ static void beside_run(struct core_work *work)
                          &metrics->sorted);
 }
 
-static void beside_done(struct core *core, struct core_work *work)
+static void worker_done(struct core *core, struct core_work *work)
 {
     struct metrics *metrics = CONTAINER_OF(work, struct metrics, work);
-    admin_topics_report(core, metrics->names, topics_are_there, metrics);
+    admin_topics_report(core, metrics->names, on_topics, metrics);
 }
 
-void server_metrics_answer(struct server_pages *pages, enum admin_topics_names names,
-                           struct admin_call *call)
+void server_metrics_respond(struct server_pages *pages, enum admin_topics_names names,
+                            struct admin_call *call)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);
     struct metrics *metrics = malloc(sizeof(*metrics));
@@ -427,7 +427,7 @@ void server_metrics_answer(struct server_pages *pages, enum admin_topics_names n
         admin_answer(call, 503, SLICE_LITERAL("out of memory\n"));
         return;
     }
-    *metrics = (struct metrics){.work = {.run = beside_run, .done = beside_done},
+    *metrics = (struct metrics){.work = {.run = worker_run, .done = worker_done},
                                 .os = core_os(core),
                                 .pages = pages,
                                 .call = call,

@@ -7,7 +7,7 @@
 #include "server/pages.h"
 
 /* Responds with the metrics under the names of Leat and nats-server, of Kafka, or of Redpanda. */
-void server_metrics_answer(struct server_pages *pages, enum admin_topics_names names,
-                           struct admin_call *call);
+void server_metrics_respond(struct server_pages *pages, enum admin_topics_names names,
+                            struct admin_call *call);
 /* Reads the process usage, which /varz also reports. */
 void server_metrics_usage(struct server_pages *pages, struct nats_report_process *out);

@@ -4,7 +4,7 @@
 
 #include "audit/audit.h"
 #include "group/group.h"
-#include "nats/maker.h"
+#include "nats/creator.h"
 #include "queue/share.h"
 #include "quota/quota.h"
 #include "server/keystore.h"
@@ -14,7 +14,15 @@
 #include "users/token.h"
 
 const struct broker_module *const server_modules[] = {
-    &quota_module, &telemetry_module,   &audit_module, &users_module,           &users_token_module,
-    &group_module, &transaction_module, &queue_module, &server_keystore_module, &nats_maker_module,
+    &quota_module,
+    &telemetry_module,
+    &audit_module,
+    &users_module,
+    &users_token_module,
+    &group_module,
+    &transaction_module,
+    &share_module,
+    &server_keystore_module,
+    &nats_creator_module,
     NULL,
 };

@@ -364,7 +364,7 @@ static const char *jetstream_complaint(const struct server_pages *pages, struct 
     if (!pages->options.jetstream)
         return NULL; /* whatever is asked, as with nats-server */
     int fault =
-        jetstream_report_fault(pages->options.jetstream, values[0], values[1], values[2], out);
+        jetstream_report_health(pages->options.jetstream, values[0], values[1], values[2], out);
     if (!fault)
         return NULL;
     *status = fault;
@@ -385,17 +385,17 @@ static void healthz(void *arg, struct slice query, struct admin_call *call)
 
 static void metrics(void *arg, struct slice query, struct admin_call *call)
 {
-    server_metrics_answer(arg, ADMIN_TOPICS_LEAT, call);
+    server_metrics_respond(arg, ADMIN_TOPICS_LEAT, call);
 }
 
 static void metrics_kafka(void *arg, struct slice query, struct admin_call *call)
 {
-    server_metrics_answer(arg, ADMIN_TOPICS_KAFKA, call);
+    server_metrics_respond(arg, ADMIN_TOPICS_KAFKA, call);
 }
 
 static void metrics_redpanda(void *arg, struct slice query, struct admin_call *call)
 {
-    server_metrics_answer(arg, ADMIN_TOPICS_REDPANDA, call);
+    server_metrics_respond(arg, ADMIN_TOPICS_REDPANDA, call);
 }
 
 static void clusterz(void *arg, struct slice query, struct admin_call *call)
@@ -434,7 +434,7 @@ static void pass_gate(void *arg, struct slice query, struct admin_call *call)
     const struct sockaddr_storage *peer = admin_peer(call);
     struct broker_caller caller = {.principal = principal};
     if (peer)
-        broker_guard_caller(principal, peer, &caller);
+        broker_authorizer_caller(principal, peer, &caller);
     bool may = !peer || principal->is_system || /* without a peer the server itself asks */
                (!principal->permissions &&
                 broker_tenant_allows_server(core, &caller, SECURITY_ACL_DESCRIBE));

@@ -9,7 +9,7 @@
 #include "kafka/kafka.h"
 #include "nats/nats.h"
 #include "schemas/schemas.h"
-#include "server/recent.h"
+#include "server/log_ring.h"
 #include "server/sources.h"
 #include "server/usage.h"
 
@@ -18,7 +18,7 @@
 /* What the pages tell about. */
 struct server_pages_options {
     const char *data_dir;
-    const struct server_recent *recent; /* the newest warnings and errors; NULL: none are kept */
+    const struct server_log_ring *recent; /* the newest warnings and errors; NULL: none are kept */
     struct reactor *reactor;
     struct store *store;
     struct broker *broker;

@@ -36,8 +36,8 @@ void jetstream_report_summary(const struct jetstream *js, struct text *out)
     fail();
 }
 
-int jetstream_report_fault(const struct jetstream *js, struct slice account, struct slice stream,
-                           struct slice consumer, struct text *out)
+int jetstream_report_health(const struct jetstream *js, struct slice account, struct slice stream,
+                            struct slice consumer, struct text *out)
 {
     fail();
     return 0;

@@ -8,7 +8,7 @@
 #include "server/notify.h"
 
 /* Appends kind (a label or a separator) and the listener's address. */
-static void add_place(struct text *line, struct listener *listener, const char *kind)
+static void add_address(struct text *line, struct listener *listener, const char *kind)
 {
     struct sockaddr_storage bound;
     listener_address(listener, &bound);
@@ -20,26 +20,26 @@ static void add_listeners(const struct server_places *places, struct text *line)
 {
     const char *between = "";
     for (size_t i = 0; i < places->kafka_count; i++)
-        add_place(line, places->kafka[i], i == 0 ? "Kafka on " : ", ");
+        add_address(line, places->kafka[i], i == 0 ? "Kafka on " : ", ");
     if (places->kafka_count > 0)
         between = "; ";
     if (places->nats) {
         text_add_text(line, between);
-        add_place(line, places->nats, "NATS on ");
+        add_address(line, places->nats, "NATS on ");
         between = "; ";
     }
     if (places->websocket) {
         text_add_text(line, between);
-        add_place(line, places->websocket, "WebSocket on ");
+        add_address(line, places->websocket, "WebSocket on ");
     }
     if (places->http) {
         text_add_text(line, between);
-        add_place(line, places->http, "HTTP on ");
+        add_address(line, places->http, "HTTP on ");
         between = "; ";
     }
     if (places->registry) {
         text_add_text(line, between);
-        add_place(line, places->registry, "schema registry on ");
+        add_address(line, places->registry, "schema registry on ");
     } else if (*between == 0) {
         text_add_text(line, "no listeners");
     }
@@ -50,13 +50,14 @@ static void add_console(struct listener *http, const struct server_settings *set
                         struct text *line)
 {
     struct slice base = settings->http_base_path;
-    add_place(line, http, settings->http_is_secure ? "; console: https://" : "; console: http://");
+    add_address(line, http,
+                settings->http_is_secure ? "; console: https://" : "; console: http://");
     text_add(line, base);
     text_add_text(line, "/");
 }
 
 /* Tools that start Kafka's container images wait for these lines. */
-static void say_kafka_ready(const struct server_options *options)
+static void print_kafka_ready(const struct server_options *options)
 {
     struct text line;
     text_init(&line);
@@ -70,7 +71,7 @@ static void say_kafka_ready(const struct server_options *options)
     text_deinit(&line);
 }
 
-void server_ready_say(const struct server_options *options, const struct server_places *places)
+void server_ready_announce(const struct server_options *options, const struct server_places *places)
 {
     uint64_t ns = options->os->ops->mono_ns(options->os) - options->started_ns;
     struct text line;
@@ -79,13 +80,13 @@ void server_ready_say(const struct server_options *options, const struct server_
                     (unsigned long long)(ns / 1000000));
     add_listeners(places, &line);
     text_add_format(&line, ", data in %s", options->data_dir);
-    if (places->http && console_is_there())
+    if (places->http && console_is_available())
         add_console(places->http, options->settings, &line);
     if (!line.failed)
         options->say(options->arg, line.data);
     text_deinit(&line);
     if (options->settings->has_kafka_variables)
-        say_kafka_ready(options);
+        print_kafka_ready(options);
     if (options->settings->is_nats_server && places->nats)
         server_nats_say(options, places);
     server_notify(options, "READY=1");

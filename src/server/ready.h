@@ -15,4 +15,5 @@ struct server_places {
     struct listener *registry; /* the schema registry's own port */
 };
 
-void server_ready_say(const struct server_options *options, const struct server_places *places);
+void server_ready_announce(const struct server_options *options,
+                           const struct server_places *places);

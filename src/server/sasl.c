@@ -14,10 +14,10 @@
 
 struct server_sasl_rules {
     struct server_sasl_rules *next;
-    struct kafka_sasl_rules face;
+    struct kafka_sasl_rules kafka;
     struct map users;
     struct security_bearer bearer;
-    struct kafka_keys_source source;
+    struct kafka_jwks_source source;
     const struct server_tls *source_tls; /* set if source has an https URL */
     struct os *os;
     struct security_gssapi *gssapi;
@@ -40,7 +40,7 @@ static enum err load_keys(struct server_sasl_rules *rules, const struct server_s
     return err;
 }
 
-static enum err open_source_tls(const struct kafka_keys_source *source, struct security_tls **out,
+static enum err open_source_tls(const struct kafka_jwks_source *source, struct security_tls **out,
                                 struct diag *diag)
 {
     const struct server_sasl_rules *rules = CONTAINER_OF(source, struct server_sasl_rules, source);
@@ -51,11 +51,11 @@ static enum err open_source_tls(const struct kafka_keys_source *source, struct s
 static enum err check_source_tls(const struct server_sasl_rules *rules, struct diag *diag)
 {
     const struct server_tls *tls = rules->source_tls;
-    struct security_tls *made = NULL;
+    struct security_tls *loaded = NULL;
     if (!tls->trusted.certificates_file && !tls->trusted.certificates)
         return ERR_OK;
-    enum err err = open_source_tls(&rules->source, &made, diag);
-    security_tls_unref(made);
+    enum err err = open_source_tls(&rules->source, &loaded, diag);
+    security_tls_unref(loaded);
     return err;
 }
 
@@ -72,11 +72,11 @@ static enum err find_keys(struct server_sasl_rules *rules, const struct server_s
         .subject_claim = sasl->subject_claim,
         .skew_ms = sasl->skew_ms,
     };
-    rules->face.bearer = &rules->bearer;
+    rules->kafka.bearer = &rules->bearer;
     if (sasl->key_set_file)
         return load_keys(rules, sasl, os, diag);
     rules->source = sasl->key_set;
-    rules->face.source = &rules->source;
+    rules->kafka.source = &rules->source;
     if (!sasl->key_set_tls)
         return ERR_OK;
     rules->source_tls = sasl->key_set_tls;
@@ -94,24 +94,24 @@ enum err server_sasl_open(struct server_sasl_all *all, const struct server_sasl 
         return ERR_NO_MEMORY;
     rules->next = all->newest;
     all->newest = rules;
-    rules->face = (struct kafka_sasl_rules){
+    rules->kafka = (struct kafka_sasl_rules){
         .mechanism_count = sasl->mechanism_count,
         .users = &rules->users,
         .frame_size_max = sasl->frame_size_max,
         .failure_delay_ms = sasl->failure_delay_ms,
     };
-    memcpy(rules->face.mechanisms, sasl->mechanisms, sizeof(sasl->mechanisms));
-    memcpy(rules->face.session_max_ms, sasl->session_max_ms, sizeof(sasl->session_max_ms));
+    memcpy(rules->kafka.mechanisms, sasl->mechanisms, sizeof(sasl->mechanisms));
+    memcpy(rules->kafka.session_max_ms, sasl->session_max_ms, sizeof(sasl->session_max_ms));
     arena_init(&rules->arena, 0);
     map_init(&rules->users, USERS_SEED);
     for (size_t i = 0; i < sasl->user_count; i++)
         if (!map_put(&rules->users, sasl->users[i].name, (void *)(uintptr_t)&sasl->users[i], NULL))
             return ERR_NO_MEMORY;
-    *out_rules = &rules->face;
+    *out_rules = &rules->kafka;
     enum err err = find_keys(rules, sasl, os, diag);
     if (!err && sasl->gssapi.keytab)
         err = security_gssapi_open(&sasl->gssapi, &rules->gssapi, diag);
-    rules->face.gssapi = rules->gssapi;
+    rules->kafka.gssapi = rules->gssapi;
     return err;
 }
 

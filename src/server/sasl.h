@@ -17,7 +17,7 @@ struct server_sasl {
     const struct kafka_sasl_user *users; /* names are unique */
     size_t user_count;
     const char *key_set_file;             /* JWKS file for OAUTHBEARER, or NULL */
-    struct kafka_keys_source key_set;     /* remote JWKS; url is NULL if unused */
+    struct kafka_jwks_source key_set;     /* remote JWKS; url is NULL if unused */
     const struct server_tls *key_set_tls; /* set if key_set has an https URL */
     struct slice issuer;                  /* this and the next fields: see struct security_bearer */
     const struct slice *audiences;

@@ -17,16 +17,16 @@
 #include "server/cluster.h"
 #include "server/http.h"
 #include "server/keystore.h"
-#include "server/loading.h"
 #include "server/modules.h"
 #include "server/nats.h"
 #include "server/notify.h"
 #include "server/ready.h"
+#include "server/reload.h"
 #include "server/sasl.h"
-#include "server/secure.h"
 #include "server/settings_jetstream.h"
 #include "server/staple.h"
 #include "server/system.h"
+#include "server/tls_reload.h"
 #include "server/topics.h"
 #include "store/loss.h"
 
@@ -55,13 +55,13 @@ struct server {
     struct listener *listeners[SERVER_SETTINGS_LISTENERS_MAX];
     size_t listener_count;
     struct server_sasl_all sasl;
-    struct server_secure secure;
+    struct server_tls_reload secure;
     struct server_staples staples;
     struct server_keystores keystores;
-    const void *secured[SERVER_SECURE_DOORS_MAX]; /* by its doors: Kafka's listener, a room, or the
+    const void *secured[SERVER_TLS_RELOAD_MAX]; /* by its doors: Kafka's listener, a room, or the
                                                      place of the listener for WebSocket */
-    struct cluster *cluster;                      /* NULL: this node is in none */
-    struct cluster_replicas *replicas;            /* also of a cluster that it has left */
+    struct cluster *cluster;                    /* NULL: this node is in none */
+    struct cluster_replicas *replicas;          /* also of a cluster that it has left */
     struct nats *nats;
     struct jetstream *jetstream;    /* NULL: off */
     struct listener *nats_listener; /* NULL: none */
@@ -72,7 +72,7 @@ struct server {
     struct server_topics topics;
     unsigned waits; /* for what has to be there before clients are let in */
     struct server_backup backup;
-    struct server_loading loading;
+    struct server_reload_state loading;
     struct diag failure; /* why it ends although nobody asked it to; empty: it does not */
     bool is_waiting;     /* clients are not let in yet */
     bool has_files;      /* pid and ports are written */
@@ -131,8 +131,8 @@ static void close_listeners(struct server *server)
     server->listener_count = 0;
     close_one(&server->nats_listener);
     close_one(&server->websocket_listener);
-    server_http_refuse(&server->http);
-    server_backup_refuse(&server->backup);
+    server_http_stop(&server->http);
+    server_backup_stop_listening(&server->backup);
 }
 
 /* No broker and no client of the cluster is sent here any more. */
@@ -141,7 +141,7 @@ static void clients_leave(void *arg)
     struct server *server = arg;
     close_listeners(server);
     if (server->jetstream)
-        jetstream_dismiss(server->jetstream);
+        jetstream_notify_shutdown(server->jetstream);
     conn_shutdown_all(server->reactor, SERVER_DRAIN_MS, conns_are_closed, server);
 }
 
@@ -201,7 +201,7 @@ static void server_signal(struct core *core, struct core_watch *watch, uint32_t 
     int number;
     while ((number = os->ops->signal_read(os, watch->fd)) > 0) {
         if (number == SIGHUP)
-            server_loading_begin(&server->loading, NULL);
+            server_reload_begin(&server->loading, NULL);
         else if (number == SIGUSR2)
             server_go_lame(server);
         else if (number == SIGUSR1)
@@ -331,10 +331,10 @@ static enum err open_broker(struct server *server, struct diag *diag)
         .view_prefix = options->settings->nats->view_prefix,
         .data_dir = options->data_dir,
         .settings = &options->settings->broker,
-        .idle = options->settings->idle,
+        .ignored = options->settings->ignored,
         .idle_count = options->settings->idle_count,
         .modules = server_modules,
-        .guard = options->settings->guard,
+        .authorizer = options->settings->authorizer,
         .token_secret = options->settings->token_secret,
         .cluster_id = options->settings->has_cluster_id ? &options->settings->cluster_id : NULL,
     };
@@ -349,14 +349,14 @@ static void put_tls(void *arg, size_t door, struct security_tls *tls)
 {
     struct server *server = arg;
     if (server->secured[door] == server->nats)
-        nats_secure(server->nats, tls);
+        nats_tls_set(server->nats, tls);
     else if (server->secured[door] == &server->websocket_listener)
-        nats_secure_websocket(server->nats, tls);
+        nats_websocket_set_tls(server->nats, tls);
     else if (server->secured[door] == server->http.admin)
-        server_http_secure(&server->http, tls);
+        server_http_set_tls(&server->http, tls);
     else
         kafka_secure(server->kafka, server->secured[door], tls);
-    server_staple_look(&server->staples, door);
+    server_staple_check(&server->staples, door);
 }
 
 /* Certificates for the NATS or the HTTP room. */
@@ -364,7 +364,7 @@ static enum err open_door(struct server *server, const void *room, const struct 
                           struct diag *diag)
 {
     struct security_tls *tls;
-    enum err err = server_secure_add(&server->secure, wanted, &tls, diag);
+    enum err err = server_tls_reload_add(&server->secure, wanted, &tls, diag);
     if (err)
         return err;
     server->secured[server->secure.count - 1] = room;
@@ -374,9 +374,9 @@ static enum err open_door(struct server *server, const void *room, const struct 
 
 static enum err open_secure(struct server *server, struct diag *diag)
 {
-    struct server_secure_options options = {
+    struct server_tls_reload_options options = {
         .core = reactor_core(server->reactor, 0), .put = put_tls, .arg = server};
-    enum err err = server_secure_init(&server->secure, &options);
+    enum err err = server_tls_reload_init(&server->secure, &options);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
     return err;
@@ -396,7 +396,7 @@ static enum err open_kafka_listener(struct server *server,
     enum err err = server_address_resolve(&address, server->options.os, diag);
     options.address_size = address.socket_size;
     if (!err && wanted->tls)
-        err = server_secure_add(&server->secure, wanted->tls, &options.tls, diag);
+        err = server_tls_reload_add(&server->secure, wanted->tls, &options.tls, diag);
     if (!err && wanted->sasl)
         err =
             server_sasl_open(&server->sasl, wanted->sasl, server->options.os, &options.sasl, diag);
@@ -490,7 +490,7 @@ static enum err open_jetstream(struct server *server, struct diag *diag)
 {
     struct jetstream_options options = {
         .reactor = server->reactor,
-        .exchange = nats_exchange(server->nats),
+        .bus = nats_bus(server->nats),
         .server_name = slice_text(nats_id(server->nats)),
         .data_dir = server->options.data_dir,
         .has_journal_loss = store_has_journal_loss(server->store),
@@ -543,7 +543,7 @@ static enum err open_pages(struct server *server, struct diag *diag)
         .starting = &server->is_waiting,
         .started_ns = server->options.started_ns,
         .open_files_max = server->options.open_files_max,
-        .reload_fn = server_loading_begin,
+        .reload_fn = server_reload_begin,
         .reload_arg = &server->loading,
     };
     struct server_places places = places_of(server);
@@ -556,7 +556,7 @@ static enum err open_pages(struct server *server, struct diag *diag)
 static void say_ready(struct server *server)
 {
     struct server_places places = places_of(server);
-    server_ready_say(&server->options, &places);
+    server_ready_announce(&server->options, &places);
 }
 
 static enum err listeners_each(struct server *server, enum err (*act)(struct listener *listener))
@@ -638,7 +638,7 @@ void server_reload(struct server *server, struct server_settings *take_settings)
                   err_text(ERR_NO_MEMORY));
     server_http_reload(&server->http);
     server_system_reload(server->system);
-    server_secure_change(&server->secure, take_settings);
+    server_tls_reload_change(&server->secure, take_settings);
     server_topics_reload(&server->topics, reactor_core(server->reactor, 0), take_settings);
 }
 
@@ -663,7 +663,7 @@ enum err server_open(const struct server_options *options, struct server **out, 
         }
     }
     balance_start(server->reactor, NULL);
-    server_secure_watch(&server->secure);
+    server_tls_reload_watch(&server->secure);
     *out = server;
     return ERR_OK;
 }
@@ -714,8 +714,8 @@ bool server_close(struct server *server)
     }
     if (server->reactor)
         reactor_close(server->reactor);
-    server_loading_close(&server->loading);
-    server_secure_deinit(&server->secure);
+    server_reload_close(&server->loading);
+    server_tls_reload_deinit(&server->secure);
     server_sasl_close(&server->sasl);
     free(server);
     return true;

@@ -11,7 +11,8 @@ struct server;
 struct server_options {
     struct os *os;
     struct logger *logger;
-    const struct server_recent *recent; /* server/recent.h: what it has written; NULL: not kept */
+    const struct server_log_ring
+        *recent; /* server/log_ring.h: what it has written; NULL: not kept */
     const struct server_settings *settings; /* lives as long as the server */
     const char *data_dir;                   /* absolute */
     unsigned core_count;

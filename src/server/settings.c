@@ -4,7 +4,6 @@
 
 #include "server/conf_encoding.h"
 #include "server/conf_properties.h"
-#include "server/settings_absent.h"
 #include "server/settings_cluster.h"
 #include "server/settings_console.h"
 #include "server/settings_hint.h"
@@ -13,6 +12,7 @@
 #include "server/settings_nats.h"
 #include "server/settings_options.h"
 #include "server/settings_topics.h"
+#include "server/settings_unsupported.h"
 #include "server/settings_variables.h"
 
 /* --- the file --------------------------------------------------------------------------------- */
@@ -32,15 +32,15 @@ static enum err apply_known(struct server_settings_load *load, const struct serv
 
 static enum err apply_pair(struct server_settings_load *load, const struct server_conf_pair *pair)
 {
-    struct server_report *report = &load->settings->report;
+    struct server_diagnostics *report = &load->settings->report;
     enum err err = apply_known(load, pair);
     if (!err)
-        server_report_origin(report, (const char *)pair->key.data, &pair->place);
+        server_diagnostics_origin(report, (const char *)pair->key.data, &pair->place);
     if (err != ERR_NOT_FOUND)
         return err;
-    const struct server_absent *absent = server_settings_absent_nats(pair->key);
+    const struct server_unsupported *absent = server_settings_unsupported_nats(pair->key);
     if (absent)
-        return server_settings_absent_apply(absent, pair, "nats-server", report, load->diag);
+        return server_settings_unsupported_apply(absent, pair, "nats-server", report, load->diag);
     return pair->is_used ? ERR_OK : server_settings_hint_top(pair, load->diag);
 }
 
@@ -83,8 +83,8 @@ static enum err apply_file(struct server_settings_load *load,
     if (!err && !map.pairs)
         settings->report.empty_file = text.name;
     for (const struct server_conf_pair *pair = map.pairs;
-         !err && pair && !server_report_is_full(&settings->report); pair = pair->next)
-        err = server_report_take(&settings->report, apply_pair(load, pair), load->diag);
+         !err && pair && !server_diagnostics_is_full(&settings->report); pair = pair->next)
+        err = server_diagnostics_absorb(&settings->report, apply_pair(load, pair), load->diag);
     return err;
 }
 
@@ -110,7 +110,7 @@ static enum err apply_properties(struct server_settings_load *load,
     enum err err = server_settings_kafka_apply(settings, &source, load->diag);
     if (err || !settings->kafka_is_default)
         return err;
-    server_report_origin(&settings->report, "listeners", &place);
+    server_diagnostics_origin(&settings->report, "listeners", &place);
     return server_settings_listeners_set(settings, SLICE_LITERAL(":9092"), &place, load->diag);
 }
 
@@ -122,7 +122,8 @@ static enum err look_for_variables(struct server_settings_load *load)
     server_conf_properties_init(&properties, &load->settings->arena);
     enum err err = server_settings_variables(&properties, load->input->source->variables);
     for (const struct server_conf_pair *pair = properties.first; pair; pair = pair->next)
-        if (server_settings_kafka_is_known(pair->key) && !server_settings_absent_kafka(pair->key))
+        if (server_settings_kafka_is_known(pair->key) &&
+            !server_settings_unsupported_kafka(pair->key))
             load->settings->report.unread_variable = pair->place.file;
     server_conf_properties_deinit(&properties);
     return err;
@@ -234,7 +235,7 @@ static enum err choose_data(struct server_settings *settings, struct diag *diag)
                                     kafka_data, data);
     if (kafka_data) {
         settings->data = kafka_data;
-        server_report_origin(&settings->report, "data", &settings->kafka_data_place);
+        server_diagnostics_origin(&settings->report, "data", &settings->kafka_data_place);
     }
     if (!settings->data && keeps)
         settings->data = "./leat-data";
@@ -280,25 +281,25 @@ static enum err init(struct server_settings *settings, const struct server_setti
 static enum err finish(struct server_settings_load *load)
 {
     struct server_settings *settings = load->settings;
-    struct server_report *report = &settings->report;
+    struct server_diagnostics *report = &settings->report;
     struct diag *diag = load->diag;
     enum err err = ERR_OK;
     if (load->nats_user.data || load->nats_password.data || load->nats_token.data)
         err = server_settings_nats_login(settings, load->nats_user, load->nats_password,
                                          load->nats_token, diag);
-    err = server_report_take(report, err, diag);
+    err = server_diagnostics_absorb(report, err, diag);
     if (!err)
-        err = server_report_take(report, server_settings_nats_finish(settings, diag), diag);
+        err = server_diagnostics_absorb(report, server_settings_nats_finish(settings, diag), diag);
     if (!err)
         err = server_settings_kafka_finish(settings, diag);
     if (!err)
-        err = server_report_take(report, choose_data(settings, diag), diag);
+        err = server_diagnostics_absorb(report, choose_data(settings, diag), diag);
     if (!err)
-        err = server_report_take(report, check_doors(settings, diag), diag);
+        err = server_diagnostics_absorb(report, check_doors(settings, diag), diag);
     if (!err)
         err = server_settings_console_finish(settings, diag);
     if (!err)
-        err = server_report_take(report, server_settings_topics_check(settings, diag), diag);
+        err = server_diagnostics_absorb(report, server_settings_topics_check(settings, diag), diag);
     return err;
 }
 
@@ -328,7 +329,7 @@ static enum err load_once(struct server_settings *settings,
     diag->text[0] = 0;
     enum err err = init(settings, input, diag);
     settings->cluster.has_own_data = has_own_data;
-    return err ? err : server_report_take(&settings->report, load_all(&load), diag);
+    return err ? err : server_diagnostics_absorb(&settings->report, load_all(&load), diag);
 }
 
 enum err server_settings_load(struct server_settings *settings,
@@ -346,7 +347,7 @@ enum err server_settings_load(struct server_settings *settings,
                  SERVER_CONF_TREE_SIZE_MAX >> 20);
     if (err || settings->report.refusals.count == 0)
         return err;
-    const struct server_report_note *first = settings->report.refusals.first;
+    const struct server_diagnostics_note *first = settings->report.refusals.first;
     diag_set(diag, "%s", first ? first->words : err_text(ERR_NO_MEMORY));
     return ERR_INVALID;
 }

@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/uuid.h"
-#include "broker/guard.h"
+#include "broker/authorizer.h"
 #include "broker/plan.h"
 #include "broker/settings.h"
 #include "cluster/cluster.h"
@@ -12,7 +12,7 @@
 #include "nats/config.h"
 #include "server/address.h"
 #include "server/conf.h"
-#include "server/report.h"
+#include "server/diagnostics.h"
 #include "server/tls.h"
 #include "store/store.h"
 
@@ -54,7 +54,7 @@ struct server_kafka_words {
     const struct server_conf_value *control;
 };
 
-/* Of the authorizer, as settings_guard.c keeps them; NULL: not given. */
+/* Of the authorizer, as settings_authorizer.c keeps them; NULL: not given. */
 struct server_guard_words {
     const struct server_conf_pair *super_users;
     const struct server_conf_pair *allows_without;
@@ -124,7 +124,7 @@ struct server_settings {
     bool has_cluster_id;
     struct uuid cluster_id;   /* of a new data folder */
     bool has_kafka_variables; /* KAFKA_... of the environment count, as in Kafka's images */
-    struct server_report report;
+    struct server_diagnostics report;
     const char *data;       /* the folder of all logs, as written; NULL: nothing is to be kept */
     const char *kafka_data; /* the same as log.dirs has it; NULL: it was not given */
     struct server_conf_place kafka_data_place;
@@ -141,7 +141,8 @@ struct server_settings {
     int *kafka_ranks; /* settings_kafka.c: of the names that gave the values */
     struct server_guard_words guard_words;
     struct server_settings_cluster cluster;
-    const struct broker_guard_options *guard; /* NULL: no authorizer, everybody may do everything */
+    const struct broker_authorizer_options
+        *authorizer; /* NULL: no authorizer, everybody may do everything */
     const struct server_conf_value *kafka_users; /* the block users; NULL: not given */
     struct slice token_secret;                   /* of delegation tokens; null: there are none */
     bool kafka_anonymous; /* Kafka clients are not asked who they are although NATS's are */
@@ -180,7 +181,7 @@ struct server_settings {
     struct broker_plan plan;    /* topics that are to be there */
     const struct server_topic_places *const *plan_places; /* settings_topics.c: of its topics */
     struct broker_settings broker;                        /* its texts live as long as this */
-    struct broker_setting_pair *idle; /* of Kafka's, without effect: only shown */
+    struct broker_setting_pair *ignored; /* of Kafka's, without effect: only shown */
     size_t idle_count;
 };
 

@@ -9,10 +9,10 @@
 #include <strings.h>
 
 #include "base/data_format.h"
-#include "server/settings_absent.h"
 #include "server/settings_listeners.h"
 #include "server/settings_login.h"
 #include "server/settings_security.h"
+#include "server/settings_unsupported.h"
 
 #define MEMBER "leat.cluster.member"
 
@@ -21,25 +21,24 @@ static bool is_text(const struct server_conf_value *value)
     return value->type != SERVER_CONF_MAP && value->type != SERVER_CONF_ARRAY;
 }
 
-struct folder_look {
+struct dir_contents {
     bool has_data;
     bool is_of_member;
 };
 
 static void entry_found(void *arg, const char *name, bool is_directory)
 {
-    struct folder_look *look = arg;
-    look->has_data |= strcmp(name, "catalogue") == 0 || strcmp(name, "journal") == 0;
-    look->is_of_member |= strcmp(name, DATA_MEMBER_FILE) == 0;
+    struct dir_contents *contents = arg;
+    contents->has_data |= strcmp(name, "catalogue") == 0 || strcmp(name, "journal") == 0;
+    contents->is_of_member |= strcmp(name, DATA_MEMBER_FILE) == 0;
 }
 
-bool server_settings_cluster_has_own_data(const struct server_conf_source *source,
-                                          const char *folder)
+bool server_settings_cluster_has_own_data(const struct server_conf_source *source, const char *dir)
 {
-    struct folder_look look = {0};
-    return folder && source && source->list &&
-           source->list(source->arg, folder, entry_found, &look) == ERR_OK && look.has_data &&
-           !look.is_of_member;
+    struct dir_contents contents = {0};
+    return dir && source && source->list &&
+           source->list(source->arg, dir, entry_found, &contents) == ERR_OK && contents.has_data &&
+           !contents.is_of_member;
 }
 
 static bool is_quorum(struct slice key)
@@ -69,8 +68,8 @@ static void member_imply(struct server_settings_cluster *cluster,
     cluster->place = roles->place;
 }
 
-enum err server_settings_cluster_look(struct server_settings *settings,
-                                      const struct server_conf_value *map, struct diag *diag)
+enum err server_settings_cluster_detect(struct server_settings *settings,
+                                        const struct server_conf_value *map, struct diag *diag)
 {
     struct server_settings_cluster *cluster = &settings->cluster;
     for (const struct server_conf_pair *pair = map->pairs; pair; pair = pair->next) {
@@ -107,7 +106,7 @@ static enum err controller_add(struct server_settings *settings, struct slice te
     enum err err = server_address_parse_name(text, &settings->arena, &host, &port, diag);
     if (err)
         return err;
-    if (host.size == 0 || host.size > NAMES_HOST_SIZE_MAX || port == 0) {
+    if (host.size == 0 || host.size > DNS_CACHE_HOST_SIZE_MAX || port == 0) {
         diag_set(diag, "'%.*s' is not the address of a controller, as host:port",
                  (int)MIN(text.size, 80), (const char *)text.data);
         return ERR_INVALID;
@@ -211,7 +210,7 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
     struct server_settings_cluster *cluster = &settings->cluster;
     for (size_t i = 0; i < COUNT_OF(shown); i++)
         if (cluster->is_on && server_conf_key_equal(pair->key, shown[i]))
-            server_report_origin(&settings->report, shown[i], &pair->place);
+            server_diagnostics_origin(&settings->report, shown[i], &pair->place);
     if (server_conf_key_equal(pair->key, MEMBER))
         return ERR_OK;
     if (server_conf_key_equal(pair->key, "leat.cluster.id"))
@@ -231,20 +230,20 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
     if (server_conf_key_equal(pair->key, "security.inter.broker.protocol"))
         return text_apply(&cluster->between_protocol, pair, diag);
     if (server_conf_key_equal(pair->key, "default.replication.factor"))
-        return server_settings_absent_apply(server_settings_absent_member(pair->key), pair, "Kafka",
-                                            &settings->report, diag);
+        return server_settings_unsupported_apply(server_settings_unsupported_member(pair->key),
+                                                 pair, "Kafka", &settings->report, diag);
     return number_apply(cluster, pair, diag);
 }
 
 /* --- final validation ------------------------------------------------------------------------- */
 
-static void refuse(struct server_settings *settings, const char *words, struct diag *diag)
+static void reject(struct server_settings *settings, const char *message, struct diag *diag)
 {
-    (void)server_conf_complain(diag, &settings->cluster.place, "%s", words);
-    server_report_refuse(&settings->report, diag);
+    (void)server_conf_complain(diag, &settings->cluster.place, "%s", message);
+    server_diagnostics_error(&settings->report, diag);
 }
 
-static enum err controller_secure(struct server_settings *settings, struct diag *diag)
+static enum err controller_security(struct server_settings *settings, struct diag *diag)
 {
     struct server_settings_cluster *cluster = &settings->cluster;
     const char *name;
@@ -258,12 +257,13 @@ static enum err controller_secure(struct server_settings *settings, struct diag 
     if (!err && has_login)
         err = server_settings_login(settings, name, "sasl.mechanism.controller.protocol",
                                     &cluster->controller_login, diag);
-    return server_report_take(&settings->report, err, diag);
+    return server_diagnostics_absorb(&settings->report, err, diag);
 }
 
 /* Sets up TLS and SASL for replication, which uses the other brokers' listener of the same name. */
-static enum err between_secure(struct server_settings *settings,
-                               const struct server_kafka_listener *listener, struct diag *diag)
+static enum err inter_broker_security(struct server_settings *settings,
+                                      const struct server_kafka_listener *listener,
+                                      struct diag *diag)
 {
     struct server_settings_cluster *cluster = &settings->cluster;
     const char *between = cluster->between ? cluster->between : "PLAINTEXT";
@@ -277,7 +277,7 @@ static enum err between_secure(struct server_settings *settings,
         err =
             server_settings_login(settings, listener->name, "sasl.mechanism.inter.broker.protocol",
                                   &cluster->between_login, diag);
-    return server_report_take(&settings->report, err, diag);
+    return server_diagnostics_absorb(&settings->report, err, diag);
 }
 
 /* Returns the advertised host or, as in Kafka, the address that the listener is bound to. Returns
@@ -311,8 +311,8 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < settings->kafka_listener_count; i++) {
         const struct server_kafka_listener *listener = &settings->kafka_listeners[i];
-        struct diag words;
-        enum err err = between_secure(settings, listener, diag);
+        struct diag message;
+        enum err err = inter_broker_security(settings, listener, diag);
         if (err)
             return err;
         if (cluster->between && strcasecmp(cluster->between, listener->name) == 0) {
@@ -324,10 +324,10 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
                                                   : server_address_port(&listener->address.socket);
         if (!host || !host[0] || port == 0) {
             diag_set(
-                &words,
+                &message,
                 "a cluster member must advertise its address: add %.80s to advertised.listeners",
                 listener->name);
-            refuse(settings, words.text, diag);
+            reject(settings, message.text, diag);
         }
         cluster->endpoints[cluster->endpoint_count++] = (struct cluster_endpoint){
             .name = listener->name,
@@ -337,7 +337,7 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
         };
     }
     if (!has_between)
-        refuse(settings,
+        reject(settings,
                "no listener matches inter.broker.listener.name or security.inter.broker.protocol",
                diag);
     return ERR_OK;
@@ -349,13 +349,13 @@ enum err server_settings_cluster_finish(struct server_settings *settings, struct
     if (!cluster->is_on)
         return ERR_OK;
     if (cluster->controller_count == 0)
-        refuse(settings, "a member of a cluster needs controller.quorum.bootstrap.servers", diag);
-    if (!server_report_origin_of(&settings->report, "node.id"))
-        refuse(settings, "a member of a cluster needs node.id", diag);
+        reject(settings, "a member of a cluster needs controller.quorum.bootstrap.servers", diag);
+    if (!server_diagnostics_origin_of(&settings->report, "node.id"))
+        reject(settings, "a member of a cluster needs node.id", diag);
     if (cluster->is_implied)
-        server_report_origin(&settings->report, MEMBER, &cluster->place);
+        server_diagnostics_origin(&settings->report, MEMBER, &cluster->place);
     if (!cluster->between)
         cluster->between = cluster->between_protocol;
-    enum err err = controller_secure(settings, diag);
+    enum err err = controller_security(settings, diag);
     return err ? err : endpoints_fill(settings, diag);
 }

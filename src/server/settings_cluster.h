@@ -6,12 +6,11 @@
 
 /* Determines whether the node is a cluster member. Call before applying the map, since the meaning
  * of its settings depends on that. On ERR_INVALID, diag has file, line and message. */
-NODISCARD enum err server_settings_cluster_look(struct server_settings *settings,
-                                                const struct server_conf_value *map,
-                                                struct diag *diag);
+NODISCARD enum err server_settings_cluster_detect(struct server_settings *settings,
+                                                  const struct server_conf_value *map,
+                                                  struct diag *diag);
 /* Returns true if the directory holds the data of a standalone server. */
-bool server_settings_cluster_has_own_data(const struct server_conf_source *source,
-                                          const char *folder);
+bool server_settings_cluster_has_own_data(const struct server_conf_source *source, const char *dir);
 /* Applies one setting. Returns ERR_NOT_FOUND if it means the same as without a cluster. On
  * ERR_INVALID, diag has file, line and message. */
 NODISCARD enum err server_settings_cluster_apply(struct server_settings *settings,

@@ -96,7 +96,7 @@ enum err server_settings_console(struct server_settings *settings,
 }
 
 /* Only one server per machine can use the default ports, so only it takes the console's port. */
-static bool is_at_usual_port(const struct server_settings *settings)
+static bool is_at_default_port(const struct server_settings *settings)
 {
     for (size_t i = 0; i < settings->kafka_listener_count; i++)
         if (server_address_port(&settings->kafka_listeners[i].address.socket) == 9092)
@@ -131,7 +131,7 @@ enum err server_settings_console_finish(struct server_settings *settings, struct
 {
     share_kafka_names(settings);
     settings->http_is_default =
-        settings->http_is_default && !settings->is_nats_server && is_at_usual_port(settings);
+        settings->http_is_default && !settings->is_nats_server && is_at_default_port(settings);
     if (!settings->http_is_default)
         return ERR_OK;
     settings->has_http = true;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/nearest.h"
-#include "server/settings_absent.h"
+#include "server/settings_unsupported.h"
 
 #define SHOWN       64 /* bytes of a name from the file */
 #define TOPIC_SHOWN 249
@@ -95,7 +95,7 @@ static const char *did_you_mean_of(struct slice name, const char *const *names, 
 /* Without a dot it is a key of the top level, written wrong or not. */
 static bool is_dotted_absent(struct slice name)
 {
-    return memchr(name.data, '.', name.size) && server_settings_absent_kafka(name);
+    return memchr(name.data, '.', name.size) && server_settings_unsupported_kafka(name);
 }
 
 enum err server_settings_hint_top(const struct server_conf_pair *pair, struct diag *diag)

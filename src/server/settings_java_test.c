@@ -236,13 +236,13 @@ static void test_names_that_nobody_knows(void **state)
     struct fixture *fixture = *state;
     load_file(fixture, "advertised.isteners=PLAINTEXT://a:1\ncolour=blue\ncores=2");
     assert_int_equal(unknown_count(fixture), 3);
-    const struct server_report_note *note = fixture->settings.report.unknown.first;
+    const struct server_diagnostics_note *note = fixture->settings.report.unknown.first;
     assert_string_equal(note->name, "advertised.isteners");
     assert_string_equal(note->words, "did you mean 'advertised.listeners'?");
     assert_int_equal(note->next->place.line, 2);
     struct text words;
     text_init(&words);
-    server_report_warning(&fixture->settings.report, &words);
+    server_diagnostics_warning(&fixture->settings.report, &words);
     assert_non_null(strstr(words.data,
                            "advertised.isteners (did you mean 'advertised.listeners'?), "
                            "colour, cores (it is a setting of Leat"));

@@ -4,13 +4,13 @@
 
 #include "server/conf_scalar.h"
 
-struct idle {
+struct ignored {
     const char *name;
     const char *why;
 };
 
 /* Settings that are ignored. */
-static const struct idle idle[] = {
+static const struct ignored ignored[] = {
     {"sync", "every acknowledged message is on disk"},
     {"sync_interval", "every acknowledged message is on disk"},
     {"unique_tag", "there are no other servers"},
@@ -27,7 +27,7 @@ static const struct idle idle[] = {
 };
 
 /* Settings that are rejected, because ignoring them would break a guarantee. */
-static const struct idle refused[] = {
+static const struct ignored rejected[] = {
     {"key", "encryption at rest is not supported: remove it, and encrypt the disk"},
     {"ek", "encryption at rest is not supported: remove it, and encrypt the disk"},
     {"encryption_key", "encryption at rest is not supported: remove it, and encrypt the disk"},
@@ -48,8 +48,9 @@ static enum err read_size(const struct server_conf_pair *pair, int64_t *out, str
     return ERR_OK;
 }
 
-enum err server_settings_jetstream_folder(struct server_settings *settings,
-                                          const struct server_conf_value *value, struct diag *diag)
+enum err server_settings_jetstream_store_dir(struct server_settings *settings,
+                                             const struct server_conf_value *value,
+                                             struct diag *diag)
 {
     if (value->type != SERVER_CONF_STRING || value->text.size == 0 ||
         memchr(value->text.data, 0, value->text.size))
@@ -128,10 +129,10 @@ static enum err read_limits(struct server_settings *settings, const char *block,
         else if (is_outer && server_conf_key_equal(pair->key, "batch"))
             err = read_limits(settings, "batch", &pair->value, diag);
         else if (is_outer && server_conf_key_equal(pair->key, "max_ha_assets"))
-            server_report_idle(&settings->report,
-                               &(struct server_report_note){.name = "max_ha_assets",
-                                                            .words = "there are no other servers",
-                                                            .place = pair->place});
+            server_diagnostics_ignored(&settings->report, &(struct server_diagnostics_note){
+                                                              .name = "max_ha_assets",
+                                                              .words = "there are no other servers",
+                                                              .place = pair->place});
         else
             err = server_conf_complain(diag, &pair->place, "'%s' has no setting '%.*s'", block,
                                        (int)pair->key.size, (const char *)pair->key.data);
@@ -142,15 +143,15 @@ static enum err read_limits(struct server_settings *settings, const char *block,
 static enum err apply_other(struct server_settings *settings, const struct server_conf_pair *pair,
                             struct diag *diag)
 {
-    for (size_t i = 0; i < COUNT_OF(refused); i++)
-        if (server_conf_key_equal(pair->key, refused[i].name))
-            return server_conf_complain(diag, &pair->place, "%s", refused[i].why);
-    for (size_t i = 0; i < COUNT_OF(idle); i++) {
-        if (!server_conf_key_equal(pair->key, idle[i].name))
+    for (size_t i = 0; i < COUNT_OF(rejected); i++)
+        if (server_conf_key_equal(pair->key, rejected[i].name))
+            return server_conf_complain(diag, &pair->place, "%s", rejected[i].why);
+    for (size_t i = 0; i < COUNT_OF(ignored); i++) {
+        if (!server_conf_key_equal(pair->key, ignored[i].name))
             continue;
-        struct server_report_note note = {
-            .name = idle[i].name, .words = idle[i].why, .place = pair->place};
-        server_report_idle(&settings->report, &note);
+        struct server_diagnostics_note note = {
+            .name = ignored[i].name, .words = ignored[i].why, .place = pair->place};
+        server_diagnostics_ignored(&settings->report, &note);
         return ERR_OK;
     }
     return server_conf_complain(diag, &pair->place, "'jetstream' has no setting '%.*s'",
@@ -173,7 +174,7 @@ static enum err apply_pair(struct server_settings *settings, const struct server
     }
     if (server_conf_key_equal(pair->key, "store_dir") ||
         server_conf_key_equal(pair->key, "storedir"))
-        return server_settings_jetstream_folder(settings, value, diag);
+        return server_settings_jetstream_store_dir(settings, value, diag);
     if (server_conf_key_equal(pair->key, "max_memory_store") ||
         server_conf_key_equal(pair->key, "max_mem_store") ||
         server_conf_key_equal(pair->key, "max_mem"))
@@ -239,25 +240,24 @@ static enum err read_stream_max_switch(const struct server_conf_pair *pair, bool
 }
 
 enum err server_settings_jetstream_account(const struct server_conf_value *value,
-                                           struct exchange_account *out, struct diag *diag)
+                                           struct bus_account *out, struct diag *diag)
 {
     static const struct {
         const char *names[5];
         size_t offset;
     } limits[] = {
-        {{"max_memory", "max_mem", "mem", "memory"},
-         offsetof(struct exchange_account, memory_size_max)},
+        {{"max_memory", "max_mem", "mem", "memory"}, offsetof(struct bus_account, memory_size_max)},
         {{"max_store", "max_file", "max_disk", "store", "disk"},
-         offsetof(struct exchange_account, storage_size_max)},
-        {{"max_streams", "streams"}, offsetof(struct exchange_account, streams_max)},
-        {{"max_consumers", "consumers"}, offsetof(struct exchange_account, consumers_max)},
-        {{"max_ack_pending"}, offsetof(struct exchange_account, ack_pending_max)},
+         offsetof(struct bus_account, storage_size_max)},
+        {{"max_streams", "streams"}, offsetof(struct bus_account, streams_max)},
+        {{"max_consumers", "consumers"}, offsetof(struct bus_account, consumers_max)},
+        {{"max_ack_pending"}, offsetof(struct bus_account, ack_pending_max)},
         {{"mem_max_stream_bytes", "memory_max_stream_bytes"},
-         offsetof(struct exchange_account, memory_stream_max)},
+         offsetof(struct bus_account, memory_stream_max)},
         {{"disk_max_stream_bytes", "store_max_stream_bytes"},
-         offsetof(struct exchange_account, storage_stream_max)},
+         offsetof(struct bus_account, storage_stream_max)},
     };
-    *out = interest_exchange_unlimited();
+    *out = bus_account_unlimited();
     enum err err = read_switch(value, &out->has_jetstream, diag);
     if (err != ERR_NOT_FOUND)
         return err;

@@ -11,13 +11,12 @@ NODISCARD enum err server_settings_jetstream(struct server_settings *settings,
                                              struct diag *diag);
 /* Reads the jetstream key of an account. */
 NODISCARD enum err server_settings_jetstream_account(const struct server_conf_value *value,
-                                                     struct exchange_account *out,
-                                                     struct diag *diag);
+                                                     struct bus_account *out, struct diag *diag);
 /* Reads nats-server's store_dir, which in Leat holds all data. It sets `data` unless that is
  * set. */
-NODISCARD enum err server_settings_jetstream_folder(struct server_settings *settings,
-                                                    const struct server_conf_value *value,
-                                                    struct diag *diag);
+NODISCARD enum err server_settings_jetstream_store_dir(struct server_settings *settings,
+                                                       const struct server_conf_value *value,
+                                                       struct diag *diag);
 /* Fills in the options derived from the settings and from the disk size of options->data_dir. */
 void server_settings_jetstream_options(const struct server_settings *settings, struct os *os,
                                        struct jetstream_options *options);

@@ -7,13 +7,13 @@
 
 #include "base/text.h"
 #include "server/conf_scalar.h"
-#include "server/settings_absent.h"
+#include "server/settings_authorizer.h"
 #include "server/settings_cluster.h"
-#include "server/settings_guard.h"
 #include "server/settings_hint.h"
 #include "server/settings_listeners.h"
 #include "server/settings_security.h"
 #include "server/settings_topics.h"
+#include "server/settings_unsupported.h"
 
 enum kind { KIND_BOOL, KIND_INT, KIND_LONG, KIND_DOUBLE, KIND_TEXT, KIND_LIST };
 
@@ -308,7 +308,7 @@ static enum err apply_setting(struct walk *walk, size_t index, const struct othe
         return ERR_OK;
     }
     walk->rank[index] = rank;
-    server_report_origin(&walk->settings->report, setting->name, &pair->place);
+    server_diagnostics_origin(&walk->settings->report, setting->name, &pair->place);
     return ERR_OK;
 }
 
@@ -379,10 +379,11 @@ static enum err check_id(struct walk *walk, const struct server_conf_pair *pair,
 
 static enum err apply_unknown(struct walk *walk, const struct server_conf_pair *pair)
 {
-    struct server_report_note note = {.name = (const char *)pair->key.data, .place = pair->place};
+    struct server_diagnostics_note note = {.name = (const char *)pair->key.data,
+                                           .place = pair->place};
     if (!walk->is_java)
         return pair->is_used ? ERR_OK : server_settings_hint_kafka(pair, walk->diag);
-    const char *nearest = walk->settings->report.unknown.count < SERVER_REPORT_NOTES_MAX
+    const char *nearest = walk->settings->report.unknown.count < SERVER_DIAGNOSTICS_NOTES_MAX
                               ? server_settings_hint_nearest(pair->key)
                               : NULL;
     struct diag words;
@@ -391,7 +392,7 @@ static enum err apply_unknown(struct walk *walk, const struct server_conf_pair *
         note.words = "it is a setting of Leat: move it to Leat's file (-c)";
     else if (nearest)
         note.words = (const char *)arena_copy(&walk->settings->arena, slice_text(words.text)).data;
-    server_report_unknown(&walk->settings->report, &note);
+    server_diagnostics_unknown(&walk->settings->report, &note);
     return ERR_OK;
 }
 
@@ -426,7 +427,7 @@ static enum err apply_pair(struct walk *walk, const struct server_conf_pair *pai
     if (err == ERR_NOT_FOUND)
         err = server_settings_security_apply(walk->settings, pair, walk->diag);
     if (err == ERR_NOT_FOUND)
-        err = server_settings_guard_apply(walk->settings, pair, walk->diag);
+        err = server_settings_authorizer_apply(walk->settings, pair, walk->diag);
     if (err != ERR_NOT_FOUND)
         return err;
     if (!server_settings_security_is_known(pair->key))
@@ -444,12 +445,13 @@ static enum err apply_pair(struct walk *walk, const struct server_conf_pair *pai
     if (fixed)
         return apply_fixed(walk, fixed, value);
     err = check_cluster(walk, pair);
-    const struct server_absent *absent = server_settings_absent_kafka(pair->key);
-    if (walk->settings->cluster.is_on && server_settings_absent_member(pair->key))
-        absent = server_settings_absent_member(pair->key);
+    const struct server_unsupported *absent = server_settings_unsupported_kafka(pair->key);
+    if (walk->settings->cluster.is_on && server_settings_unsupported_member(pair->key))
+        absent = server_settings_unsupported_member(pair->key);
     if (err || !absent)
         return err ? err : apply_unknown(walk, pair);
-    return server_settings_absent_apply(absent, pair, "Kafka", &walk->settings->report, walk->diag);
+    return server_settings_unsupported_apply(absent, pair, "Kafka", &walk->settings->report,
+                                             walk->diag);
 }
 
 bool server_settings_kafka_is_known(struct slice name)
@@ -466,7 +468,8 @@ bool server_settings_kafka_is_known(struct slice name)
             return true;
     if (name.size > 4 && strncasecmp((const char *)name.data, "ssl.", 4) == 0)
         return server_settings_security_is_known(name);
-    return find_other_name(name) || find_fixed_name(name) || server_settings_absent_kafka(name);
+    return find_other_name(name) || find_fixed_name(name) ||
+           server_settings_unsupported_kafka(name);
 }
 
 enum err server_settings_kafka_apply(struct server_settings *settings,
@@ -486,14 +489,15 @@ enum err server_settings_kafka_apply(struct server_settings *settings,
     if (source->map->type != SERVER_CONF_MAP)
         return server_conf_complain(diag, &source->map->place,
                                     "kafka must be a map: kafka { ... }");
-    enum err refusal = server_report_take(
-        &settings->report, server_settings_cluster_look(settings, source->map, diag), diag);
+    enum err refusal = server_diagnostics_absorb(
+        &settings->report, server_settings_cluster_detect(settings, source->map, diag), diag);
     if (refusal)
         return refusal;
     for (const struct server_conf_pair *pair = source->map->pairs;
-         pair && !server_report_is_full(&settings->report); pair = pair->next) {
+         pair && !server_diagnostics_is_full(&settings->report); pair = pair->next) {
         enum err err = check_id(&walk, pair, source->map);
-        err = server_report_take(&settings->report, err ? err : apply_pair(&walk, pair), diag);
+        err =
+            server_diagnostics_absorb(&settings->report, err ? err : apply_pair(&walk, pair), diag);
         if (err)
             return err;
     }
@@ -505,23 +509,23 @@ static const struct server_conf_place *place_of(const struct server_settings *se
                                                 const char *name, const char *other)
 {
     static const struct server_conf_place nowhere = {.file = "kafka"};
-    const struct server_conf_place *place = server_report_origin_of(&settings->report, name);
+    const struct server_conf_place *place = server_diagnostics_origin_of(&settings->report, name);
     if (!place)
-        place = server_report_origin_of(&settings->report, other);
+        place = server_diagnostics_origin_of(&settings->report, other);
     return place ? place : &nowhere;
 }
 
 /* The broker shows them as they were given. */
 static enum err keep_idle(struct server_settings *settings)
 {
-    const struct server_report_notes *notes = &settings->report.idle;
-    size_t size = MIN(notes->count, (size_t)SERVER_REPORT_NOTES_MAX) + 1; /* never nothing */
-    settings->idle = arena_alloc_array(&settings->arena, size, sizeof(*settings->idle));
-    if (!settings->idle)
+    const struct server_diagnostics_notes *notes = &settings->report.ignored;
+    size_t size = MIN(notes->count, (size_t)SERVER_DIAGNOSTICS_NOTES_MAX) + 1; /* never nothing */
+    settings->ignored = arena_alloc_array(&settings->arena, size, sizeof(*settings->ignored));
+    if (!settings->ignored)
         return ERR_NO_MEMORY;
-    for (const struct server_report_note *note = notes->first; note; note = note->next)
+    for (const struct server_diagnostics_note *note = notes->first; note; note = note->next)
         if (note->value.data)
-            settings->idle[settings->idle_count++] =
+            settings->ignored[settings->idle_count++] =
                 (struct broker_setting_pair){slice_text(note->name), note->value};
     return ERR_OK;
 }
@@ -535,19 +539,19 @@ enum err server_settings_kafka_finish(struct server_settings *settings, struct d
     if (broker->group_min_session_timeout_ms > broker->group_max_session_timeout_ms) {
         (void)server_conf_complain(diag, place_of(settings, least, most), "%s is greater than %s",
                                    least, most);
-        server_report_refuse(&settings->report, diag);
+        server_diagnostics_error(&settings->report, diag);
     }
     if (broker_settings_check(broker, &why) != ERR_OK) {
         char name[sizeof(why.text)]; /* the words begin with it */
         (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(why.text, " "), why.text);
         (void)server_conf_complain(diag, place_of(settings, name, name), "%s", why.text);
-        server_report_refuse(&settings->report, diag);
+        server_diagnostics_error(&settings->report, diag);
     }
     enum err err = server_settings_listeners_finish(settings, diag);
     if (!err)
         err = server_settings_cluster_finish(settings, diag);
     server_settings_security_finish(settings);
     if (!err)
-        err = server_settings_guard_finish(settings, diag);
+        err = server_settings_authorizer_finish(settings, diag);
     return err ? err : keep_idle(settings);
 }

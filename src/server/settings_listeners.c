@@ -171,7 +171,7 @@ enum err server_settings_listeners_apply(struct server_settings *settings,
     const struct server_conf_value *value = &pair->value;
     if (server_conf_key_equal(pair->key, "listen") ||
         server_conf_key_equal(pair->key, "listeners")) {
-        server_report_origin(&settings->report, "listeners", &pair->place);
+        server_diagnostics_origin(&settings->report, "listeners", &pair->place);
         return apply_listeners(settings, value, diag);
     }
     for (size_t i = 0; i < COUNT_OF(words); i++) {
@@ -183,7 +183,7 @@ enum err server_settings_listeners_apply(struct server_settings *settings,
         bool is_empty = value->type == SERVER_CONF_STRING && value->text.size == 0;
         *(const struct server_conf_value **)((char *)settings + words[i].offset) =
             is_empty ? NULL : value;
-        server_report_origin(&settings->report, words[i].name, &pair->place);
+        server_diagnostics_origin(&settings->report, words[i].name, &pair->place);
         return ERR_OK;
     }
     return ERR_NOT_FOUND;
@@ -197,7 +197,7 @@ static bool is_for_controllers(const struct server_settings *settings, const cha
            is_listed(settings->kafka_words.control, slice_text(name));
 }
 
-static void leave_controllers_out(struct server_settings *settings)
+static void remove_controller_listeners(struct server_settings *settings)
 {
     size_t kept = 0;
     for (size_t i = 0; i < settings->kafka_listener_count; i++)
@@ -240,12 +240,12 @@ void server_settings_listeners_controller(struct server_settings *settings, cons
         *out_protocol = protocol_of(settings, *out_name);
 }
 
-static void refuse(struct server_settings *settings, const struct server_conf_place *place,
+static void reject(struct server_settings *settings, const struct server_conf_place *place,
                    struct diag *diag)
 {
     struct diag why = *diag;
     (void)server_conf_complain(diag, place, "%s", why.text);
-    server_report_refuse(&settings->report, diag);
+    server_diagnostics_error(&settings->report, diag);
 }
 
 static enum err check_protocol(struct server_settings *settings,
@@ -260,12 +260,12 @@ static enum err check_protocol(struct server_settings *settings,
                                      server_conf_key_equal(protocol, "SASL_SSL"));
     enum err err = ERR_OK;
     if (has_tls)
-        err = server_report_take(&settings->report,
-                                 server_settings_security_tls(settings, listener, has_login, diag),
-                                 diag);
+        err = server_diagnostics_absorb(
+            &settings->report, server_settings_security_tls(settings, listener, has_login, diag),
+            diag);
     if (!err && has_login)
-        err = server_report_take(&settings->report, server_settings_sasl(settings, listener, diag),
-                                 diag);
+        err = server_diagnostics_absorb(&settings->report,
+                                        server_settings_sasl(settings, listener, diag), diag);
     if (has_tls || has_login)
         return err;
     if (protocol.data)
@@ -279,7 +279,7 @@ static enum err check_protocol(struct server_settings *settings,
                  "the listener %.80s has no protocol: add %.80s:PLAINTEXT to "
                  "listener.security.protocol.map",
                  listener->name, listener->name);
-    refuse(settings, &listener->place, diag);
+    reject(settings, &listener->place, diag);
     return ERR_OK;
 }
 
@@ -297,7 +297,7 @@ static enum err advertise(struct server_settings *settings, struct slice text,
         return ERR_OK;
     enum err err = server_address_parse_name(rest, &settings->arena, &host, &port, diag);
     if (err == ERR_INVALID)
-        refuse(settings, place, diag);
+        reject(settings, place, diag);
     if (err)
         return err == ERR_INVALID ? ERR_OK : err;
     bool is_found = settings->kafka_listener_count == 0;
@@ -315,7 +315,7 @@ static enum err advertise(struct server_settings *settings, struct slice text,
              "advertised.listeners names %.80s, but no listener has that name: add %.80s://:%u "
              "to listeners, or remove it here",
              name, name, port);
-    refuse(settings, place, diag);
+    reject(settings, place, diag);
     return ERR_OK;
 }
 
@@ -324,7 +324,7 @@ enum err server_settings_listeners_finish(struct server_settings *settings, stru
     struct parts parts = parts_of(settings->kafka_words.advertised);
     struct slice part;
     enum err err = ERR_OK;
-    leave_controllers_out(settings);
+    remove_controller_listeners(settings);
     for (size_t i = 0; i < settings->kafka_listener_count && !err; i++)
         err = check_protocol(settings, &settings->kafka_listeners[i], diag);
     while (!err && parts_next(&parts, &part))

@@ -40,7 +40,7 @@ enum err server_settings_login(struct server_settings *settings, const char *lis
     struct cluster_login *login = arena_alloc(&settings->arena, sizeof(*login));
     struct security_jaas jaas;
     char name[96];
-    server_settings_security_want(settings, listener, true);
+    server_settings_security_use(settings, listener, true);
     if (!login)
         return ERR_NO_MEMORY;
     login->mechanism = pair ? mechanism_find(pair->value.text) : NULL;

@@ -8,7 +8,6 @@
 
 #include "broker/subject.h"
 #include "server/conf_scalar.h"
-#include "server/settings_absent.h"
 #include "server/settings_jetstream.h"
 #include "server/settings_nats_accounts.h"
 #include "server/settings_nats_auth.h"
@@ -17,6 +16,7 @@
 #include "server/settings_nats_operator.h"
 #include "server/settings_nats_tls.h"
 #include "server/settings_nats_websocket.h"
+#include "server/settings_unsupported.h"
 
 #define ADDRESS_TEXT_MAX 128
 
@@ -321,14 +321,15 @@ static bool asks_for_nothing(struct server_settings *settings, const struct serv
 {
     const struct server_conf_value *value = &pair->value;
     if (is_key(pair, "cluster", NULL) && asks_for_no_routes(value)) {
-        struct server_report_note note = {.name = (const char *)pair->key.data,
-                                          .words = "it has no routes, so no server can join it",
-                                          .place = pair->place};
-        server_report_idle(&settings->report, &note);
+        struct server_diagnostics_note note = {.name = (const char *)pair->key.data,
+                                               .words =
+                                                   "it has no routes, so no server can join it",
+                                               .place = pair->place};
+        server_diagnostics_ignored(&settings->report, &note);
         return true;
     }
     return value->type == SERVER_CONF_BOOL && !value->boolean &&
-           server_settings_absent_nats(pair->key);
+           server_settings_unsupported_nats(pair->key);
 }
 
 /* debug and trace make the log say more. */
@@ -404,7 +405,7 @@ enum err server_settings_nats_apply(struct server_settings *settings,
     if (is_key(pair, "jetstream", NULL))
         return server_settings_jetstream(settings, value, diag);
     if (is_key(pair, "store_dir", "storedir"))
-        return server_settings_jetstream_folder(settings, value, diag);
+        return server_settings_jetstream_store_dir(settings, value, diag);
     if (is_key(pair, "authorization", NULL)) {
         settings->nats_callout = server_conf_get(value, "auth_callout");
         if (!settings->nats_callout)

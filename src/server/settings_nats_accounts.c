@@ -147,24 +147,24 @@ enum err server_settings_nats_accounts(struct nats_config *config,
 /* If only the system account has users, nats-server admits all other clients to $G. */
 static void open_global(struct nats_config *config)
 {
-    static const struct nats_user anybody = {.name = SLICE_LITERAL("ANONYMOUS")};
+    static const struct nats_user anonymous = {.name = SLICE_LITERAL("ANONYMOUS")};
     if (config->accounts.count != 1 || config->has_operator || config->has_authorization ||
         config->user_count == 0 || config->no_auth_name.data ||
         !nats_config_account(config, config->system_account))
         return;
-    config->no_auth_user = &anybody;
+    config->no_auth_user = &anonymous;
     config->is_open = true;
 }
 
 enum err server_settings_nats_accounts_finish(struct nats_config *config, struct diag *diag)
 {
-    const char *words = NULL;
+    const char *message = NULL;
     if (config->account_users && config->token.data)
-        words = "Can not have a token and accounts";
+        message = "Can not have a token and accounts";
     else if (config->account_users && config->single_user)
-        words = "Can not have a single user/pass and accounts";
-    if (words) {
-        diag_set(diag, "%s", words);
+        message = "Can not have a single user/pass and accounts";
+    if (message) {
+        diag_set(diag, "%s", message);
         return ERR_INVALID;
     }
     if (!config->system_account.data) {

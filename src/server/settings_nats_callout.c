@@ -18,11 +18,11 @@ static bool is_key(const struct server_conf_pair *pair, const char *name, const 
 }
 
 static enum err complain(const struct reading *reading, const struct server_conf_value *value,
-                         const char *words)
+                         const char *message)
 {
     return value->text.data ? server_conf_complain(reading->diag, &value->place, "%s: \"%s\"",
-                                                   words, (const char *)value->text.data)
-                            : server_conf_complain(reading->diag, &value->place, "%s", words);
+                                                   message, (const char *)value->text.data)
+                            : server_conf_complain(reading->diag, &value->place, "%s", message);
 }
 
 static enum err unknown(const struct reading *reading, const struct server_conf_pair *pair)
@@ -133,7 +133,7 @@ static enum err read_pair(const struct reading *reading, const struct server_con
 }
 
 /* Restricts the users of the callout's account, so that only auth_users see callout requests. */
-static enum err guard_users(const struct reading *reading)
+static enum err restrict_users(const struct reading *reading)
 {
     struct nats_config *config = reading->config;
     const struct nats_callout *callout = reading->callout;
@@ -183,5 +183,5 @@ enum err server_settings_nats_callout_finish(struct server_settings *settings, s
         return complain(&reading, value,
                         "Authorization callouts require authorized users to be specified");
     config->callout = reading.callout;
-    return guard_users(&reading);
+    return restrict_users(&reading);
 }

@@ -17,7 +17,7 @@ static bool is_key(const struct server_conf_pair *pair, const char *name, const 
            (other && server_conf_key_equal(pair->key, other));
 }
 
-static enum err refuse(struct reading *reading, const struct server_conf_pair *pair,
+static enum err reject(struct reading *reading, const struct server_conf_pair *pair,
                        const char *where)
 {
     if (pair->is_used)
@@ -113,7 +113,7 @@ static enum err read_export(struct reading *reading, const struct server_conf_va
             has_response = true;
             err = read_threshold(reading, &pair->value, out);
         } else {
-            err = refuse(reading, pair, "an export");
+            err = reject(reading, pair, "an export");
         }
     }
     if (!err && !out->subject.data)
@@ -142,7 +142,7 @@ static enum err read_exports(struct reading *reading, const struct nats_account 
         enum err err = read_export(reading, &item->value, export);
         if (err)
             return err;
-        nats_account_export(reading->config, export);
+        nats_account_add_export(reading->config, export);
     }
     return ERR_OK;
 }
@@ -162,7 +162,7 @@ static enum err read_source(struct reading *reading, const struct server_conf_va
         else if (is_key(pair, "subject", NULL))
             err = read_subject(reading, &pair->value, &out->subject);
         else
-            err = refuse(reading, pair, "an import");
+            err = reject(reading, pair, "an import");
     }
     if (!err && (!out->account.data || !out->subject.data))
         return server_conf_complain(reading->diag, &value->place,
@@ -191,19 +191,19 @@ static enum err read_import(struct reading *reading, const struct server_conf_va
                                             "share must be true or false");
             out->is_shared = pair->value.boolean;
         } else {
-            err = refuse(reading, pair, "an import");
+            err = reject(reading, pair, "an import");
         }
     }
     if (err)
         return err;
-    const char *words = NULL;
+    const char *message = NULL;
     if (!out->subject.data)
-        words = "an import needs a stream or a service";
+        message = "an import needs a stream or a service";
     else if (out->prefix.data && (out->local.data || out->is_service))
-        words = "Stream import can not have a 'prefix' and a 'to' property";
+        message = "Stream import can not have a 'prefix' and a 'to' property";
     else if (out->prefix.data && subject_has_wildcard(out->prefix))
-        words = "stream import prefix can not contain wildcard tokens";
-    return words ? server_conf_complain(reading->diag, &value->place, "%s", words) : ERR_OK;
+        message = "stream import prefix can not contain wildcard tokens";
+    return message ? server_conf_complain(reading->diag, &value->place, "%s", message) : ERR_OK;
 }
 
 static enum err read_imports(struct reading *reading, struct nats_account *importer,
@@ -220,7 +220,7 @@ static enum err read_imports(struct reading *reading, struct nats_account *impor
         enum err err = read_import(reading, &item->value, &import);
         if (err)
             return err;
-        err = nats_account_import(reading->config, importer, &import, &why);
+        err = nats_account_add_import(reading->config, importer, &import, &why);
         if (err == ERR_INVALID)
             return server_conf_complain(reading->diag, &item->value.place, "%s", why.text);
         if (err)

@@ -41,7 +41,7 @@ enum err server_settings_nats_operator(struct server_settings *settings,
     return ERR_OK;
 }
 
-static enum err place_words(const struct server_conf_value *value, enum err err, struct diag *diag)
+static enum err add_location(const struct server_conf_value *value, enum err err, struct diag *diag)
 {
     struct diag why = *diag;
     return err == ERR_INVALID ? server_conf_complain(diag, &value->place, "%s", why.text) : err;
@@ -77,7 +77,8 @@ static enum err trust(struct server_settings *settings, const struct server_conf
                       struct diag *diag)
 {
     if (settings->nats_operator.keys)
-        return place_words(value, nats_operator_trust_key(settings->nats, value->text, diag), diag);
+        return add_location(value, nats_operator_trust_key(settings->nats, value->text, diag),
+                            diag);
     if (value->type != SERVER_CONF_STRING)
         return server_conf_complain(diag, &value->place,
                                     "operator must be a JWT or the path of a JWT file");
@@ -85,7 +86,7 @@ static enum err trust(struct server_settings *settings, const struct server_conf
     enum err err = is_token(token) ? ERR_OK : read_token(settings, &token, diag);
     if (!err)
         err = nats_operator_trust(settings->nats, token, diag);
-    return place_words(value, err, diag);
+    return add_location(value, err, diag);
 }
 
 /* --- the resolver ----------------------------------------------------------------------------- */
@@ -111,8 +112,8 @@ static struct slice url_of(struct slice text)
 }
 
 /* Configures a URL resolver. Account keys are appended after a trailing slash. */
-static enum err use_server(struct server_settings *settings, struct slice address,
-                           struct diag *diag)
+static enum err use_url_resolver(struct server_settings *settings, struct slice address,
+                                 struct diag *diag)
 {
     struct nats_config *config = settings->nats;
     const struct server_settings_operator *mode = &settings->nats_operator;
@@ -148,8 +149,8 @@ static bool is_word(const struct server_conf_value *value, const char *word)
 
 /* Reads resolver { type: full, dir: "./jwt" }. The other fields are ignored: they concern
  * synchronization between servers and requests that change accounts. */
-static enum err read_folder(struct server_settings *settings, const struct server_conf_value *map,
-                            struct diag *diag)
+static enum err read_directory(struct server_settings *settings,
+                               const struct server_conf_value *map, struct diag *diag)
 {
     const struct server_conf_value *type = server_conf_get(map, "type");
     const struct server_conf_value *dir = server_conf_get(map, "dir");
@@ -170,16 +171,16 @@ static enum err read_resolver(struct server_settings *settings, struct diag *dia
 {
     const struct server_conf_value *value = settings->nats_operator.resolver;
     if (!value && settings->nats->operator_url.data)
-        return use_server(settings, settings->nats->operator_url, diag);
+        return use_url_resolver(settings, settings->nats->operator_url, diag);
     if (!value) {
         diag_set(diag, "operators require an account resolver to be configured");
         return ERR_INVALID;
     }
     struct slice url = value->type == SERVER_CONF_STRING ? url_of(value->text) : SLICE_NULL;
     if (url.data)
-        return place_words(value, use_server(settings, url, diag), diag);
+        return add_location(value, use_url_resolver(settings, url, diag), diag);
     if (value->type == SERVER_CONF_MAP)
-        return read_folder(settings, value, diag);
+        return read_directory(settings, value, diag);
     return is_word(value, "memory") || is_word(value, "mem")
                ? ERR_OK
                : server_conf_complain(diag, &value->place,
@@ -218,10 +219,10 @@ static struct nats_claims *read_account(struct folder *folder, struct slice key)
     if (!err)
         err = nats_claims_new(token, NULL, &claims, &diag);
     if (!err && !slice_equal(claims->jwt.subject, key))
-        err = nats_claims_complain(&diag, &claims->jwt,
-                                   "the JWT's subject does not match its file name");
+        err = nats_claims_error(&diag, &claims->jwt,
+                                "the JWT's subject does not match its file name");
     if (!err && !nats_operator_trusts(settings->nats, claims->jwt.issuer))
-        err = nats_claims_complain(&diag, &claims->jwt, "no trusted operator has signed it");
+        err = nats_claims_error(&diag, &claims->jwt, "no trusted operator has signed it");
     if (err && err != ERR_NOT_FOUND)
         text_add_format(&folder->skipped, "%s\n", diag.text[0] ? diag.text : err_text(err));
     if (err) {
@@ -263,8 +264,8 @@ static enum err preload_one(struct folder *folder, const struct server_conf_pair
     uint8_t bytes[SECURITY_NKEY_BYTES];
     enum err err = nats_claims_new(pair->value.text, NULL, &claims, diag);
     if (!err && !slice_equal(claims->jwt.subject, pair->key))
-        err = nats_claims_complain(diag, &claims->jwt,
-                                   "the JWT's subject is not the account key it is listed under");
+        err = nats_claims_error(diag, &claims->jwt,
+                                "the JWT's subject is not the account key it is listed under");
     struct nats_claims *kept = !err && settings->nats_operator.folder &&
                                        security_nkey_decode(pair->key, SECURITY_NKEY_ACCOUNT, bytes)
                                    ? read_account(folder, pair->key)
@@ -274,10 +275,10 @@ static enum err preload_one(struct folder *folder, const struct server_conf_pair
         err = nats_operator_add(settings->nats, is_newer ? kept : claims, diag);
     nats_claims_unref(claims);
     nats_claims_unref(kept);
-    return place_words(&pair->value, err, diag);
+    return add_location(&pair->value, err, diag);
 }
 
-static enum err add_folder(struct folder *folder, struct diag *diag)
+static enum err add_directory(struct folder *folder, struct diag *diag)
 {
     const struct server_settings_operator *mode = &folder->settings->nats_operator;
     const struct server_conf_source *source = mode->source;
@@ -289,13 +290,13 @@ static enum err add_folder(struct folder *folder, struct diag *diag)
              "cannot read the resolver directory %s: %s; it must have a file <account>.jwt for "
              "each account",
              mode->folder, err_text(err));
-    return place_words(mode->resolver, ERR_INVALID, diag);
+    return add_location(mode->resolver, ERR_INVALID, diag);
 }
 
 static enum err add_accounts(struct server_settings *settings, struct diag *diag)
 {
     const struct server_conf_value *value = settings->nats_operator.preload;
-    bool has_folder = settings->nats_operator.folder != NULL;
+    bool has_directory = settings->nats_operator.folder != NULL;
     struct folder folder = {.settings = settings};
     enum err err = ERR_OK;
     if (value && value->type != SERVER_CONF_MAP)
@@ -304,10 +305,10 @@ static enum err add_accounts(struct server_settings *settings, struct diag *diag
     for (const struct server_conf_pair *pair = value ? value->pairs : NULL; pair && !err;
          pair = pair->next)
         err = preload_one(&folder, pair, diag);
-    if (!err && has_folder)
-        err = add_folder(&folder, diag);
+    if (!err && has_directory)
+        err = add_directory(&folder, diag);
     if (!err)
-        err = nats_operator_finish(settings->nats, has_folder ? &folder.skipped : NULL, diag);
+        err = nats_operator_finish(settings->nats, has_directory ? &folder.skipped : NULL, diag);
     if (!err)
         nats_operator_list_ignored(settings->nats, &folder.skipped);
     if (!err && folder.skipped.size > 0)
@@ -323,17 +324,17 @@ enum err server_settings_nats_operator_finish(struct server_settings *settings, 
     const struct server_conf_value *tokens = mode->tokens ? mode->tokens : mode->keys;
     if (!tokens)
         return ERR_OK;
-    const char *words = NULL;
+    const char *message = NULL;
     if (mode->tokens && mode->keys)
-        words = "'operator' and 'trusted_keys' exclude each other: remove one of them";
+        message = "'operator' and 'trusted_keys' exclude each other: remove one of them";
     else if (config->accounts.count > 0)
-        words = "operators do not allow Accounts to be configured directly";
+        message = "operators do not allow Accounts to be configured directly";
     else if (config->users.count > 0 || config->token.data)
-        words = "operators do not allow users to be configured directly";
+        message = "operators do not allow users to be configured directly";
     else if (config->no_auth_name.data)
-        words = "no_auth_user not compatible with Trusted Operator";
-    if (words) {
-        diag_set(diag, "%s", words);
+        message = "no_auth_user not compatible with Trusted Operator";
+    if (message) {
+        diag_set(diag, "%s", message);
         return ERR_INVALID;
     }
     enum err err = ERR_OK;

@@ -264,8 +264,8 @@ static enum err apply_peer_field(struct walk *walk, const struct server_conf_pai
     } all[] = {
         {"verify", &peer->is_on, NULL, 0},
         {"warn_only", &peer->only_warns, NULL, 0},
-        {"unknown_is_good", &peer->takes_unknown, NULL, 0},
-        {"allow_when_ca_unreachable", &peer->takes_silence, NULL, 0},
+        {"unknown_is_good", &peer->allows_unknown, NULL, 0},
+        {"allow_when_ca_unreachable", &peer->allows_unreachable, NULL, 0},
         {"ca_timeout", NULL, &peer->timeout_ms, 1},
         {"allowed_clockskew", NULL, &peer->skew_s, 1000},
         {"cache_ttl_when_next_update_unset", NULL, &peer->life_s, 1000},

@@ -287,10 +287,10 @@ static enum err set_trace(struct server_settings_load *load, struct slice value)
 }
 
 /* Ignores a nats-server option; it is listed in the same warning as ignored settings. */
-static enum err set_idle(struct server_settings_load *load, struct slice value)
+static enum err set_ignored(struct server_settings_load *load, struct slice value)
 {
-    struct server_report_note note = {.name = load->place.file, .place = load->place};
-    server_report_idle(&load->settings->report, &note);
+    struct server_diagnostics_note note = {.name = load->place.file, .place = load->place};
+    server_diagnostics_ignored(&load->settings->report, &note);
     return ERR_OK;
 }
 
@@ -337,20 +337,20 @@ static const struct option nats_options[] = {
     {"--VV", NULL, VALUE_NONE, false, set_trace, "log_level"},
     {"--DV", NULL, VALUE_NONE, false, set_trace, "log_level"},
     {"--DVV", NULL, VALUE_NONE, false, set_trace, "log_level"},
-    {"--syslog", "-s", VALUE_NONE, false, set_idle, NULL},
-    {"--remote_syslog", "-r", VALUE_NEEDED, false, set_idle, NULL},
-    {"--log_size_limit", NULL, VALUE_NEEDED, false, set_idle, NULL},
-    {"--max_traced_msg_len", NULL, VALUE_NEEDED, false, set_idle, NULL},
-    {"--profile", NULL, VALUE_NEEDED, false, set_idle, NULL},
-    {"--cluster_name", NULL, VALUE_NEEDED, false, set_idle, NULL},
-    {"--cluster_advertise", NULL, VALUE_NEEDED, false, set_idle, NULL},
-    {"--client_advertise", NULL, VALUE_NEEDED, false, set_idle, NULL},
-    {"--no_advertise", NULL, VALUE_NONE, false, set_idle, NULL},
-    {"--connect_retries", NULL, VALUE_NEEDED, false, set_idle, NULL},
+    {"--syslog", "-s", VALUE_NONE, false, set_ignored, NULL},
+    {"--remote_syslog", "-r", VALUE_NEEDED, false, set_ignored, NULL},
+    {"--log_size_limit", NULL, VALUE_NEEDED, false, set_ignored, NULL},
+    {"--max_traced_msg_len", NULL, VALUE_NEEDED, false, set_ignored, NULL},
+    {"--profile", NULL, VALUE_NEEDED, false, set_ignored, NULL},
+    {"--cluster_name", NULL, VALUE_NEEDED, false, set_ignored, NULL},
+    {"--cluster_advertise", NULL, VALUE_NEEDED, false, set_ignored, NULL},
+    {"--client_advertise", NULL, VALUE_NEEDED, false, set_ignored, NULL},
+    {"--no_advertise", NULL, VALUE_NONE, false, set_ignored, NULL},
+    {"--connect_retries", NULL, VALUE_NEEDED, false, set_ignored, NULL},
 };
 
 /* nats-server options that Leat does not implement. They are rejected unless set to false. */
-static const char *const nats_absent[] = {
+static const char *const nats_unsupported[] = {
     "routes",
     "cluster",
     "cluster_listen",
@@ -433,11 +433,11 @@ static const struct option *find_option(const struct server_settings_load *load,
     return NULL;
 }
 
-static bool is_absent(struct slice name)
+static bool is_unsupported(struct slice name)
 {
-    for (size_t i = 0; i < COUNT_OF(nats_absent); i++)
+    for (size_t i = 0; i < COUNT_OF(nats_unsupported); i++)
         if (name.size > 0 && name.data[0] == '-' &&
-            slice_equal_text(without_dashes(name), nats_absent[i]))
+            slice_equal_text(without_dashes(name), nats_unsupported[i]))
             return true;
     return false;
 }
@@ -446,7 +446,7 @@ static enum err complain_option(const struct server_settings_load *load, struct 
                                 const char *argument)
 {
     bool is_nats = load->settings->is_nats_server;
-    if (is_nats && is_absent(name)) {
+    if (is_nats && is_unsupported(name)) {
         diag_set(load->diag, "nats-server's option '%s' is not implemented in Leat", argument);
         return ERR_INVALID;
     }
@@ -491,7 +491,7 @@ static bool read_option(struct server_settings_load *load, int *at, const struct
     const struct option *option = find_option(load, name);
     bool is_nats = equals && load->settings->is_nats_server;
     if (is_nats && slice_equal_text(*value, "false") &&
-        (option ? option->value == VALUE_NONE : is_absent(name))) {
+        (option ? option->value == VALUE_NONE : is_unsupported(name))) {
         *out = &off;
         return true;
     }
@@ -517,7 +517,7 @@ static bool read_option(struct server_settings_load *load, int *at, const struct
 enum err server_settings_options_apply(struct server_settings_load *load, bool early)
 {
     const struct server_settings_input *input = load->input;
-    struct server_report *report = &load->settings->report;
+    struct server_diagnostics *report = &load->settings->report;
     bool has_word = load->settings->is_nats_server && input->argument_count > 1 &&
                     strcmp(input->arguments[1], "nats-server") == 0;
     for (int at = has_word ? 2 : 1; at < input->argument_count; at++) {
@@ -526,7 +526,7 @@ enum err server_settings_options_apply(struct server_settings_load *load, bool e
         enum err err = ERR_OK;
         if (!read_option(load, &at, &option, &value)) {
             if (!early)
-                server_report_refuse(report, load->diag);
+                server_diagnostics_error(report, load->diag);
             while (at + 1 < input->argument_count && input->arguments[at + 1][0] != '-')
                 at++; /* skip the arguments of an unknown option */
             continue;
@@ -536,11 +536,11 @@ enum err server_settings_options_apply(struct server_settings_load *load, bool e
         load->place = (struct server_conf_place){.file = option->name};
         err = option->apply(load, value);
         if (!err && option->setting)
-            server_report_origin(report, option->setting, &load->place);
+            server_diagnostics_origin(report, option->setting, &load->place);
         if (err) {
             struct diag why = *load->diag;
             diag_set(load->diag, "%s: %s", option->name, why.text);
-            err = server_report_take(report, err, load->diag);
+            err = server_diagnostics_absorb(report, err, load->diag);
         }
         if (err)
             return err;

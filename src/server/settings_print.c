@@ -21,7 +21,7 @@ static void add(const struct server_settings *settings, const char *name, const 
                 struct text *out)
 {
     text_add_format(out, "%-*s %-*s ", NAME_WIDTH, name, VALUE_WIDTH, *value ? value : "(empty)");
-    add_place(out, server_report_origin_of(&settings->report, name));
+    add_place(out, server_diagnostics_origin_of(&settings->report, name));
     text_add_text(out, "\n");
 }
 
@@ -155,7 +155,7 @@ static void print_number(const struct server_settings *settings, size_t at, stru
     const char *field = (const char *)settings->nats + nats_numbers[at].offset;
     for (size_t i = at + 1; i < COUNT_OF(nats_numbers); i++)
         if (nats_numbers[i].offset == nats_numbers[at].offset &&
-            server_report_origin_of(&settings->report, nats_numbers[i].key))
+            server_diagnostics_origin_of(&settings->report, nats_numbers[i].key))
             key = nats_numbers[i].key;
     if (nats_numbers[at].kind == KIND_SIZE)
         add_number(settings, key, *(const size_t *)(const void *)field, out);
@@ -176,13 +176,13 @@ static void print_nats(const struct server_settings *settings, struct text *out)
             print_number(settings, i, out);
 }
 
-static void print_notes(const struct server_report_notes *notes, const char *title,
+static void print_notes(const struct server_diagnostics_notes *notes, const char *title,
                         struct text *out)
 {
     if (notes->count == 0)
         return;
     text_add_format(out, "\n# %s\n", title);
-    for (const struct server_report_note *note = notes->first; note; note = note->next) {
+    for (const struct server_diagnostics_note *note = notes->first; note; note = note->next) {
         text_add_format(out, "%-*s ", NAME_WIDTH, note->name);
         add_place(out, &note->place);
         text_add_format(out, "%s%s\n", note->words ? ": " : "", note->words ? note->words : "");
@@ -205,6 +205,6 @@ void server_settings_print(const struct server_settings *settings, struct text *
         print_address(settings, "schema_registry", &settings->registry_address, out);
     print_kafka(settings, out);
     print_nats(settings, out);
-    print_notes(&settings->report.idle, "without effect in Leat", out);
+    print_notes(&settings->report.ignored, "without effect in Leat", out);
     print_notes(&settings->report.unknown, "unknown, ignored", out);
 }

@@ -96,7 +96,7 @@ static struct slice take_word(struct slice *list)
 /* Returns true if a NATS user may also log in to its account as a Kafka client. The user must have
  * a password, no permissions (they apply only to subjects), and need no auth callout. The system
  * account has no topics. */
-static bool is_tenant(const struct nats_config *config, const struct nats_user *user)
+static bool is_account_user(const struct nats_config *config, const struct nats_user *user)
 {
     return user->account && user->password.data && !user->is_nkey && !user->permissions &&
            !(user->kept_out & NATS_KIND_STANDARD) && !config->callout &&
@@ -104,13 +104,13 @@ static bool is_tenant(const struct nats_config *config, const struct nats_user *
            user->account->name.size <= BROKER_ACCOUNT_SIZE_MAX;
 }
 
-static size_t count_tenants(const struct walk *walk)
+static size_t count_account_users(const struct walk *walk)
 {
     const struct nats_config *config = walk->settings->nats;
     const struct nats_user *user;
     size_t position = 0, count = 0;
     while ((user = map_next(&config->users, &position)))
-        count += is_tenant(config, user);
+        count += is_account_user(config, user);
     return count;
 }
 
@@ -129,7 +129,7 @@ static enum err read_mechanisms(const struct walk *walk)
     static const enum security_sasl_mechanism usual[] = {
         SECURITY_SASL_SCRAM_SHA_512, SECURITY_SASL_SCRAM_SHA_256, SECURITY_SASL_PLAIN};
     const struct server_conf_pair *pair = find(walk, NULL, "sasl.enabled.mechanisms");
-    bool has_users = walk->settings->kafka_users || count_tenants(walk) > 0;
+    bool has_users = walk->settings->kafka_users || count_account_users(walk) > 0;
     struct server_sasl *sasl = walk->sasl;
     struct slice list = pair ? pair->value.text : SLICE_NULL, word;
     if (!pair && !has_users)
@@ -208,7 +208,7 @@ static enum err add_block(const struct walk *walk)
 }
 
 /* Adds the users of accounts, except names that Kafka's own settings define: those belong to $G. */
-static enum err add_tenants(const struct walk *walk)
+static enum err add_account_users(const struct walk *walk)
 {
     const struct nats_config *config = walk->settings->nats;
     struct arena *arena = &walk->settings->arena;
@@ -219,7 +219,7 @@ static enum err add_tenants(const struct walk *walk)
         size_t i = 0;
         while (i < named && !slice_equal(sasl->users[i].name, user->name))
             i++;
-        if (i < named || !is_tenant(config, user))
+        if (i < named || !is_account_user(config, user))
             continue;
         struct kafka_sasl_user *out = &walk->users[sasl->user_count++];
         *out = (struct kafka_sasl_user){.name = arena_copy(arena, user->name),
@@ -282,7 +282,7 @@ static enum err read_users(struct walk *walk)
     if (count > USERS_MAX)
         return server_conf_complain(walk->diag, &block->place, "more than %d users",
                                     USERS_MAX - SECURITY_JAAS_OPTIONS_MAX);
-    count += count_tenants(walk);
+    count += count_account_users(walk);
     walk->users = arena_alloc_array(&walk->settings->arena, count, sizeof(*walk->users));
     if (!walk->users)
         return ERR_NO_MEMORY;
@@ -291,7 +291,7 @@ static enum err read_users(struct walk *walk)
     if (!err)
         err = add_jaas(walk);
     if (!err)
-        err = add_tenants(walk);
+        err = add_account_users(walk);
     if (!err && sasl->user_count == 0 && sasl->mechanism_count == 1 &&
         sasl->mechanisms[0] == SECURITY_SASL_PLAIN)
         return server_conf_complain(
@@ -445,7 +445,7 @@ static enum err read_source_tls(const struct walk *walk)
 static enum err read_source(const struct walk *walk, const struct server_conf_value *address)
 {
     struct http_url url;
-    struct kafka_keys_source *source = &walk->sasl->key_set;
+    struct kafka_jwks_source *source = &walk->sasl->key_set;
     struct {
         const char *setting;
         int64_t value;
@@ -530,7 +530,7 @@ enum err server_settings_sasl(struct server_settings *settings,
     if (!sasl)
         return ERR_NO_MEMORY;
     *sasl = (struct server_sasl){0};
-    server_settings_security_want(settings, listener->name, true);
+    server_settings_security_use(settings, listener->name, true);
     enum err err = read_mechanisms(&walk);
     err = err ? err : check_handlers(&walk);
     err = err ? err : read_users(&walk);

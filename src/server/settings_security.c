@@ -9,7 +9,7 @@
 #define LISTENER_PREFIX "listener.name."
 #define SHOWN           80
 
-enum meaning { MEANING_KNOWN, MEANING_IDLE, MEANING_REFUSED };
+enum meaning { MEANING_KNOWN, MEANING_IGNORED, MEANING_REJECTED };
 
 struct name {
     const char *name;
@@ -18,13 +18,13 @@ struct name {
 };
 
 static const struct name names[] = {
-#define SSL_KNOWN(text)           {.name = text, .meaning = MEANING_KNOWN},
-#define SSL_IDLE(text, why)       {.name = text, .meaning = MEANING_IDLE, .words = why},
-#define SSL_REFUSED(text, remedy) {.name = text, .meaning = MEANING_REFUSED, .words = remedy},
+#define SSL_KNOWN(text)            {.name = text, .meaning = MEANING_KNOWN},
+#define SSL_IGNORED(text, why)     {.name = text, .meaning = MEANING_IGNORED, .words = why},
+#define SSL_REJECTED(text, remedy) {.name = text, .meaning = MEANING_REJECTED, .words = remedy},
 #include "server/kafka_ssl.def"
-#define SASL_KNOWN(text)           {.name = text, .meaning = MEANING_KNOWN},
-#define SASL_IDLE(text, why)       {.name = text, .meaning = MEANING_IDLE, .words = why},
-#define SASL_REFUSED(text, remedy) {.name = text, .meaning = MEANING_REFUSED, .words = remedy},
+#define SASL_KNOWN(text)            {.name = text, .meaning = MEANING_KNOWN},
+#define SASL_IGNORED(text, why)     {.name = text, .meaning = MEANING_IGNORED, .words = why},
+#define SASL_REJECTED(text, remedy) {.name = text, .meaning = MEANING_REJECTED, .words = remedy},
 #include "server/kafka_sasl.def"
 };
 
@@ -45,7 +45,7 @@ static bool begins(struct slice text, const char *start)
     return text.size > size && strncasecmp((const char *)text.data, start, size) == 0;
 }
 
-static struct slice behind(struct slice text, size_t size)
+static struct slice skip(struct slice text, size_t size)
 {
     return slice_make(text.data + size, text.size - size);
 }
@@ -57,7 +57,7 @@ static struct slice without_mechanism(struct slice setting)
         const char *mechanism = security_sasl_name((enum security_sasl_mechanism)i);
         size_t size = strlen(mechanism);
         if (begins(setting, mechanism) && setting.size > size + 1 && setting.data[size] == '.')
-            return behind(setting, size + 1);
+            return skip(setting, size + 1);
     }
     return setting;
 }
@@ -78,12 +78,12 @@ static void split(struct slice key, struct slice *listener, struct slice *settin
     *setting = key;
     if (!begins(key, LISTENER_PREFIX))
         return;
-    struct slice rest = behind(key, strlen(LISTENER_PREFIX));
+    struct slice rest = skip(key, strlen(LISTENER_PREFIX));
     const uint8_t *dot = memchr(rest.data, '.', rest.size);
     if (!dot)
         return;
     *listener = slice_make(rest.data, (size_t)(dot - rest.data));
-    *setting = behind(rest, listener->size + 1);
+    *setting = skip(rest, listener->size + 1);
 }
 
 bool server_settings_security_is_known(struct slice key)
@@ -216,7 +216,7 @@ static enum err read_status(const struct walk *walk, struct server_tls *tls)
         return complain(walk, "ssl.client.ocsp", "needs ssl.client.auth=required or requested");
     tls->peer = SERVER_TLS_PEER;
     tls->peer.is_on = is_required || is_requested;
-    tls->peer.takes_unknown = tls->peer.takes_silence = is_requested;
+    tls->peer.allows_unknown = tls->peer.allows_unreachable = is_requested;
     return ERR_OK;
 }
 
@@ -289,8 +289,8 @@ static bool read_key(const struct walk *walk, struct server_tls_key *key)
     return key->certificates_file || key->certificates;
 }
 
-void server_settings_security_want(struct server_settings *settings, const char *listener,
-                                   bool is_login)
+void server_settings_security_use(struct server_settings *settings, const char *listener,
+                                  bool is_login)
 {
     for (struct server_settings_secret *each = settings->kafka_secrets; each; each = each->next)
         if (begins(each->setting, "ssl.") != is_login &&
@@ -299,12 +299,12 @@ void server_settings_security_want(struct server_settings *settings, const char 
 }
 
 /* Fails if the listener uses a setting that Leat rejects. */
-static enum err find_refused(const struct walk *walk)
+static enum err check_rejected(const struct walk *walk)
 {
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         const struct server_conf_pair *pair =
             server_settings_security_get(walk->settings, walk->listener, names[i].name);
-        if (pair && names[i].meaning == MEANING_REFUSED)
+        if (pair && names[i].meaning == MEANING_REJECTED)
             return server_conf_complain(walk->diag, &pair->place,
                                         "Kafka's setting '%.*s' is not implemented: %s",
                                         (int)MIN(pair->key.size, (size_t)SHOWN),
@@ -318,8 +318,8 @@ enum err server_settings_security_tls(struct server_settings *settings,
                                       struct diag *diag)
 {
     struct walk walk = {settings, listener->name, diag, has_login};
-    server_settings_security_want(settings, listener->name, false);
-    enum err err = find_refused(&walk);
+    server_settings_security_use(settings, listener->name, false);
+    enum err err = check_rejected(&walk);
     if (err)
         return err;
     struct server_tls *tls = arena_alloc(&settings->arena, sizeof(*tls));
@@ -366,8 +366,8 @@ enum err server_settings_security_outgoing(struct server_settings *settings, con
     struct walk walk = {settings, listener, diag, false};
     struct server_tls *tls = arena_alloc(&settings->arena, sizeof(*tls));
     struct server_tls_key *key = arena_alloc(&settings->arena, sizeof(*key));
-    server_settings_security_want(settings, listener, false);
-    enum err err = tls && key ? find_refused(&walk) : ERR_NO_MEMORY;
+    server_settings_security_use(settings, listener, false);
+    enum err err = tls && key ? check_rejected(&walk) : ERR_NO_MEMORY;
     if (err)
         return err;
     server_tls_init(tls, listener);
@@ -392,13 +392,13 @@ void server_settings_security_finish(struct server_settings *settings)
     for (const struct server_settings_secret *each = settings->kafka_secrets; each;
          each = each->next) {
         bool is_known = each->name && each->name->meaning == MEANING_KNOWN;
-        struct server_report_note note = {
+        struct server_diagnostics_note note = {
             .name = (const char *)each->pair->key.data,
             .words = each->is_wanted && each->name ? each->name->words : "no listener uses it",
             .place = each->pair->place,
         };
         bool is_of_member = settings->cluster.is_on && begins(each->setting, "sasl.mechanism.");
         if (each->name && !(is_known && each->is_wanted) && !is_of_member && !each->is_used)
-            server_report_idle(&settings->report, &note);
+            server_diagnostics_ignored(&settings->report, &note);
     }
 }

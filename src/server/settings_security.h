@@ -30,7 +30,7 @@ NODISCARD enum err server_settings_security_outgoing(struct server_settings *set
                                                      const struct server_tls **out,
                                                      struct diag *diag);
 /* Marks a listener's TLS settings, or its SASL settings if is_login, as used. */
-void server_settings_security_want(struct server_settings *settings, const char *listener,
-                                   bool is_login);
+void server_settings_security_use(struct server_settings *settings, const char *listener,
+                                  bool is_login);
 /* Reports the settings that no listener used as ignored. */
 void server_settings_security_finish(struct server_settings *settings);

@@ -305,7 +305,7 @@ static void test_settings_without_effect_are_one_warning(void **state)
     text_init(&words);
     load_file(fixture, "kafka { log.cleaner.threads: 2\nzookeeper.connect: 'a:1,b:2'\n"
                        "unclean.leader.election.enable: true, authorizer.class.name: '' }");
-    server_report_warning(&fixture->settings.report, &words);
+    server_diagnostics_warning(&fixture->settings.report, &words);
     assert_string_equal(
         words.data, "settings without effect in Leat: log.cleaner.threads, zookeeper.connect, "
                     "unclean.leader.election.enable, authorizer.class.name (leatd --check shows "
@@ -327,7 +327,7 @@ static void test_all_refusals_come_together(void **state)
         "cores: many\ncolour: blue\nkafka { num.partitions: 0\ntopics { a { retention.ms: "
         "soon } } }";
     assert_int_equal(load(fixture, "-c leat.conf --memory 1"), ERR_INVALID);
-    const struct server_report_note *note = fixture->settings.report.refusals.first;
+    const struct server_diagnostics_note *note = fixture->settings.report.refusals.first;
     assert_int_equal(fixture->settings.report.refusals.count, COUNT_OF(expected));
     for (size_t i = 0; i < COUNT_OF(expected); i++, note = note->next)
         if (strncmp(note->words, expected[i], strlen(expected[i])) != 0)

@@ -77,12 +77,12 @@ static void test_kafka(void **state)
     assert_string_equal(tls->keys[0].password, "one");
     assert_string_equal(tls->trusted.certificates_file, "/ca.pem");
     assert_int_equal(tls->clients, SECURITY_TLS_CLIENTS_REQUESTED);
-    assert_true(tls->peer.is_on && tls->peer.takes_silence && tls->peer.takes_unknown);
+    assert_true(tls->peer.is_on && tls->peer.allows_unreachable && tls->peer.allows_unknown);
     assert_int_equal(tls->version_min, SECURITY_TLS_1_3);
     assert_string_equal(tls->ciphers, "TLS_AES_128_GCM_SHA256");
     assert_null(fixture.settings.kafka_listeners[1].tls);
     assert_null(load_tls(&fixture, "--kafka-config", "ssl.keystore.location=/x\n"));
-    assert_int_equal(fixture.settings.report.idle.count, 1);
+    assert_int_equal(fixture.settings.report.ignored.count, 1);
     unload(&fixture);
 }
 

@@ -25,8 +25,8 @@ static const struct topic_key {
 #define TOPIC_FIXED(kind, name, value) {name, KIND_##kind},
 #include "broker/topic_fixed.def"
 #undef TOPIC_FIXED
-#define IDLE_TOPIC(kind, name, value, min, max, why) {name, KIND_##kind},
-#include "broker/idle.def"
+#define IGNORED_TOPIC(kind, name, value, min, max, why) {name, KIND_##kind},
+#include "broker/ignored_config.def"
     {BROKER_BINDING_NAME, KIND_LIST},
 };
 

@@ -125,11 +125,11 @@ enum err server_settings_variables(struct server_conf_properties *properties,
     return err ? err : listen_as_advertised(properties);
 }
 
-bool server_settings_variables_cluster(const char *const *variables, struct server_report *report,
-                                       struct uuid *out)
+bool server_settings_variables_cluster(const char *const *variables,
+                                       struct server_diagnostics *report, struct uuid *out)
 {
     static const char name[] = "CLUSTER_ID=";
-    static const struct server_report_note note = {
+    static const struct server_diagnostics_note note = {
         .name = "CLUSTER_ID",
         .words = "it is not a base64 UUID (kafka-storage.sh random-uuid creates one): Leat creates "
                  "its own",
@@ -146,6 +146,6 @@ bool server_settings_variables_cluster(const char *const *variables, struct serv
         return false;
     if (uuid_from_text(text, out))
         return true;
-    server_report_idle(report, &note);
+    server_diagnostics_ignored(report, &note);
     return false;
 }

@@ -4,7 +4,7 @@
 
 #include "base/uuid.h"
 #include "server/conf_properties.h"
-#include "server/report.h"
+#include "server/diagnostics.h"
 
 /* Adds the settings from variables ("NAME=value", NULL-terminated). KAFKA_FOO_BAR is foo.bar, "__"
  * is "_" and "___" is "-". Variables not meant for the broker are skipped. Without KAFKA_LISTENERS
@@ -14,5 +14,5 @@ NODISCARD enum err server_settings_variables(struct server_conf_properties *prop
                                              const char *const *variables);
 /* Reads the cluster id from CLUSTER_ID. Returns false if it is unset or not in Kafka's format; the
  * latter is reported as ignored. */
-bool server_settings_variables_cluster(const char *const *variables, struct server_report *report,
-                                       struct uuid *out);
+bool server_settings_variables_cluster(const char *const *variables,
+                                       struct server_diagnostics *report, struct uuid *out);

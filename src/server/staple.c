@@ -9,19 +9,19 @@
 
 #define GOOD       "good"
 #define FETCH_MS   10000
-#define AGAIN_MS   INT64_C(120000)   /* retry after a failure or an expired response */
+#define RETRY_MS   INT64_C(120000)   /* retry after a failure or an expired response */
 #define SOON_MS    INT64_C(1000)     /* minimum time between requests */
 #define DEFAULT_MS INT64_C(86400000) /* if the response has no nextUpdate */
 #define NS_PER_MS  UINT64_C(1000000)
 
-static size_t door_of(const struct server_staple *staple)
+static size_t listener_of(const struct server_staple *staple)
 {
-    return (size_t)(staple - staple->all->doors);
+    return (size_t)(staple - staple->all->listeners);
 }
 
 static const struct server_tls *rules_of(const struct server_staple *staple)
 {
-    return &staple->all->secure->plan->tls[door_of(staple)];
+    return &staple->all->secure->plan->tls[listener_of(staple)];
 }
 
 /* Returns true if the server may run only with a good status. */
@@ -34,12 +34,12 @@ static bool is_strict(const struct server_staple *staple)
 static bool is_wanted(const struct server_staple *staple)
 {
     enum server_tls_staples mode = rules_of(staple)->staples;
-    struct security_tls *tls = staple->all->secure->doors[door_of(staple)].now;
+    struct security_tls *tls = staple->all->secure->listeners[listener_of(staple)].now;
     return mode == SERVER_TLS_STAPLES_ALWAYS ||
-           (mode != SERVER_TLS_STAPLES_NEVER && security_staple_is_must(tls));
+           (mode != SERVER_TLS_STAPLES_NEVER && security_staple_is_required(tls));
 }
 
-static void again_in(struct server_staple *staple, int64_t ms)
+static void retry_in(struct server_staple *staple, int64_t ms)
 {
     struct core *core = staple->all->core;
     core_timer_set(core, &staple->timer, core_now_ns(core) + (uint64_t)ms * NS_PER_MS);
@@ -54,54 +54,55 @@ static void end_request(struct server_staple *staple)
 }
 
 /* Ends the startup wait for this listener. With an error message, the server does not start. */
-static void stop_waiting(struct server_staple *staple, const char *words)
+static void stop_waiting(struct server_staple *staple, const char *message)
 {
     struct server_staples *all = staple->all;
     if (!staple->is_awaited)
         return;
     staple->is_awaited = false;
     all->awaited_count--;
-    if (words || all->awaited_count == 0)
-        all->done(all->arg, words);
+    if (message || all->awaited_count == 0)
+        all->done(all->arg, message);
 }
 
 /* --- responses -------------------------------------------------------------------------------- */
 
-static void ask(struct server_staple *staple);
+static void fetch(struct server_staple *staple);
 
 /* Uses the response cached by the previous run, if it is still valid. */
-static bool use_kept(struct server_staple *staple)
+static bool use_cached(struct server_staple *staple)
 {
     struct server_staples *all = staple->all;
     struct security_ocsp_status found;
     struct diag why;
     uint8_t *memory = all->data_dir ? malloc(SECURITY_OCSP_SIZE_MAX) : NULL;
-    struct slice answer =
-        memory ? server_staple_file_read(all->core, all->data_dir, door_of(staple), memory)
+    struct slice response =
+        memory ? server_staple_file_read(all->core, all->data_dir, listener_of(staple), memory)
                : SLICE_NULL;
-    bool is_good = answer.data &&
-                   security_staple_read(staple->tls, answer, &found, &why) == ERR_OK &&
+    bool is_good = response.data &&
+                   security_staple_read(staple->tls, response, &found, &why) == ERR_OK &&
                    strcmp(found.name, GOOD) == 0;
     if (is_good)
-        server_secure_staple(all->secure, door_of(staple), answer);
+        server_tls_reload_staple(all->secure, listener_of(staple), response);
     free(memory);
     return is_good;
 }
 
 static void fail(struct server_staple *staple, const char *why)
 {
-    struct diag words;
-    bool is_fatal = staple->is_awaited && !use_kept(staple);
-    diag_set(&words, "the status of the certificate of %s cannot be fetched (OCSP): %s url=%.100s",
+    struct diag message;
+    bool is_fatal = staple->is_awaited && !use_cached(staple);
+    diag_set(&message,
+             "the status of the certificate of %s cannot be fetched (OCSP): %s url=%.100s",
              rules_of(staple)->name, why, staple->url.size > 0 ? staple->url.data : "none");
     end_request(staple);
     if (is_fatal) {
-        stop_waiting(staple, words.text);
+        stop_waiting(staple, message.text);
         return;
     }
-    log_error(core_logger(staple->all->core), "server", "%s", words.text);
+    log_error(core_logger(staple->all->core), "server", "%s", message.text);
     staple->responder = 0;
-    again_in(staple, AGAIN_MS);
+    retry_in(staple, RETRY_MS);
 }
 
 /* Tries the next responder, if there is one. */
@@ -113,19 +114,19 @@ static void fail_over(struct server_staple *staple, const char *why)
     }
     staple->responder++;
     end_request(staple);
-    ask(staple);
+    fetch(staple);
 }
 
-static void refuse(struct server_staple *staple, const char *status)
+static void reject(struct server_staple *staple, const char *status)
 {
-    struct diag words;
-    diag_set(&words, "the certificate of %s is %s (OCSP)", rules_of(staple)->name, status);
+    struct diag message;
+    diag_set(&message, "the certificate of %s is %s (OCSP)", rules_of(staple)->name, status);
     if (staple->is_awaited)
-        stop_waiting(staple, words.text);
+        stop_waiting(staple, message.text);
     else if (is_strict(staple))
-        staple->all->done(staple->all->arg, words.text);
+        staple->all->done(staple->all->arg, message.text);
     else
-        log_error(core_logger(staple->all->core), "server", "%s", words.text);
+        log_error(core_logger(staple->all->core), "server", "%s", message.text);
 }
 
 static void fetched(void *arg, const struct http_result *result)
@@ -153,17 +154,17 @@ static void fetched(void *arg, const struct http_result *result)
              rules_of(staple)->name, found.name);
     end_request(staple);
     staple->responder = 0;
-    again_in(staple, left_ms > 0 ? MAX(left_ms, SOON_MS) : AGAIN_MS);
-    server_secure_staple(all->secure, door_of(staple), result->body);
+    retry_in(staple, left_ms > 0 ? MAX(left_ms, SOON_MS) : RETRY_MS);
+    server_tls_reload_staple(all->secure, listener_of(staple), result->body);
     if (all->data_dir)
-        server_staple_file_keep(all->core, all->data_dir, door_of(staple), result->body);
+        server_staple_file_write(all->core, all->data_dir, listener_of(staple), result->body);
     if (!is_good)
-        refuse(staple, found.name);
+        reject(staple, found.name);
 }
 
 /* --- requests --------------------------------------------------------------------------------- */
 
-static void ask(struct server_staple *staple)
+static void fetch(struct server_staple *staple)
 {
     const struct server_tls *rules = rules_of(staple);
     struct server_staples *all = staple->all;
@@ -173,7 +174,7 @@ static void ask(struct server_staple *staple)
         return;
     if (staple->responder < rules->responder_count)
         responder = slice_text(rules->responders[staple->responder]);
-    staple->tls = security_tls_ref(all->secure->doors[door_of(staple)].now);
+    staple->tls = security_tls_ref(all->secure->listeners[listener_of(staple)].now);
     enum err err = security_staple_url(staple->tls, responder, &staple->url, &why);
     if (!err) {
         staple->request = http_get(all->core, &(struct http_options){
@@ -191,19 +192,19 @@ static void ask(struct server_staple *staple)
 
 static void timer_run(struct core *core, struct core_timer *timer)
 {
-    ask(CONTAINER_OF(timer, struct server_staple, timer));
+    fetch(CONTAINER_OF(timer, struct server_staple, timer));
 }
 
-void server_staple_look(struct server_staples *staples, size_t door)
+void server_staple_check(struct server_staples *staples, size_t listener)
 {
-    struct server_staple *staple = &staples->doors[door];
+    struct server_staple *staple = &staples->listeners[listener];
     if (!staples->is_started)
         return;
     if (!is_wanted(staple)) {
         core_timer_cancel(staples->core, &staple->timer);
         stop_waiting(staple, NULL);
-    } else if (!security_tls_has_staple(staples->secure->doors[door].now)) {
-        ask(staple);
+    } else if (!security_tls_has_staple(staples->secure->listeners[listener].now)) {
+        fetch(staple);
     } else {
         stop_waiting(staple, NULL);
     }
@@ -214,8 +215,8 @@ void server_staple_look(struct server_staples *staples, size_t door)
 bool server_staple_start(struct server_staples *staples)
 {
     staples->is_started = true;
-    for (size_t i = 0; i < SERVER_SECURE_DOORS_MAX; i++) {
-        struct server_staple *staple = &staples->doors[i];
+    for (size_t i = 0; i < SERVER_TLS_RELOAD_MAX; i++) {
+        struct server_staple *staple = &staples->listeners[i];
         staple->all = staples;
         core_timer_init(&staple->timer, timer_run);
         text_init(&staple->url);
@@ -230,8 +231,8 @@ bool server_staple_start(struct server_staples *staples)
 
 void server_staple_close(struct server_staples *staples)
 {
-    for (size_t i = 0; staples->is_started && i < SERVER_SECURE_DOORS_MAX; i++) {
-        struct server_staple *staple = &staples->doors[i];
+    for (size_t i = 0; staples->is_started && i < SERVER_TLS_RELOAD_MAX; i++) {
+        struct server_staple *staple = &staples->listeners[i];
         core_timer_cancel(staples->core, &staple->timer);
         if (staple->request)
             http_cancel(staple->request);

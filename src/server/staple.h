@@ -3,7 +3,7 @@
 #pragma once
 
 #include "http/http.h"
-#include "server/secure.h"
+#include "server/tls_reload.h"
 
 struct server_staples;
 
@@ -20,14 +20,14 @@ struct server_staple {
 
 /* Owned and zeroed by the server. Core 0 only. */
 struct server_staples {
-    struct server_secure *secure;
+    struct server_tls_reload *secure;
     struct core *core;
     const char *data_dir; /* where responses are cached; may be NULL */
     /* Called once if startup had to wait: with NULL if clients can be admitted, else with an error
      * message. A later call gives the reason why the server must stop. */
-    void (*done)(void *arg, const char *words);
+    void (*done)(void *arg, const char *message);
     void *arg;
-    struct server_staple doors[SERVER_SECURE_DOORS_MAX];
+    struct server_staple listeners[SERVER_TLS_RELOAD_MAX];
     size_t awaited_count;
     bool is_started;
 };
@@ -36,6 +36,6 @@ struct server_staples {
  * and arg set. Returns true if startup must wait for done. */
 bool server_staple_start(struct server_staples *staples);
 /* Call when a listener gets a new certificate or staple. Fetches a status if one is missing. */
-void server_staple_look(struct server_staples *staples, size_t door);
+void server_staple_check(struct server_staples *staples, size_t listener);
 /* Cancels all requests at shutdown. Safe if it was never started. */
 void server_staple_close(struct server_staples *staples);

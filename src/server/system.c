@@ -16,7 +16,7 @@
 
 #define SERVER        "$SYS.REQ.SERVER."
 #define ACCOUNT       "$SYS.REQ.ACCOUNT."
-#define QUESTIONS_MAX 1000 /* pending requests */
+#define REQUESTS_MAX  1000 /* pending requests */
 #define STATSZ_MS     250  /* delay of the first STATSZ event; doubles after each */
 #define STATSZ_MS_MAX 10000
 #define NS_PER_MS     UINT64_C(1000000)
@@ -24,16 +24,16 @@
 struct server_system {
     const struct server_pages *pages;
     struct core *core; /* core 0 */
-    struct exchange *exchange;
+    struct bus *bus;
     struct nats *nats;
-    struct exchange_service service;  /* $SYS.REQ.SERVER.> */
-    struct exchange_service accounts; /* $SYS.REQ.ACCOUNT.> */
-    struct list questions;            /* in order of arrival */
+    struct bus_service service;  /* $SYS.REQ.SERVER.> */
+    struct bus_service accounts; /* $SYS.REQ.ACCOUNT.> */
+    struct list requests;        /* in order of arrival */
     struct core_task task;
     struct core_timer timer; /* schedules the next STATSZ event */
     unsigned statsz_ms;      /* current interval between events */
     struct text statsz;      /* subject of the event */
-    size_t question_count;
+    size_t request_count;
     size_t account_size;
     uint8_t account[];
 };
@@ -83,7 +83,7 @@ static const struct page account_pages[] = {
     {"CONNS", "", KIND_CONNS},
 };
 
-struct question {
+struct request {
     struct list node;
     struct server_system *system;
     struct buf *buf; /* a reference that backs subject, reply and body */
@@ -96,26 +96,26 @@ struct question {
     struct arena arena;
 };
 
-static void question_free(struct question *question)
+static void request_free(struct request *request)
 {
-    question->system->question_count--;
-    list_remove(&question->node);
-    buf_unref(question->buf);
-    arena_deinit(&question->arena);
-    free(question);
+    request->system->request_count--;
+    list_remove(&request->node);
+    buf_unref(request->buf);
+    arena_deinit(&request->arena);
+    free(request);
 }
 
 /* --- replies ---------------------------------------------------------------------------------- */
 
-static void answer(struct question *question, const struct text *text)
+static void send_reply(struct request *request, const struct text *text)
 {
-    struct exchange *exchange = question->system->exchange;
-    struct exchange_letter letter = {.account = question->system->service.account,
-                                     .to = question->reply,
-                                     .payload = text_slice(text)};
+    struct bus *bus = request->system->bus;
+    struct bus_outbound_message letter = {.account = request->system->service.account,
+                                          .to = request->reply,
+                                          .payload = text_slice(text)};
     if (!text->failed) {
-        (void)exchange->ops->publish(exchange, &letter);
-        exchange->ops->flush(exchange);
+        (void)bus->ops->publish(bus, &letter);
+        bus->ops->flush(bus);
     }
 }
 
@@ -188,20 +188,20 @@ static void add_statsz(const struct server_system *system, struct slice varz, st
 }
 
 /* An account without clients gets no STATZ reply, unless include_unused is set. */
-static bool is_unused(const struct question *question, struct slice page)
+static bool is_unused(const struct request *request, struct slice page)
 {
-    return question->page->kind == KIND_STATZ && page.size > 0 && page.data[0] == '{' &&
+    return request->page->kind == KIND_STATZ && page.size > 0 && page.data[0] == '{' &&
            member_of(page, "account_statz").size == 0 &&
-           !slice_equal_text(member_of(question->body, "include_unused"), "true");
+           !slice_equal_text(member_of(request->body, "include_unused"), "true");
 }
 
-static void page_is_there(void *arg, int status, struct slice page)
+static void on_page(void *arg, int status, struct slice page)
 {
-    struct question *question = arg;
-    enum kind kind = question->page->kind;
+    struct request *request = arg;
+    enum kind kind = request->page->kind;
     struct text text;
-    if (is_unused(question, page)) {
-        question_free(question);
+    if (is_unused(request, page)) {
+        request_free(request);
         return;
     }
     text_init(&text);
@@ -209,7 +209,7 @@ static void page_is_there(void *arg, int status, struct slice page)
         page.size--;
     bool is_json = page.size > 0 && page.data[0] == '{';
     if (is_json && kind == KIND_DETAIL) {
-        bool is_jetstream = slice_equal_text(SLICE_LITERAL("JSZ"), question->page->name);
+        bool is_jetstream = slice_equal_text(SLICE_LITERAL("JSZ"), request->page->name);
         page = member_of(page, is_jetstream ? "account_details" : "account_detail");
         is_json = page.size > 0;
         if (!is_json)
@@ -225,14 +225,14 @@ static void page_is_there(void *arg, int status, struct slice page)
         add_member(&text, "id", page, "server_id");
         text_add_text(&text, "}");
     } else {
-        nats_report_server(question->system->nats, &text);
+        nats_report_server(request->system->nats, &text);
         text_add_text(&text, ",");
         if (!is_json) {
             text_add_format(&text, "\"error\":{\"code\":%d,\"description\":", status);
             text_add_json(&text, page);
             text_add_text(&text, "}}");
         } else if (kind == KIND_STATSZ) {
-            add_statsz(question->system, page, &text);
+            add_statsz(request->system, page, &text);
         } else {
             text_add_text(&text, "\"data\":");
             page.size -= kind == KIND_HEALTHZ;
@@ -242,9 +242,9 @@ static void page_is_there(void *arg, int status, struct slice page)
             text_add_text(&text, "}");
         }
     }
-    answer(question, &text);
+    send_reply(request, &text);
     text_deinit(&text);
-    question_free(question);
+    request_free(request);
 }
 
 /* --- options ---------------------------------------------------------------------------------- */
@@ -299,8 +299,8 @@ static void add_option(struct text *out, const char *path, struct slice name, st
 }
 
 /* Returns true if a server filter option matches this server. */
-static bool is_meant(const struct server_system *system, struct slice name, struct slice value,
-                     bool is_exact)
+static bool filter_matches(const struct server_system *system, struct slice name,
+                           struct slice value, bool is_exact)
 {
     struct nats_report_identity identity;
     struct slice own;
@@ -318,30 +318,30 @@ static bool is_meant(const struct server_system *system, struct slice name, stru
 }
 
 /* The account in the subject takes precedence over the body. */
-static void add_account(const struct question *question, struct text *query)
+static void add_account(const struct request *request, struct text *query)
 {
-    const char *path = question->page->path;
-    if (!question->account.data)
+    const char *path = request->page->path;
+    if (!request->account.data)
         return;
-    add_option(query, path, SLICE_LITERAL("acc"), question->account);
+    add_option(query, path, SLICE_LITERAL("acc"), request->account);
     if (strcmp(path, "/subsz") == 0)
         add_option(query, path, SLICE_LITERAL("subs"), SLICE_LITERAL("1"));
 }
 
 /* Converts the JSON options to a query string. Returns ERR_INVALID if the body is not an object, or
  * ERR_NOT_FOUND if the request is for another server. */
-static enum err read_options(struct question *question, struct text *query)
+static enum err read_options(struct request *request, struct text *query)
 {
     static const char *const choices[] = {"server_name", "host", "cluster", "domain"};
     struct wire_nats_json json;
     struct wire_nats_json_token token;
     struct slice name = SLICE_NULL;
-    bool is_exact = slice_equal_text(member_of(question->body, "exact_match"), "true");
-    if (question->body.size > 0 && !wire_nats_json_is_object(question->body))
+    bool is_exact = slice_equal_text(member_of(request->body, "exact_match"), "true");
+    if (request->body.size > 0 && !wire_nats_json_is_object(request->body))
         return ERR_INVALID;
-    add_account(question, query);
-    wire_nats_json_init(&json, question->body);
-    while (question->body.size > 0 && wire_nats_json_next(&json, &token) == ERR_OK &&
+    add_account(request, query);
+    wire_nats_json_init(&json, request->body);
+    while (request->body.size > 0 && wire_nats_json_next(&json, &token) == ERR_OK &&
            token.kind != WIRE_NATS_JSON_DONE) {
         if (token.is_key && token.depth == 1) {
             name = token.raw;
@@ -351,20 +351,20 @@ static enum err read_options(struct question *question, struct text *query)
         bool is_text = token.kind == WIRE_NATS_JSON_STRING;
         bool is_set = is_text || token.kind == WIRE_NATS_JSON_TRUE ||
                       (token.kind == WIRE_NATS_JSON_NUMBER && !slice_equal_text(value, "0"));
-        bool is_listed = token.depth == 2 && is_text && !question->account.data &&
+        bool is_listed = token.depth == 2 && is_text && !request->account.data &&
                          slice_equal_text(name, "accounts");
         if ((token.depth != 1 && !is_listed) || !is_set || !name.data ||
             slice_equal_text(name, "exact_match"))
             continue;
-        if (is_text && wire_nats_json_unescape(&token, &question->arena, &value) != ERR_OK)
+        if (is_text && wire_nats_json_unescape(&token, &request->arena, &value) != ERR_OK)
             return ERR_NO_MEMORY;
         bool is_choice = false;
         for (size_t i = 0; i < COUNT_OF(choices); i++)
             is_choice |= slice_equal_text(name, choices[i]);
-        if (is_choice && !is_meant(question->system, name, value, is_exact))
+        if (is_choice && !filter_matches(request->system, name, value, is_exact))
             return ERR_NOT_FOUND;
         if (!is_choice && value.size > 0)
-            add_option(query, question->page->path, is_listed ? SLICE_LITERAL("acc") : name, value);
+            add_option(query, request->page->path, is_listed ? SLICE_LITERAL("acc") : name, value);
     }
     return query->failed ? ERR_NO_MEMORY : ERR_OK;
 }
@@ -374,14 +374,14 @@ static enum err read_options(struct question *question, struct text *query)
 /* rest is the subject after the prefix: "PING", "PING.VARZ", "<server id>.VARZ". */
 static const struct page *find_server_page(const struct server_system *system, struct slice rest)
 {
-    struct slice whom;
-    if (!subject_token_next(&rest, &whom) ||
-        (!slice_equal_text(whom, "PING") && !slice_equal_text(whom, nats_id(system->nats))))
+    struct slice target;
+    if (!subject_token_next(&rest, &target) ||
+        (!slice_equal_text(target, "PING") && !slice_equal_text(target, nats_id(system->nats))))
         return NULL;
-    for (size_t i = rest.size > 0 || !slice_equal_text(whom, "PING"); i < COUNT_OF(server_pages);
+    for (size_t i = rest.size > 0 || !slice_equal_text(target, "PING"); i < COUNT_OF(server_pages);
          i++)
         if (slice_equal_text(rest, server_pages[i].name))
-            return server_pages[i].kind < KIND_KICK || !slice_equal_text(whom, "PING")
+            return server_pages[i].kind < KIND_KICK || !slice_equal_text(target, "PING")
                        ? &server_pages[i]
                        : NULL;
     return NULL;
@@ -404,140 +404,140 @@ static const struct page *find_account_page(struct slice rest, struct slice *out
 }
 
 /* Returns NULL if out of memory or if too many requests are pending. */
-static struct question *add(struct server_system *system, struct slice reply,
-                            const struct page *page)
+static struct request *add(struct server_system *system, struct slice reply,
+                           const struct page *page)
 {
-    struct question *question =
-        system->question_count < QUESTIONS_MAX ? calloc(1, sizeof(*question)) : NULL;
-    if (!question)
+    struct request *request =
+        system->request_count < REQUESTS_MAX ? calloc(1, sizeof(*request)) : NULL;
+    if (!request)
         return NULL;
-    question->system = system;
-    question->reply = reply;
-    question->page = page;
-    arena_init(&question->arena, 0);
-    list_push_back(&system->questions, &question->node);
-    system->question_count++;
+    request->system = system;
+    request->reply = reply;
+    request->page = page;
+    arena_init(&request->arena, 0);
+    list_push_back(&system->requests, &request->node);
+    system->request_count++;
     core_task_post(system->core, &system->task);
-    return question;
+    return request;
 }
 
-static bool take(struct server_system *system, const struct exchange_message *message,
+static bool take(struct server_system *system, const struct bus_message *message,
                  const struct page *page, struct slice account)
 {
     struct slice body = buf_range_slice(message->payload);
-    struct question *question =
+    struct request *request =
         page && message->reply.data ? add(system, message->reply, page) : NULL;
-    if (!question)
+    if (!request)
         return false;
-    question->body = slice_make(body.data + message->header_size, body.size - message->header_size);
-    question->account = account;
-    question->buf = message->payload.buf;
-    buf_ref(question->buf);
+    request->body = slice_make(body.data + message->header_size, body.size - message->header_size);
+    request->account = account;
+    request->buf = message->payload.buf;
+    buf_ref(request->buf);
     return true;
 }
 
-static struct slice behind(struct slice subject, size_t size)
+static struct slice skip(struct slice subject, size_t size)
 {
     return slice_make(subject.data + size, subject.size - size);
 }
 
-static bool receive(struct exchange_service *service, struct exchange_message *message)
+static bool receive(struct bus_service *service, struct bus_message *message)
 {
     struct server_system *system = CONTAINER_OF(service, struct server_system, service);
-    struct slice rest = behind(message->subject, sizeof(SERVER) - 1);
+    struct slice rest = skip(message->subject, sizeof(SERVER) - 1);
     return take(system, message, find_server_page(system, rest), SLICE_NULL);
 }
 
-static bool receive_account(struct exchange_service *service, struct exchange_message *message)
+static bool receive_account(struct bus_service *service, struct bus_message *message)
 {
     struct server_system *system = CONTAINER_OF(service, struct server_system, accounts);
     struct slice account = SLICE_NULL;
     const struct page *page =
-        find_account_page(behind(message->subject, sizeof(ACCOUNT) - 1), &account);
+        find_account_page(skip(message->subject, sizeof(ACCOUNT) - 1), &account);
     return take(system, message, page, account);
 }
 
 /* Replies to KICK, LDM or RELOAD. reason is the error, or NULL on success. */
-static void is_told(void *arg, const char *reason)
+static void reply_result(void *arg, const char *reason)
 {
-    struct question *question = arg;
+    struct request *request = arg;
     struct text text;
     text_init(&text);
-    nats_report_server(question->system->nats, &text);
+    nats_report_server(request->system->nats, &text);
     if (reason) {
         text_add_text(&text, ",\"error\":{\"code\":500,\"description\":");
         text_add_json(&text, slice_text(reason));
         text_add_text(&text, "}");
     }
     text_add_text(&text, "}");
-    answer(question, &text);
+    send_reply(request, &text);
     text_deinit(&text);
-    question_free(question);
+    request_free(request);
 }
 
 /* Handles KICK and LDM. A malformed request gets no reply. */
-static void send_away(struct question *question)
+static void kick(struct request *request)
 {
     uint64_t id;
-    if (text_parse_u64(member_of(question->body, "cid"), &id))
-        nats_kick_client(question->system->nats, id, question->page->kind == KIND_LDM, is_told,
-                         question);
+    if (text_parse_u64(member_of(request->body, "cid"), &id))
+        nats_kick_client(request->system->nats, id, request->page->kind == KIND_LDM, reply_result,
+                         request);
     else
-        question_free(question);
+        request_free(request);
 }
 
-static void is_loaded(struct monitor_reload_waiter *wait, bool is_good)
+static void on_reloaded(struct monitor_reload_waiter *wait, bool is_good)
 {
-    is_told(CONTAINER_OF(wait, struct question, wait),
-            is_good ? NULL : "the configuration is not valid: see the server's log");
+    reply_result(CONTAINER_OF(wait, struct request, wait),
+                 is_good ? NULL : "the configuration is not valid: see the server's log");
 }
 
-static void reload(struct question *question)
+static void reload(struct request *request)
 {
-    const struct server_pages_options *options = &question->system->pages->options;
-    question->wait.done = is_loaded;
-    options->reload_fn(options->reload_arg, &question->wait);
+    const struct server_pages_options *options = &request->system->pages->options;
+    request->wait.done = on_reloaded;
+    options->reload_fn(options->reload_arg, &request->wait);
 }
 
-static void ask(struct question *question)
+static void handle(struct request *request)
 {
-    if (question->page->kind == KIND_KICK || question->page->kind == KIND_LDM) {
-        list_remove(&question->node);
-        send_away(question);
+    if (request->page->kind == KIND_KICK || request->page->kind == KIND_LDM) {
+        list_remove(&request->node);
+        kick(request);
         return;
     }
-    if (question->page->kind == KIND_CONNS) {
-        struct slice named = member_of(question->body, "acc"); /* with its quotes */
+    if (request->page->kind == KIND_CONNS) {
+        struct slice named = member_of(request->body, "acc"); /* with its quotes */
         if (!named.data ||
             (named.size > 2 &&
-             slice_equal(slice_make(named.data + 1, named.size - 2), question->account)))
-            nats_report_conns(question->system->nats, question->account, question->reply);
-        question_free(question);
+             slice_equal(slice_make(named.data + 1, named.size - 2), request->account)))
+            nats_report_conns(request->system->nats, request->account, request->reply);
+        request_free(request);
         return;
     }
-    if (question->page->kind == KIND_NONE) {
-        page_is_there(question, 200, SLICE_LITERAL("{}"));
+    if (request->page->kind == KIND_NONE) {
+        on_page(request, 200, SLICE_LITERAL("{}"));
         return;
     }
-    const struct server_pages *all = question->system->pages;
+    const struct server_pages *all = request->system->pages;
     struct text query;
     text_init(&query);
-    enum err err = read_options(question, &query);
-    list_remove(&question->node);
+    enum err err = read_options(request, &query);
+    list_remove(&request->node);
     if (err == ERR_INVALID)
-        page_is_there(question, 400, SLICE_LITERAL("the request is not a JSON object"));
+        on_page(request, 400, SLICE_LITERAL("the request is not a JSON object"));
     else if (!err && query.size > ADMIN_HTTP_HEAD_SIZE_MAX) /* the limit of an HTTP query */
-        page_is_there(question, 400, SLICE_LITERAL("the options exceed 8 KiB"));
+        on_page(request, 400, SLICE_LITERAL("the options exceed 8 KiB"));
     else if (err)
-        question_free(question);
-    else if (question->page->kind == KIND_RELOAD)
-        reload(question);
+        request_free(request);
+    else if (request->page->kind == KIND_RELOAD)
+        reload(request);
     else
         admin_ask(all->pages, COUNT_OF(all->pages),
-                  &(struct admin_question){.path = question->page->path,
+                  &(struct admin_question){.path = request->page->path,
                                            .query = text_slice(&query),
-                                           .done = page_is_there,
-                                           .arg = question});
+                                           .done = on_page,
+                                           .arg = request});
     text_deinit(&query);
 }
 
@@ -545,8 +545,8 @@ static void run(struct core *core, struct core_task *task)
 {
     struct server_system *system = CONTAINER_OF(task, struct server_system, task);
     struct list *node;
-    while ((node = list_first(&system->questions)))
-        ask(LIST_ENTRY(node, struct question, node));
+    while ((node = list_first(&system->requests)))
+        handle(LIST_ENTRY(node, struct request, node));
 }
 
 /* Publishes the periodic STATSZ event as the reply to an internal request. */
@@ -557,7 +557,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     system->statsz_ms = MIN(system->statsz_ms * 2, (unsigned)STATSZ_MS_MAX);
     core_timer_set(core, timer, core_now_ns(core) + system->statsz_ms * NS_PER_MS);
     if (system->service.sub &&
-        system->exchange->ops->wants(system->exchange, system->service.account, subject))
+        system->bus->ops->has_interest(system->bus, system->service.account, subject))
         (void)add(system, subject, &server_pages[0]);
 }
 
@@ -565,19 +565,19 @@ static void timer_run(struct core *core, struct core_timer *timer)
 
 void server_system_reload(struct server_system *system)
 {
-    struct exchange *exchange = system ? system->exchange : NULL;
-    struct exchange_account account;
+    struct bus *bus = system ? system->bus : NULL;
+    struct bus_account account;
     size_t position = 0;
     if (!system)
         return;
-    exchange->ops->unsubscribe(exchange, &system->service);
-    exchange->ops->unsubscribe(exchange, &system->accounts);
-    while (exchange->ops->account_next(exchange, &position, &account)) {
+    bus->ops->unsubscribe(bus, &system->service);
+    bus->ops->unsubscribe(bus, &system->accounts);
+    while (bus->ops->account_next(bus, &position, &account)) {
         if (!slice_equal(account.name, slice_make(system->account, system->account_size)))
             continue;
         system->service.account = system->accounts.account = account.number;
-        (void)exchange->ops->subscribe(exchange, SLICE_LITERAL(SERVER ">"), &system->service);
-        (void)exchange->ops->subscribe(exchange, SLICE_LITERAL(ACCOUNT ">"), &system->accounts);
+        (void)bus->ops->subscribe(bus, SLICE_LITERAL(SERVER ">"), &system->service);
+        (void)bus->ops->subscribe(bus, SLICE_LITERAL(ACCOUNT ">"), &system->accounts);
         return;
     }
 }
@@ -594,13 +594,13 @@ enum err server_system_open(const struct server_pages *monitoring, struct slice 
     system->pages = monitoring;
     system->core = reactor_core(options->reactor, 0);
     system->nats = options->nats;
-    system->exchange = nats_exchange(options->nats);
+    system->bus = nats_bus(options->nats);
     system->account_size = account.size;
     if (account.size > 0)
         memcpy(system->account, account.data, account.size);
     system->service.receive = receive;
     system->accounts.receive = receive_account;
-    list_init(&system->questions);
+    list_init(&system->requests);
     core_task_init(&system->task, run);
     core_timer_init(&system->timer, timer_run);
     text_init(&system->statsz);
@@ -623,12 +623,12 @@ void server_system_close(struct server_system *system)
     struct list *node;
     if (!system)
         return;
-    system->exchange->ops->unsubscribe(system->exchange, &system->service);
-    system->exchange->ops->unsubscribe(system->exchange, &system->accounts);
+    system->bus->ops->unsubscribe(system->bus, &system->service);
+    system->bus->ops->unsubscribe(system->bus, &system->accounts);
     core_task_cancel(&system->task);
     core_timer_cancel(system->core, &system->timer);
     text_deinit(&system->statsz);
-    while ((node = list_first(&system->questions)))
-        question_free(LIST_ENTRY(node, struct question, node));
+    while ((node = list_first(&system->requests)))
+        request_free(LIST_ENTRY(node, struct request, node));
     free(system);
 }

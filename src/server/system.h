@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "interest/exchange.h"
+#include "interest/bus.h"
 #include "server/pages.h"
 
 struct server_system;

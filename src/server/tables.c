@@ -34,8 +34,8 @@ void server_tables_init(struct server_tables *tables)
         {"errors", "time TEXT, level TEXT, room TEXT, text TEXT", server_tables_errors, tables},
     };
     memcpy(tables->tables, all, sizeof(all));
-    tables->behind = (struct query_table){
+    tables->lagging = (struct query_table){
         "behind",
         "type TEXT, group_name TEXT, topic TEXT, partition INTEGER, lag INTEGER, places INTEGER",
-        server_tables_behind, tables};
+        server_tables_lagging, tables};
 }

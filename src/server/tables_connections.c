@@ -71,7 +71,7 @@ static void add_kafka(struct walk *walk, struct slice one)
     add_number(walk, one, "bytes_out");
 }
 
-static void kafka_is_there(void *arg, struct slice list)
+static void on_kafka_report(void *arg, struct slice list)
 {
     struct walk *walk = arg;
     struct slice one;
@@ -127,7 +127,7 @@ static void add_nats(struct walk *walk, struct slice one)
     add_number(walk, one, "out_bytes");
 }
 
-static void nats_is_there(void *arg, struct slice page)
+static void on_nats_report(void *arg, struct slice page)
 {
     struct walk *walk = arg;
     struct slice list = query_json_member(page, "connections"), one;
@@ -136,7 +136,7 @@ static void nats_is_there(void *arg, struct slice page)
     else if (list.data && query_json_begin_array(&list))
         while (query_json_next_element(&list, &one))
             add_nats(walk, one);
-    kafka_usage_report(walk->tables->kafka, kafka_is_there, walk);
+    kafka_usage_report(walk->tables->kafka, on_kafka_report, walk);
 }
 
 void server_tables_connections(void *arg, struct core *core, struct query_rows *rows)
@@ -153,7 +153,7 @@ void server_tables_connections(void *arg, struct core *core, struct query_rows *
     text_init(&walk->scratch);
     walk->is_tenant = broker_tenant_is(query_rows_caller(rows)->principal);
     walk->sees_all =
-        broker_guard_allows(core, query_rows_caller(rows), SECURITY_ACL_CLUSTER,
-                            SECURITY_ACL_DESCRIBE, SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
-    nats_report_connz(tables->nats, &options, nats_is_there, walk);
+        broker_authorizer_allows(core, query_rows_caller(rows), SECURITY_ACL_CLUSTER,
+                                 SECURITY_ACL_DESCRIBE, SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
+    nats_report_connz(tables->nats, &options, on_nats_report, walk);
 }

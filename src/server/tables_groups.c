@@ -4,7 +4,7 @@
 
 #include "base/arena.h"
 #include "base/map.h"
-#include "broker/look.h"
+#include "broker/routed.h"
 #include "broker/tenant.h"
 #include "cluster/groups.h"
 #include "group/group.h"
@@ -34,8 +34,8 @@ struct subscribed {
 
 enum view {
     GROUPS,
-    PLACES, /* a row for each partition that a group reads */
-    BEHIND, /* the same, but only partitions with lag */
+    PLACES,  /* a row for each partition that a group reads */
+    LAGGING, /* the same, but only partitions with lag */
 };
 
 /* State of one fill of a table. */
@@ -46,12 +46,12 @@ struct walk {
     enum view view;
     struct group_list list;
     size_t group;
-    struct cluster_groups far; /* groups of other coordinators, listed after local ones */
-    size_t far_group;
-    bool is_far_begun; /* far_begin() is running */
-    bool is_far_over;  /* its group is finished */
-    struct slice name; /* the current group */
-    struct slice type; /* as shown in the table */
+    struct cluster_groups remote; /* groups of other coordinators, listed after local ones */
+    size_t remote_group;
+    bool is_remote_begun; /* remote_begin() is running */
+    bool is_remote_over;  /* its group is finished */
+    struct slice name;    /* the current group */
+    struct slice type;    /* as shown in the table */
     struct slice state;
     union {
         struct group_describe group;
@@ -69,10 +69,10 @@ struct walk {
         struct group_fetch fetch;
         struct share_start_call starts;
     } offsets;
-    struct broker_looks looks;  /* end offset lookups in flight */
-    size_t looked[STEP_PLACES]; /* their indexes in places */
-    int64_t lag;                /* the group's total so far */
-    bool has_unknown;           /* a leader did not respond */
+    struct broker_routed_batch looks; /* end offset lookups in flight */
+    size_t looked[STEP_PLACES];       /* their indexes in places */
+    int64_t lag;                      /* the group's total so far */
+    bool has_unknown;                 /* a leader did not respond */
 };
 
 static void group_next(struct walk *walk);
@@ -81,8 +81,8 @@ static void place_next(struct walk *walk);
 static bool may_describe(const struct walk *walk, enum security_acl_resource resource,
                          struct slice name)
 {
-    return broker_guard_allows(walk->core, query_rows_caller(walk->rows), resource,
-                               SECURITY_ACL_DESCRIBE, name);
+    return broker_authorizer_allows(walk->core, query_rows_caller(walk->rows), resource,
+                                    SECURITY_ACL_DESCRIBE, name);
 }
 
 /* A negative number means unknown. */
@@ -115,8 +115,8 @@ static void begin_group(struct walk *walk, struct slice name, struct slice type,
     map_init(&walk->topics, core_random(walk->core));
 }
 
-static void add_behind(const struct walk *walk, struct slice name, struct slice type,
-                       const struct place *place, int64_t lag)
+static void add_lagging(const struct walk *walk, struct slice name, struct slice type,
+                        const struct place *place, int64_t lag)
 {
     if (lag <= 0)
         return;
@@ -179,8 +179,8 @@ static void add_consumer(struct walk *walk, struct slice stream, struct slice co
     bool is_pushed = slice_equal_text(query_json_member(consumer, "push_bound"), "true");
     walk->members = number_of(consumer, "num_waiting") + is_pushed;
     if (may_describe(walk, SECURITY_ACL_TOPIC, place.topic)) {
-        if (walk->view == BEHIND)
-            add_behind(walk, text_slice(&name), SLICE_LITERAL("jetstream"), &place, lag);
+        if (walk->view == LAGGING)
+            add_lagging(walk, text_slice(&name), SLICE_LITERAL("jetstream"), &place, lag);
         else if (walk->view == PLACES)
             add_lag(walk, text_slice(&name), &place, place.committed + lag, lag);
         else
@@ -241,7 +241,7 @@ static void add_jetstream(struct walk *walk)
 
 /* Most errors are ignored, since the group may have been deleted. Out of memory fails the query,
  * because the rows would be incomplete. */
-static void note(const struct walk *walk, const struct broker_call *call)
+static void check_call(const struct walk *walk, const struct broker_call *call)
 {
     if (call->err == ERR_NO_MEMORY)
         query_rows_fail(walk->rows);
@@ -256,24 +256,25 @@ static void group_end(struct walk *walk)
     group_next(walk);
 }
 
-static void add_place(struct walk *walk, const struct place *place, const struct broker_look *look)
+static void add_place(struct walk *walk, const struct place *place,
+                      const struct broker_routed_call *look)
 {
     int64_t lag = MAX(look->end - MAX(place->committed, look->log_start), (int64_t)0);
     walk->has_unknown |= look->err == ERR_MOVED;
     if (look->err)
         return;
     walk->lag += lag;
-    if (walk->view == BEHIND)
-        add_behind(walk, walk->name, walk->type, place, lag);
+    if (walk->view == LAGGING)
+        add_lagging(walk, walk->name, walk->type, place, lag);
     if (walk->view == PLACES)
         add_lag(walk, walk->name, place, look->end, lag);
 }
 
-static void places_are_known(struct broker_looks *looks)
+static void on_end_offsets(struct broker_routed_batch *looks)
 {
     struct walk *walk = CONTAINER_OF(looks, struct walk, looks);
     for (size_t i = 0; i < looks->count; i++) {
-        struct broker_look *look = &looks->list[i];
+        struct broker_routed_call *look = &looks->list[i];
         add_place(walk, &walk->places[walk->looked[i]], look);
         broker_topic_unref(look->topic);
     }
@@ -282,20 +283,20 @@ static void places_are_known(struct broker_looks *looks)
 
 static void place_next(struct walk *walk)
 {
-    struct broker_looks *looks = &walk->looks;
+    struct broker_routed_batch *looks = &walk->looks;
     looks->count = 0;
     for (; walk->place < walk->place_count && looks->count < STEP_PLACES; walk->place++) {
         const struct place *place = &walk->places[walk->place];
-        const struct broker_topic *topic = broker_look_topic(walk->core, place->topic);
+        const struct broker_topic *topic = broker_routed_topic(walk->core, place->topic);
         if (!topic || (uint32_t)place->partition >= topic->partition_count ||
             !may_describe(walk, SECURITY_ACL_TOPIC, place->topic))
             continue;
         walk->looked[looks->count] = walk->place;
-        looks->list[looks->count++] =
-            (struct broker_look){.topic = broker_topic_ref(topic), .partition = place->partition};
+        looks->list[looks->count++] = (struct broker_routed_call){.topic = broker_topic_ref(topic),
+                                                                  .partition = place->partition};
     }
     if (looks->count > 0)
-        broker_look_all_ends(walk->core, looks);
+        broker_routed_all_ends(walk->core, looks);
     else
         group_end(walk);
 }
@@ -321,11 +322,11 @@ static void subscribe_named(void *arg, struct slice name, int32_t partition)
 {
     struct walk *walk = arg;
     if (name.data && broker_account_is_shared(walk->name, name))
-        subscribe(walk, broker_look_topic(walk->core, name));
+        subscribe(walk, broker_routed_topic(walk->core, name));
 }
 
 /* Allocates count places, plus one for each partition of the subscribed topics. */
-static void places_make(struct walk *walk, size_t count)
+static void places_alloc(struct walk *walk, size_t count)
 {
     const struct subscribed *subscribed;
     size_t position = 0;
@@ -360,13 +361,13 @@ static void places_add_uncommitted(struct walk *walk)
 }
 
 /* The list of offsets is valid only during this callback. */
-static void offsets_are_there(struct broker_call *call)
+static void on_offsets(struct broker_call *call)
 {
     struct walk *walk = CONTAINER_OF(call, struct walk, offsets.fetch.call);
     struct group_fetch *fetch = &walk->offsets.fetch;
     size_t count = call->err ? 0 : fetch->offset_count;
-    note(walk, call);
-    places_make(walk, count);
+    check_call(walk, call);
+    places_alloc(walk, count);
     for (size_t i = 0; i < count && walk->places; i++)
         place_add(walk, fetch->offsets[i].topic, fetch->offsets[i].partition,
                   fetch->offsets[i].offset);
@@ -376,16 +377,16 @@ static void offsets_are_there(struct broker_call *call)
     place_next(walk);
 }
 
-static void starts_are_there(struct broker_call *call)
+static void on_share_starts(struct broker_call *call)
 {
     struct walk *walk = CONTAINER_OF(call, struct walk, offsets.starts.call);
     struct share_start_call *starts = &walk->offsets.starts;
     size_t count = call->err ? 0 : starts->part_count;
-    note(walk, call);
-    places_make(walk, count);
+    check_call(walk, call);
+    places_alloc(walk, count);
     for (size_t i = 0; i < count && walk->places; i++) {
         const struct share_start *part = &starts->parts[i];
-        const struct broker_topic *topic = broker_look_topic_with_id(walk->core, &part->topic_id);
+        const struct broker_topic *topic = broker_routed_topic_with_id(walk->core, &part->topic_id);
         if (topic && !part->err)
             place_add(walk, topic->name, part->index, part->start);
     }
@@ -393,18 +394,18 @@ static void starts_are_there(struct broker_call *call)
     place_next(walk);
 }
 
-static void ask_offsets(struct walk *walk)
+static void fetch_offsets(struct walk *walk)
 {
     const struct group_listed *group = &walk->list.groups[walk->group++];
     if (strcmp(group->type, "share") == 0) {
         walk->offsets.starts = (struct share_start_call){
-            .call.done = starts_are_there, .group_id = group->group_id, .is_all = true};
+            .call.done = on_share_starts, .group_id = group->group_id, .is_all = true};
         arena_init(&walk->offsets.starts.arena, ARENA_SIZE_MAX);
-        queue_share_starts(walk->core, &walk->offsets.starts);
+        share_describe_offsets(walk->core, &walk->offsets.starts);
         return;
     }
-    walk->offsets.fetch = (struct group_fetch){
-        .call.done = offsets_are_there, .group_id = group->group_id, .all = true};
+    walk->offsets.fetch =
+        (struct group_fetch){.call.done = on_offsets, .group_id = group->group_id, .all = true};
     arena_init(&walk->offsets.fetch.arena, ARENA_SIZE_MAX);
     group_fetch(walk->core, &walk->offsets.fetch);
 }
@@ -422,7 +423,7 @@ static void group_is_described(struct broker_call *call)
         (void)wire_kafka_consumer_assignment(from->members[i].assignment, subscribe_named, walk);
     }
     arena_deinit(&walk->describe.group.arena);
-    ask_offsets(walk);
+    fetch_offsets(walk);
 }
 
 static void consumers_are_described(struct broker_call *call)
@@ -432,12 +433,12 @@ static void consumers_are_described(struct broker_call *call)
     for (int64_t i = 0; i < walk->members; i++) {
         const struct group_beat_member *member = &walk->describe.consumer.members[i];
         for (size_t t = 0; t < member->topic_count; t++)
-            subscribe(walk, broker_look_topic(walk->core, member->topics[t]));
+            subscribe(walk, broker_routed_topic(walk->core, member->topics[t]));
         for (size_t p = 0; p < member->assignment_count; p++)
-            subscribe(walk, broker_look_topic_with_id(walk->core, &member->assignment[p].topic));
+            subscribe(walk, broker_routed_topic_with_id(walk->core, &member->assignment[p].topic));
     }
     arena_deinit(&walk->describe.consumer.arena);
-    ask_offsets(walk);
+    fetch_offsets(walk);
 }
 
 static void share_is_described(struct broker_call *call)
@@ -445,7 +446,7 @@ static void share_is_described(struct broker_call *call)
     struct walk *walk = CONTAINER_OF(call, struct walk, describe.share.call);
     walk->members = call->err ? 0 : (int64_t)walk->describe.share.member_count;
     arena_deinit(&walk->describe.share.arena);
-    ask_offsets(walk);
+    fetch_offsets(walk);
 }
 
 static void streams_are_described(struct broker_call *call)
@@ -456,15 +457,15 @@ static void streams_are_described(struct broker_call *call)
     for (size_t i = 0; walk->members > 0 && i < topology->count; i++) {
         const struct streams_subtopology *part = &topology->items[i];
         for (size_t t = 0; t < part->source_count; t++)
-            subscribe(walk, broker_look_topic(walk->core, part->sources[t]));
+            subscribe(walk, broker_routed_topic(walk->core, part->sources[t]));
         for (size_t t = 0; t < part->repartition_count; t++)
-            subscribe(walk, broker_look_topic(walk->core, part->repartitions[t].name));
+            subscribe(walk, broker_routed_topic(walk->core, part->repartitions[t].name));
     }
     arena_deinit(&walk->describe.streams.arena);
-    ask_offsets(walk);
+    fetch_offsets(walk);
 }
 
-static void ask_members(struct walk *walk, const struct group_listed *group)
+static void describe_members(struct walk *walk, const struct group_listed *group)
 {
     begin_group(walk, group->group_id, slice_text(group->type), slice_text(group->state));
     if (strcmp(group->type, "share") == 0) {
@@ -492,14 +493,14 @@ static void ask_members(struct walk *walk, const struct group_listed *group)
 
 /* --- groups of other nodes -------------------------------------------------------------------- */
 
-static void far_begin(struct walk *walk, const struct cluster_group *group)
+static void remote_begin(struct walk *walk, const struct cluster_group *group)
 {
     begin_group(walk, group->id, group->type, group->state);
     walk->members = group->member_count;
     walk->has_unknown = !group->has_places;
     for (const struct cluster_group_topic *topic = group->topics; topic; topic = topic->next)
         subscribe_named(walk, topic->name, -1);
-    places_make(walk, group->place_count);
+    places_alloc(walk, group->place_count);
     for (size_t i = 0; i < group->place_count && walk->places; i++)
         place_add(walk, group->places[i].topic, group->places[i].partition,
                   group->places[i].committed);
@@ -512,15 +513,15 @@ static void walk_end(struct walk *walk)
 {
     add_jetstream(walk);
     arena_deinit(&walk->list.arena);
-    arena_deinit(&walk->far.arena);
+    arena_deinit(&walk->remote.arena);
     query_rows_end(walk->rows);
     free(walk->looks.list);
     free(walk);
 }
 
-static void far_is_there(struct cluster_groups *groups)
+static void on_remote_groups(struct cluster_groups *groups)
 {
-    struct walk *walk = CONTAINER_OF(groups, struct walk, far);
+    struct walk *walk = CONTAINER_OF(groups, struct walk, remote);
     if (groups->fault.failed)
         query_rows_fail(walk->rows);
     else if (groups->fault.size > 0)
@@ -531,32 +532,32 @@ static void far_is_there(struct cluster_groups *groups)
 
 /* Requests the other nodes' groups once, after the local ones are done. Skipped for the history,
  * where each node records the lag of its own groups only. */
-static bool far_ask(struct walk *walk)
+static bool remote_request(struct walk *walk)
 {
-    if (walk->far.done || walk->view == BEHIND)
+    if (walk->remote.done || walk->view == LAGGING)
         return false;
-    walk->far.done = far_is_there;
-    arena_init(&walk->far.arena, ARENA_SIZE_MAX);
-    return broker_cluster_groups_ask(walk->core, &walk->far);
+    walk->remote.done = on_remote_groups;
+    arena_init(&walk->remote.arena, ARENA_SIZE_MAX);
+    return broker_cluster_groups_list(walk->core, &walk->remote);
 }
 
-/* Iterates instead of recursing: groups without offsets finish inside far_begin(), and a cluster
+/* Iterates instead of recursing: groups without offsets finish inside remote_begin(), and a cluster
  * may have many. */
-static void far_next(struct walk *walk)
+static void remote_next(struct walk *walk)
 {
-    walk->is_far_over = true;
-    if (walk->is_far_begun)
+    walk->is_remote_over = true;
+    if (walk->is_remote_begun)
         return;
-    while (walk->is_far_over && walk->far_group < walk->far.count) {
-        const struct cluster_group *group = &walk->far.list[walk->far_group++];
+    while (walk->is_remote_over && walk->remote_group < walk->remote.count) {
+        const struct cluster_group *group = &walk->remote.list[walk->remote_group++];
         if (!may_describe(walk, SECURITY_ACL_GROUP, group->id))
             continue;
-        walk->is_far_over = false;
-        walk->is_far_begun = true;
-        far_begin(walk, group);
-        walk->is_far_begun = false;
+        walk->is_remote_over = false;
+        walk->is_remote_begun = true;
+        remote_begin(walk, group);
+        walk->is_remote_begun = false;
     }
-    if (walk->is_far_over)
+    if (walk->is_remote_over)
         walk_end(walk);
 }
 
@@ -566,11 +567,11 @@ static void group_next(struct walk *walk)
         const struct group_listed *group = &walk->list.groups[walk->group];
         if (!may_describe(walk, SECURITY_ACL_GROUP, group->group_id))
             continue;
-        ask_members(walk, group);
+        describe_members(walk, group);
         return;
     }
-    if (!far_ask(walk))
-        far_next(walk);
+    if (!remote_request(walk))
+        remote_next(walk);
 }
 
 /* --- the tables ------------------------------------------------------------------------------- */
@@ -578,7 +579,7 @@ static void group_next(struct walk *walk)
 static void groups_are_listed(struct broker_call *call)
 {
     struct walk *walk = CONTAINER_OF(call, struct walk, list.call);
-    note(walk, call);
+    check_call(walk, call);
     if (call->err)
         walk->list.count = 0;
     group_next(walk);
@@ -588,7 +589,7 @@ static void start(const struct server_tables *tables, struct core *core, struct 
                   enum view view)
 {
     struct walk *walk = calloc(1, sizeof(*walk));
-    struct broker_look *list = calloc(STEP_PLACES, sizeof(*list));
+    struct broker_routed_call *list = calloc(STEP_PLACES, sizeof(*list));
     if (!walk || !list) {
         free(walk);
         free(list);
@@ -600,7 +601,7 @@ static void start(const struct server_tables *tables, struct core *core, struct 
                           .rows = rows,
                           .jetstream = tables->jetstream,
                           .view = view,
-                          .looks = {.done = places_are_known, .list = list},
+                          .looks = {.done = on_end_offsets, .list = list},
                           .list.call.done = groups_are_listed};
     arena_init(&walk->list.arena, ARENA_SIZE_MAX);
     group_list(core, &walk->list);
@@ -616,7 +617,7 @@ void server_tables_lag(void *arg, struct core *core, struct query_rows *rows)
     start(arg, core, rows, PLACES);
 }
 
-void server_tables_behind(void *arg, struct core *core, struct query_rows *rows)
+void server_tables_lagging(void *arg, struct core *core, struct query_rows *rows)
 {
-    start(arg, core, rows, BEHIND);
+    start(arg, core, rows, LAGGING);
 }

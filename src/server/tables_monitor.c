@@ -55,7 +55,7 @@ static void add_metric(struct query_rows *rows, struct slice line, struct text *
     query_rows_add_real(rows, value);
 }
 
-static void metrics_are_there(void *arg, int status, struct slice body)
+static void on_metrics(void *arg, int status, struct slice body)
 {
     struct query_rows *rows = arg;
     struct text scratch;
@@ -76,8 +76,7 @@ static void metrics_are_there(void *arg, int status, struct slice body)
 void server_tables_metrics(void *arg, struct core *core, struct query_rows *rows)
 {
     const struct server_tables *tables = arg;
-    const struct admin_question question = {
-        .path = "/metrics", .done = metrics_are_there, .arg = rows};
+    const struct admin_question question = {.path = "/metrics", .done = on_metrics, .arg = rows};
     if (may_see(core, rows))
         admin_ask(tables->pages->pages, tables->pages->count, &question);
     else
@@ -89,10 +88,10 @@ void server_tables_metrics(void *arg, struct core *core, struct query_rows *rows
 void server_tables_errors(void *arg, struct core *core, struct query_rows *rows)
 {
     const struct server_tables *tables = arg;
-    struct server_recent_entry entry;
-    uint8_t memory[SERVER_RECENT_SIZE_MAX];
-    for (uint32_t i = 0; tables->recent && may_see(core, rows) && i < SERVER_RECENT_LINES; i++) {
-        if (!server_recent_get(tables->recent, i, memory, &entry))
+    struct server_log_ring_entry entry;
+    uint8_t memory[SERVER_LOG_RING_SIZE_MAX];
+    for (uint32_t i = 0; tables->recent && may_see(core, rows) && i < SERVER_LOG_RING_LINES; i++) {
+        if (!server_log_ring_get(tables->recent, i, memory, &entry))
             continue;
         query_rows_add_text(rows, entry.time);
         query_rows_add_text(rows, entry.level);

@@ -10,8 +10,9 @@
 
 static bool may_see(const struct core *core, const struct query_rows *rows)
 {
-    return broker_guard_allows(core, query_rows_caller(rows), SECURITY_ACL_CLUSTER,
-                               SECURITY_ACL_DESCRIBE, SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
+    return broker_authorizer_allows(core, query_rows_caller(rows), SECURITY_ACL_CLUSTER,
+                                    SECURITY_ACL_DESCRIBE,
+                                    SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
 }
 
 /* A user of an account sees only that account's users. account is null for users without one. */
@@ -31,11 +32,11 @@ struct walk {
     struct slice account; /* account of the current SCRAM user; may be null */
 };
 
-static bool is_super(const struct broker_guard_options *guard, struct slice name)
+static bool is_super(const struct broker_authorizer_options *authorizer, struct slice name)
 {
     size_t size = strlen(USER);
-    for (size_t i = 0; guard && i < guard->super_user_count; i++) {
-        struct slice user = guard->super_users[i];
+    for (size_t i = 0; authorizer && i < authorizer->super_user_count; i++) {
+        struct slice user = authorizer->super_users[i];
         if (user.size == size + name.size && memcmp(user.data, USER, size) == 0 &&
             memcmp(user.data + size, name.data, name.size) == 0)
             return true;
@@ -54,7 +55,7 @@ static void add_user(struct walk *walk, struct slice name, const char *login, co
     query_rows_add_text(walk->rows, name);
     query_rows_add_text(walk->rows, slice_text(login));
     query_rows_add_text(walk->rows, slice_text(source));
-    query_rows_add_integer(walk->rows, is_super(walk->tables->guard, name));
+    query_rows_add_integer(walk->rows, is_super(walk->tables->authorizer, name));
     query_rows_add_text(walk->rows, account);
     query_rows_add_text(walk->rows,
                         nats && nats->permissions ? text_slice(&walk->scratch) : SLICE_NULL);
@@ -128,7 +129,7 @@ void server_tables_acls(void *arg, struct core *core, struct query_rows *rows)
     struct slice account = broker_account_prefix(query_rows_caller(rows)->principal, memory);
     const struct security_acl *acl;
     size_t position = 0;
-    while (may_see(core, rows) && (acl = broker_guard_next_of(core, account, &position))) {
+    while (may_see(core, rows) && (acl = broker_authorizer_next_of(core, account, &position))) {
         struct slice user = security_acl_user(acl->principal);
         query_rows_add_text(rows, user.data ? user : acl->principal);
         query_rows_add_text(rows, acl->permission == SECURITY_ACL_DENY ? SLICE_LITERAL("deny")

@@ -86,7 +86,7 @@ static enum err read_key(const struct reader *reader, const struct server_tls *t
 }
 
 /* Wipes private keys read from files, so that they do not remain in freed memory. */
-static void forget(const struct server_tls_key *from, const struct security_tls_key *read)
+static void wipe(const struct server_tls_key *from, const struct security_tls_key *read)
 {
     if (from->certificates_file && read->certificates.data)
         explicit_bzero((void *)(uintptr_t)read->certificates.data, read->certificates.size);
@@ -122,7 +122,7 @@ static enum err open_with(const struct reader *reader, const struct server_tls *
     if (!err)
         err = security_tls_new(&options, out, reader->diag);
     for (size_t i = 0; keys && i < tls->key_count; i++)
-        forget(&tls->keys[i], &keys[i]);
+        wipe(&tls->keys[i], &keys[i]);
     return err;
 }
 

@@ -8,62 +8,62 @@
 #include "broker/broker.h"
 
 /* Limits on the free lists. */
-#define BATCHES_KEEP   64
-#define ROOMS_KEEP     4
-#define ROOM_KEEP_SIZE ((size_t)64 << 10)
+#define BATCHES_KEEP      64
+#define BUILDERS_KEEP     4
+#define BUILDER_KEEP_SIZE ((size_t)64 << 10)
 /* Size of the buffer that small batches share; larger batches get their own. */
 #define BATCHES_SIZE (16u << 10)
 #define CACHE_LINE   64u
 /* A gathered batch is sent early once it reaches this size. */
 #define GATHER_SIZE_MAX ((size_t)64 << 10)
 
-static struct statelog_room *room_get(struct statelog_memory *memory)
+static struct statelog_builder *builder_get(struct statelog_memory *memory)
 {
-    struct list *node = list_pop_front(&memory->rooms);
-    struct statelog_room *room =
-        node ? LIST_ENTRY(node, struct statelog_room, node) : malloc(sizeof(*room));
-    if (!room)
+    struct list *node = list_pop_front(&memory->builders);
+    struct statelog_builder *builder =
+        node ? LIST_ENTRY(node, struct statelog_builder, node) : malloc(sizeof(*builder));
+    if (!builder)
         return NULL;
     if (node) {
-        memory->room_count--;
-        build_reset(&room->build);
-        return room;
+        memory->builder_count--;
+        build_reset(&builder->build);
+        return builder;
     }
-    list_init(&room->node);
-    build_init(&room->build, STATELOG_BATCH_SIZE_MAX);
-    codec_output_init(&room->key, STATELOG_BATCH_SIZE_MAX);
-    codec_output_init(&room->value, STATELOG_BATCH_SIZE_MAX);
-    return room;
+    list_init(&builder->node);
+    build_init(&builder->build, STATELOG_BATCH_SIZE_MAX);
+    codec_output_init(&builder->key, STATELOG_BATCH_SIZE_MAX);
+    codec_output_init(&builder->value, STATELOG_BATCH_SIZE_MAX);
+    return builder;
 }
 
-static void room_free(struct statelog_room *room)
+static void builder_free(struct statelog_builder *builder)
 {
-    build_deinit(&room->build);
-    codec_output_deinit(&room->key);
-    codec_output_deinit(&room->value);
-    free(room);
+    build_deinit(&builder->build);
+    codec_output_deinit(&builder->key);
+    codec_output_deinit(&builder->value);
+    free(builder);
 }
 
-static void room_put(struct statelog_memory *memory, struct statelog_room *take_room)
+static void builder_put(struct statelog_memory *memory, struct statelog_builder *take_builder)
 {
-    if (memory->room_count >= ROOMS_KEEP || take_room->key.capacity > ROOM_KEEP_SIZE ||
-        take_room->value.capacity > ROOM_KEEP_SIZE ||
-        take_room->build.records.capacity > ROOM_KEEP_SIZE) {
-        room_free(take_room);
+    if (memory->builder_count >= BUILDERS_KEEP || take_builder->key.capacity > BUILDER_KEEP_SIZE ||
+        take_builder->value.capacity > BUILDER_KEEP_SIZE ||
+        take_builder->build.records.capacity > BUILDER_KEEP_SIZE) {
+        builder_free(take_builder);
         return;
     }
-    list_push_front(&memory->rooms, &take_room->node);
-    memory->room_count++;
+    list_push_front(&memory->builders, &take_builder->node);
+    memory->builder_count++;
 }
 
 /* Zeroes the batch except for the error message buffer, which is half of its size. */
 static void batch_clear(struct statelog_batch *batch)
 {
-    struct diag *words = &batch->append.call.diag;
-    uint8_t *behind = (uint8_t *)(words + 1);
-    memset(batch, 0, (size_t)((uint8_t *)words - (uint8_t *)batch));
-    memset(behind, 0, (size_t)((uint8_t *)(batch + 1) - behind));
-    words->text[0] = 0;
+    struct diag *error_text = &batch->append.call.diag;
+    uint8_t *after = (uint8_t *)(error_text + 1);
+    memset(batch, 0, (size_t)((uint8_t *)error_text - (uint8_t *)batch));
+    memset(after, 0, (size_t)((uint8_t *)(batch + 1) - after));
+    error_text->text[0] = 0;
     list_init(&batch->node);
     list_init(&batch->writes);
 }
@@ -72,24 +72,24 @@ struct statelog_batch *statelog_batch_new(struct statelog_partition *partition,
                                           void (*done)(struct broker_call *call))
 {
     struct statelog_memory *memory = &partition->statelog->memory;
-    struct statelog_room *room = room_get(memory);
-    struct list *node = room ? list_pop_front(&memory->batches) : NULL;
+    struct statelog_builder *builder = builder_get(memory);
+    struct list *node = builder ? list_pop_front(&memory->batches) : NULL;
     struct statelog_batch *batch = node ? LIST_ENTRY(node, struct statelog_batch, node) : NULL;
     if (batch) {
         UNPOISON(&batch->append, sizeof(batch->append));
         memory->batch_count--;
-    } else if (room) {
+    } else if (builder) {
         batch = malloc(sizeof(*batch));
     }
     if (!batch) {
-        if (room)
-            room_put(memory, room);
+        if (builder)
+            builder_put(memory, builder);
         return NULL;
     }
     batch_clear(batch);
     batch->append.call.done = done;
     batch->partition = partition;
-    batch->room = room;
+    batch->builder = builder;
     return batch;
 }
 
@@ -99,8 +99,8 @@ void statelog_batch_free(struct statelog_batch *take_batch)
     struct statelog_memory *memory = &partition->statelog->memory;
     if (partition->gather == take_batch)
         partition->gather = NULL;
-    if (take_batch->room)
-        room_put(memory, take_batch->room);
+    if (take_batch->builder)
+        builder_put(memory, take_batch->builder);
     if (memory->batch_count >= BATCHES_KEEP) {
         free(take_batch);
         return;
@@ -114,7 +114,7 @@ void statelog_batch_free(struct statelog_batch *take_batch)
 
 /* Allocates space for an encoded batch. Small batches share one buffer, each on its own cache
  * lines, because the log writes into their headers on the partition's core. */
-static bool place_get(struct statelog *log, size_t size, struct buf_range *out)
+static bool space_get(struct statelog *log, size_t size, struct buf_range *out)
 {
     struct statelog_memory *memory = &log->memory;
     struct buf_pool *pool = core_buffers(log->core);
@@ -122,54 +122,54 @@ static bool place_get(struct statelog *log, size_t size, struct buf_range *out)
         *out = (struct buf_range){.buf = buf_pool_get(pool, size), .size = (uint32_t)size};
         return out->buf != NULL;
     }
-    if (memory->places && buf_is_exclusive(memory->places))
-        memory->places_used = 0;
-    if (!memory->places || memory->places->capacity - memory->places_used < size) {
+    if (memory->small_buf && buf_is_exclusive(memory->small_buf))
+        memory->small_buf_used = 0;
+    if (!memory->small_buf || memory->small_buf->capacity - memory->small_buf_used < size) {
         struct buf *fresh = buf_pool_get(pool, BATCHES_SIZE);
         if (!fresh)
             return false;
-        buf_unref(memory->places);
-        memory->places = fresh;
-        memory->places_used = 0;
+        buf_unref(memory->small_buf);
+        memory->small_buf = fresh;
+        memory->small_buf_used = 0;
     }
-    *out = (struct buf_range){buf_ref(memory->places), memory->places_used, (uint32_t)size};
-    uint32_t end = memory->places_used + (uint32_t)size;
-    memory->places_used = MIN((end + CACHE_LINE - 1) & ~(CACHE_LINE - 1), BATCHES_SIZE);
+    *out = (struct buf_range){buf_ref(memory->small_buf), memory->small_buf_used, (uint32_t)size};
+    uint32_t end = memory->small_buf_used + (uint32_t)size;
+    memory->small_buf_used = MIN((end + CACHE_LINE - 1) & ~(CACHE_LINE - 1), BATCHES_SIZE);
     return true;
 }
 
 /* Encodes the batch into a buffer that the log may keep. */
-static enum err batch_make(struct statelog_batch *batch)
+static enum err batch_encode(struct statelog_batch *batch)
 {
-    struct build *build = &batch->room->build;
+    struct build *build = &batch->builder->build;
     if (build->header.record_count == 0)
         return ERR_INVALID;
-    if (!place_get(batch->partition->statelog, build_size(build), &batch->append.batch))
+    if (!space_get(batch->partition->statelog, build_size(build), &batch->append.batch))
         return ERR_NO_MEMORY;
     build_write(build, batch->append.batch.buf->data + batch->append.batch.offset);
     batch->append.internal = true;
     batch->append.is_open = true;
-    batch->append.wants_all = true;
+    batch->append.acks_all = true;
     batch->append.wait_ns = STATELOG_APPEND_NS;
     return ERR_OK;
 }
 
 enum err statelog_batch_add(struct statelog_batch *batch, bool is_tombstone)
 {
-    struct statelog_room *room = batch->room;
+    struct statelog_builder *builder = batch->builder;
     struct build_record record = {
         .timestamp_ms = core_wall_ms(batch->partition->statelog->core),
-        .key = slice_make(room->key.data, room->key.size),
-        .value = is_tombstone ? SLICE_NULL : slice_make(room->value.data, room->value.size)};
-    return build_add(&room->build, &record);
+        .key = slice_make(builder->key.data, builder->key.size),
+        .value = is_tombstone ? SLICE_NULL : slice_make(builder->value.data, builder->value.size)};
+    return build_add(&builder->build, &record);
 }
 
 static void batch_append(struct statelog_batch *batch)
 {
     struct statelog *log = batch->partition->statelog;
-    enum err err = batch_make(batch);
-    room_put(&log->memory, batch->room);
-    batch->room = NULL;
+    enum err err = batch_encode(batch);
+    builder_put(&log->memory, batch->builder);
+    batch->builder = NULL;
     if (err)
         broker_call_fail(log->core, &batch->append.call, err);
     else
@@ -227,7 +227,7 @@ void statelog_batch_send_gathered(struct statelog_batch *batch)
         list_push_back(&memory->gathered, &batch->node);
         broker_hold(log->core);
     }
-    if (batch->room->build.records.size >= GATHER_SIZE_MAX)
+    if (batch->builder->build.records.size >= GATHER_SIZE_MAX)
         gather_send(batch->partition);
 }
 
@@ -240,7 +240,7 @@ void statelog_batch_init(struct statelog *log)
     list_init(&memory->gather.node);
     memory->gather.run = gather_run;
     list_init(&memory->batches);
-    list_init(&memory->rooms);
+    list_init(&memory->builders);
 }
 
 struct statelog_batch *statelog_batch_take_gathered(struct statelog *log)
@@ -259,7 +259,7 @@ void statelog_batch_deinit(struct statelog *log)
         UNPOISON(&batch->append, sizeof(batch->append));
         free(batch);
     }
-    while ((node = list_pop_front(&memory->rooms)) != NULL)
-        room_free(LIST_ENTRY(node, struct statelog_room, node));
-    buf_unref(memory->places);
+    while ((node = list_pop_front(&memory->builders)) != NULL)
+        builder_free(LIST_ENTRY(node, struct statelog_builder, node));
+    buf_unref(memory->small_buf);
 }

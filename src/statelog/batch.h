@@ -5,7 +5,7 @@
 #include "statelog/statelog.h"
 
 /* Buffers for building a batch; reused once it is sent. */
-struct statelog_room {
+struct statelog_builder {
     struct list node;
     struct build build;
     struct codec_output key;
@@ -17,9 +17,9 @@ struct statelog_batch {
     struct broker_append append;
     struct list node; /* in a list of its statelog_memory */
     struct statelog_partition *partition;
-    struct list writes;         /* for the coordinator: complete writes, in record order */
-    unsigned open;              /* for the coordinator: number of writes being filled */
-    struct statelog_room *room; /* NULL once sent */
+    struct list writes;               /* for the coordinator: complete writes, in record order */
+    unsigned open;                    /* for the coordinator: number of writes being filled */
+    struct statelog_builder *builder; /* NULL once sent */
 };
 
 /* Creates an empty batch, or returns NULL if out of memory. After sending, done is called with

@@ -139,7 +139,8 @@ static void topic_create(struct statelog *log)
     broker_topic_create(log->core, &log->create);
 }
 
-static enum statelog_way topic_enter(struct statelog *log, struct broker_call *call, bool create)
+static enum statelog_entry_result topic_enter(struct statelog *log, struct broker_call *call,
+                                              bool create)
 {
     enum err err = log->topic || log->is_creating ? ERR_OK : topic_take(log);
     if (err && err != ERR_NOT_FOUND) {
@@ -355,8 +356,9 @@ uint32_t statelog_partition_of(struct slice key, uint32_t partition_count)
     return hash_java_magnitude(key) % partition_count;
 }
 
-enum statelog_way statelog_enter(struct statelog *log, struct broker_call *call, struct slice key,
-                                 bool create, struct statelog_partition **out_partition)
+enum statelog_entry_result statelog_enter(struct statelog *log, struct broker_call *call,
+                                          struct slice key, bool create,
+                                          struct statelog_partition **out_partition)
 {
     *out_partition = NULL;
     if (topic_enter(log, call, create) == STATELOG_WAIT)
@@ -384,7 +386,8 @@ enum statelog_way statelog_enter(struct statelog *log, struct broker_call *call,
     return STATELOG_WAIT;
 }
 
-enum statelog_way statelog_enter_all(struct statelog *log, struct broker_call *call, bool create)
+enum statelog_entry_result statelog_enter_all(struct statelog *log, struct broker_call *call,
+                                              bool create)
 {
     if (log->is_loaded)
         return STATELOG_GO;
@@ -399,8 +402,8 @@ enum statelog_way statelog_enter_all(struct statelog *log, struct broker_call *c
 
 /* --- single records --- */
 
-static enum err append_make(struct statelog *log, const struct build_record *record,
-                            struct buf_range *out)
+static enum err append_encode(struct statelog *log, const struct build_record *record,
+                              struct buf_range *out)
 {
     struct build build;
     build_init(&build, STATELOG_BATCH_SIZE_MAX);
@@ -419,9 +422,9 @@ void statelog_append(struct statelog *log, uint32_t partition, const struct buil
 {
     append->internal = true;
     append->is_open = true;
-    append->wants_all = true;
+    append->acks_all = true;
     append->wait_ns = STATELOG_APPEND_NS;
-    enum err err = append_make(log, record, &append->batch);
+    enum err err = append_encode(log, record, &append->batch);
     if (err)
         broker_call_fail(log->core, &append->call, err);
     else

@@ -45,7 +45,7 @@ enum statelog_load {
     STATELOG_LOADED,
     STATELOG_LEAVING, /* between ops.lost and statelog_left */
 };
-enum statelog_way { STATELOG_GO, STATELOG_WAIT };
+enum statelog_entry_result { STATELOG_GO, STATELOG_WAIT };
 
 struct statelog_queue {
     struct list calls; /* of broker_call.node */
@@ -96,10 +96,10 @@ struct statelog_memory {
     struct store_gather gather;
     struct list batches;
     size_t batch_count;
-    struct list rooms;
-    size_t room_count;
-    struct buf *places; /* memory for small batches; may be NULL */
-    uint32_t places_used;
+    struct list builders;
+    size_t builder_count;
+    struct buf *small_buf; /* memory for small batches; may be NULL */
+    uint32_t small_buf_used;
 };
 
 struct statelog {
@@ -145,10 +145,12 @@ uint32_t statelog_partition_of(struct slice key, uint32_t partition_count);
 
 /* Waits for the state of key. With STATELOG_GO, *out_partition is NULL if the topic does not exist
  * and create is false. */
-enum statelog_way statelog_enter(struct statelog *log, struct broker_call *call, struct slice key,
-                                 bool create, struct statelog_partition **out_partition);
+enum statelog_entry_result statelog_enter(struct statelog *log, struct broker_call *call,
+                                          struct slice key, bool create,
+                                          struct statelog_partition **out_partition);
 /* Waits for the state of all keys. log->topic is NULL if the topic does not exist. */
-enum statelog_way statelog_enter_all(struct statelog *log, struct broker_call *call, bool create);
+enum statelog_entry_result statelog_enter_all(struct statelog *log, struct broker_call *call,
+                                              bool create);
 /* Loads all partitions one by one, without a call; ends with ops.loaded_all. */
 void statelog_load_all(struct statelog *log);
 

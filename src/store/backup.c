@@ -54,13 +54,13 @@ struct backup {
     bool is_busy;   /* a step is in progress */
     bool is_active; /* the current step belongs to a requested backup */
     bool is_released;
-    bool is_folder_wanted; /* create the link directory after clearing it */
-    bool is_listed;        /* names holds the directory's contents */
-    store_backup_fn done;  /* NULL if no backup is requested */
+    bool wants_link_dir;  /* create the link directory after clearing it */
+    bool is_listed;       /* names holds the directory's contents */
+    store_backup_fn done; /* NULL if no backup is requested */
     void *arg;
     struct core_work work;
     unsigned pending; /* replies outstanding from the cores and the catalogue */
-    void (*answered)(struct backup *backup);
+    void (*replied)(struct backup *backup);
     struct backup_files files;
     struct catalogue_cut catalogue;
     struct old_piece *old;
@@ -192,29 +192,29 @@ static void submit(struct backup *backup, void (*run)(struct core_work *work),
     core_work_submit(backup->store->cores[0].core, CORE_LANE_BULK, &backup->work);
 }
 
-static void answer_take(struct backup *backup)
+static void reply_received(struct backup *backup)
 {
     if (--backup->pending == 0)
-        backup->answered(backup);
+        backup->replied(backup);
 }
 
-static void core_answered(struct core *core, struct core_message *message)
+static void core_replied(struct core *core, struct core_message *message)
 {
-    answer_take(CONTAINER_OF(message, struct log_core, backup_message)->store->backup);
+    reply_received(CONTAINER_OF(message, struct log_core, backup_message)->store->backup);
 }
 
-static void core_answer(struct log_core *home)
+static void core_reply(struct log_core *home)
 {
-    home->backup_message.run = core_answered;
+    home->backup_message.run = core_replied;
     core_send(home->core, 0, &home->backup_message);
 }
 
 /* Runs a function on every core, and calls answered when all have replied. */
-static void ask_cores(struct backup *backup, void (*run)(struct core *, struct core_message *),
-                      void (*answered)(struct backup *backup))
+static void broadcast(struct backup *backup, void (*run)(struct core *, struct core_message *),
+                      void (*replied)(struct backup *backup))
 {
     struct store *store = backup->store;
-    backup->answered = answered;
+    backup->replied = replied;
     backup->pending = store->core_count;
     for (unsigned i = 0; i < store->core_count; i++) {
         store->cores[i].backup_message.run = run;
@@ -248,7 +248,7 @@ static void clear_run(struct core_work *work)
         return;
     int error = os->ops->rmdir(os, backup->folder);
     error = error == -ENOENT ? 0 : error;
-    if (error == 0 && backup->is_folder_wanted)
+    if (error == 0 && backup->wants_link_dir)
         error = os->ops->mkdir(os, backup->folder);
     backup->err = error < 0 ? err_from_errno(-error) : ERR_OK;
 }
@@ -267,7 +267,7 @@ static void clear_done(struct core *core, struct core_work *work)
 {
     struct backup *backup = CONTAINER_OF(work, struct backup, work);
     if (backup->names_at == backup->names.size) {
-        backup->step = backup->is_folder_wanted ? BACKUP_READY : BACKUP_IDLE;
+        backup->step = backup->wants_link_dir ? BACKUP_READY : BACKUP_IDLE;
         if (backup->err != ERR_OK) {
             backup->step = BACKUP_IDLE;
             failed(backup);
@@ -288,7 +288,7 @@ static void clear_start(struct backup *backup)
     text_init(&backup->names);
     backup->names_at = 0;
     backup->is_listed = false;
-    backup->is_folder_wanted = backup->is_active;
+    backup->wants_link_dir = backup->is_active;
     backup->step = BACKUP_CLEAR;
     clear_more(backup);
 }
@@ -375,7 +375,7 @@ static void core_resume(struct core *core, struct core_message *message)
 {
     struct log_core *home = CONTAINER_OF(message, struct log_core, backup_message);
     journal_resume(home->journal);
-    core_answer(home);
+    core_reply(home);
 }
 
 static void resumed(struct backup *backup)
@@ -392,42 +392,42 @@ static void resumed(struct backup *backup)
 }
 
 /* Takes the cut, now that nothing is in flight on any core. */
-static void rested(struct backup *backup)
+static void all_paused(struct backup *backup)
 {
     old_hold(backup);
     catalogue_cut(backup->store->catalogue, &backup->catalogue);
-    ask_cores(backup, core_resume, resumed);
+    broadcast(backup, core_resume, resumed);
 }
 
-static void core_rested(void *arg)
+static void core_paused(void *arg)
 {
     struct log_core *home = arg;
     journal_pieces_keep(home->journal, piece_add, &home->backup_files);
-    core_answer(home);
+    core_reply(home);
 }
 
 static void core_pause(struct core *core, struct core_message *message)
 {
     struct log_core *home = CONTAINER_OF(message, struct log_core, backup_message);
     if (home->store->is_closing) {
-        core_answer(home);
+        core_reply(home);
         return;
     }
     home->is_kept = true;
-    journal_pause(home->journal, core_rested, home);
+    journal_pause(home->journal, core_paused, home);
 }
 
-static void catalogue_rested(void *arg)
+static void catalogue_paused(void *arg)
 {
-    answer_take(arg);
+    reply_received(arg);
 }
 
 static void cut_start(struct backup *backup)
 {
     step_begin(backup);
-    ask_cores(backup, core_pause, rested);
+    broadcast(backup, core_pause, all_paused);
     backup->pending++;
-    catalogue_pause(backup->store->catalogue, catalogue_rested, backup);
+    catalogue_pause(backup->store->catalogue, catalogue_paused, backup);
 }
 
 /* --- releasing the files ---------------------------------------------------------------------- */
@@ -457,7 +457,7 @@ static void core_release(struct core *core, struct core_message *message)
 {
     struct log_core *home = CONTAINER_OF(message, struct log_core, backup_message);
     home_release(home);
-    core_answer(home);
+    core_reply(home);
 }
 
 static void released(struct backup *backup)
@@ -471,7 +471,7 @@ static void released(struct backup *backup)
 static void release_start(struct backup *backup)
 {
     step_begin(backup);
-    ask_cores(backup, core_release, released);
+    broadcast(backup, core_release, released);
 }
 
 /* --- the state machine ------------------------------------------------------------------------ */

@@ -107,7 +107,7 @@ void checkpoint_queue(struct store_log *log)
     checkpoint_pump(log->home);
 }
 
-void checkpoint_call_off(struct store_log *log)
+void checkpoint_cancel(struct store_log *log)
 {
     enum log_checkpoint_state state = log->checkpoint.state;
     log->checkpoint.is_wanted_again = false;

@@ -53,7 +53,7 @@ void checkpoint_queue(struct store_log *log);
 /* Stores the state of an idle log as its checkpoint, even if its files hold more. */
 void checkpoint_replace(struct store_log *log);
 /* Cancels a checkpoint that has not been cut yet. */
-void checkpoint_call_off(struct store_log *log);
+void checkpoint_cancel(struct store_log *log);
 /* Takes the cut. Called by the flush when the log has nothing in flight. */
 void checkpoint_cut(struct store_log *log);
 /* Called when writing the segments for the checkpoint has completed or failed. */

@@ -96,7 +96,7 @@ void store_format_upgrade(struct store *store)
     if (store->folder.format < DATA_FORMAT_VERSION)
         err = version_write(store->os, store->dir);
     /* Earlier formats and backups do not have the file, and a backup has no journal manifest. */
-    if (store->folder.format > 0 && store->folder.has_tallies && !store->folder.is_rebuilt &&
+    if (store->folder.format > 0 && store->folder.has_manifest && !store->folder.is_rebuilt &&
         catalogue_end_is_lost(store->catalogue))
         log_warn(store->logger, "store",
                  "catalogue" CATALOGUE_END_SUFFIX " is missing or damaged, so a loss of the "

@@ -274,7 +274,7 @@ static enum err group_prepare(struct journal *journal, bool is_control)
         commit->buffer = buf_pool_get(core_buffers(journal->options.core), BUF_HUGE_SIZE);
     commit->piece = piece;
     commit->dir_fd = journal->dir_fd;
-    commit->tally_fd = journal->options.tallies ? journal->options.tallies->fd : -1;
+    commit->manifest_fd = journal->options.manifest ? journal->options.manifest->fd : -1;
     commit->number_before = journal->number_before;
     commit->head = (struct journal_head){
         .magic = JOURNAL_MAGIC_GROUP,

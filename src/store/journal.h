@@ -3,8 +3,8 @@
 #pragma once
 
 #include "store/disk_speed.h"
+#include "store/journal_manifest.h"
 #include "store/store.h"
-#include "store/tally.h"
 
 struct journal;
 struct journal_piece; /* one file of it, counted by what refers to it */
@@ -69,7 +69,7 @@ struct journal_options {
     /* Live pieces have reached half of size_max: checkpoint what the oldest piece holds. */
     void (*on_pressure)(void *arg, struct journal_piece *oldest);
     void *arg;
-    const struct tallies *tallies; /* says there how far it came; NULL: nowhere */
+    const struct manifest *manifest; /* says there how far it came; NULL: nowhere */
 };
 
 NODISCARD enum err journal_open(const struct journal_options *options, struct journal **out);
@@ -137,9 +137,9 @@ struct journal_folder {
     struct os *os;
     struct logger *logger;
     const char *path;
-    const struct tallies *tallies; /* of the runs before; NULL: nothing is known */
-    bool is_loss_accepted;         /* of pieces */
-    bool is_look;                  /* another replay follows: nothing is deleted */
+    const struct manifest *manifest; /* of the runs before; NULL: nothing is known */
+    bool is_loss_accepted;           /* of pieces */
+    bool is_look;                    /* another replay follows: nothing is deleted */
 };
 struct journal_replay_result {
     uint64_t piece_next; /* for piece_first, of every core's journal */

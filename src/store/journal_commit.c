@@ -191,12 +191,13 @@ void journal_commit_run(struct core_work *work)
         err = group_write(commit, os);
     if (err == ERR_OK)
         err = group_sync(commit, os, is_new);
-    if (err == ERR_OK && commit->tally_fd >= 0) {
+    if (err == ERR_OK && commit->manifest_fd >= 0) {
         const struct journal_piece *piece = commit->piece;
         uint64_t begin = piece->used == 0 ? JOURNAL_BLOCK_SIZE : piece->used;
-        struct tally tally = {commit->head.run, commit->head.sequence, piece->number,
-                              begin + journal_group_size(commit->body_size), true};
-        tally_put(os, commit->tally_fd, core_id(work->core), &tally);
+        struct manifest_entry manifest_entry = {
+            commit->head.run, commit->head.sequence, piece->number,
+            begin + journal_group_size(commit->body_size), true};
+        journal_manifest_put(os, commit->manifest_fd, core_id(work->core), &manifest_entry);
     }
     commit->err = err;
 }

@@ -31,7 +31,7 @@ enum journal_magic {
     JOURNAL_MAGIC_CHANGE = 0x31474843,   /* "CHG1" */
     JOURNAL_MAGIC_SNAPSHOT = 0x314e534c, /* "LSN1" */
     JOURNAL_MAGIC_SNAPPED = 0x3147534e,  /* "NSG1" */
-    JOURNAL_MAGIC_TALLY = 0x314c544c,    /* "LTL1" */
+    JOURNAL_MAGIC_MANIFEST = 0x314c544c, /* "LTL1" */
     JOURNAL_MAGIC_END = 0x3145434c,      /* "LCE1" */
 };
 

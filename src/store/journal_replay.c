@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "store/folder.h"
+#include "store/data_dir.h"
 #include "store/journal_state.h"
 
 struct replay_piece {
@@ -36,7 +36,7 @@ struct replay {
     struct os *os;
     struct logger *logger;
     const char *dir;
-    const struct tallies *tallies;
+    const struct manifest *manifest;
     journal_found_fn fn;
     void *arg;
     struct journal_replay_result *result;
@@ -130,9 +130,9 @@ static uint64_t run_mark(const struct replay *replay, uint64_t run)
         if (replay->pieces[i].run == run)
             mark = MAX(mark, replay->pieces[i].mark);
     }
-    for (size_t i = 0; replay->tallies && i < replay->tallies->count; i++) {
-        if (replay->tallies->items[i].run == run)
-            mark = MAX(mark, replay->tallies->items[i].sequence);
+    for (size_t i = 0; replay->manifest && i < replay->manifest->count; i++) {
+        if (replay->manifest->items[i].run == run)
+            mark = MAX(mark, replay->manifest->items[i].sequence);
     }
     return mark;
 }
@@ -310,7 +310,7 @@ static enum err pieces_open(struct replay *replay)
     for (size_t i = 0; i < replay->number_count && err == ERR_OK; i++)
         err = piece_open(replay, replay->numbers[i]);
     int error =
-        err == ERR_OK && replay->number_count > 0 ? folder_sync(replay->os, replay->dir) : 0;
+        err == ERR_OK && replay->number_count > 0 ? data_dir_sync(replay->os, replay->dir) : 0;
     return error < 0 ? err_from_errno(-error) : err;
 }
 
@@ -387,13 +387,14 @@ static const struct replay_piece *piece_at(const struct replay *replay, uint64_t
 
 static void missing_find(struct replay *replay)
 {
-    for (size_t i = 0; replay->tallies && i < replay->tallies->count; i++) {
-        const struct tally *tally = &replay->tallies->items[i];
-        const struct replay_piece *found = newest_of(replay, tally->run);
+    for (size_t i = 0; replay->manifest && i < replay->manifest->count; i++) {
+        const struct manifest_entry *manifest_entry = &replay->manifest->items[i];
+        const struct replay_piece *found = newest_of(replay, manifest_entry->run);
         uint64_t number = found ? found->piece->number : 0;
         /* a power cut may bring back an older manifest entry of the run */
-        if (number < tally->piece || (number == tally->piece && found->file_size < tally->used))
-            missing(replay, tally->piece);
+        if (number < manifest_entry->piece ||
+            (number == manifest_entry->piece && found->file_size < manifest_entry->used))
+            missing(replay, manifest_entry->piece);
     }
     for (size_t i = 0; i < replay->piece_count; i++) {
         const struct replay_piece *piece = &replay->pieces[i];
@@ -407,9 +408,9 @@ static void missing_find(struct replay *replay)
 /* Keeps the journal files that the manifest names for the next start. */
 static void newest_keep(struct replay *replay)
 {
-    for (size_t i = 0; replay->tallies && i < replay->tallies->count; i++) {
-        const struct tally *tally = &replay->tallies->items[i];
-        const struct replay_piece *found = newest_of(replay, tally->run);
+    for (size_t i = 0; replay->manifest && i < replay->manifest->count; i++) {
+        const struct manifest_entry *manifest_entry = &replay->manifest->items[i];
+        const struct replay_piece *found = newest_of(replay, manifest_entry->run);
         if (found)
             atomic_store(&found->piece->is_kept, true);
     }
@@ -439,7 +440,7 @@ enum err journal_replay(const struct journal_folder *folder, journal_found_fn fn
     struct replay replay = {.os = folder->os,
                             .logger = folder->logger,
                             .dir = folder->path,
-                            .tallies = folder->tallies,
+                            .manifest = folder->manifest,
                             .fn = fn,
                             .arg = arg,
                             .result = &result,

@@ -54,7 +54,7 @@ struct journal_commit {
     struct journal_piece *piece;
     const char *dir;
     int dir_fd;
-    int tally_fd; /* -1: none */
+    int manifest_fd; /* -1: none */
     struct journal_head head;
     uint64_t number_before; /* for the piece's head */
     uint64_t body_size;

@@ -249,7 +249,7 @@ void log_offline(struct store_log *log, const char *why)
     log->refuses = ERR_OFFLINE;
     if (!log->home)
         return;
-    checkpoint_call_off(log);
+    checkpoint_cancel(log);
     if (!list_empty(&log->commit.queue))
         log->commit.failure = ERR_OFFLINE;
     log_mark_finished(log);

@@ -10,8 +10,8 @@
 #include "store/catalogue.h"
 #include "store/checkpoint.h"
 #include "store/compact.h"
+#include "store/data_dir.h"
 #include "store/epochs.h"
-#include "store/folder.h"
 #include "store/holes.h"
 #include "store/log_commit.h"
 #include "store/log_move.h"
@@ -196,8 +196,8 @@ struct store {
     struct logger *logger;
     char *dir;
     int lock_fd;
-    struct folder_found folder; /* until store_logs_claimed */
-    struct tallies tallies;
+    struct data_dir_contents folder; /* until store_logs_claimed */
+    struct manifest manifest;
     struct catalogue *catalogue;
     struct log_removals removals;
     struct backup *backup;

@@ -359,7 +359,7 @@ void store_log_delete(struct store_log *take_log, store_done_fn done, void *arg)
     quiet_begin(take_log, (struct log_quiet){.purpose = LOG_IS_DELETED, .done = done, .arg = arg});
     log_turn_remove(take_log);
     compact_cancel(take_log);
-    checkpoint_call_off(take_log);
+    checkpoint_cancel(take_log);
     read_fail_all(take_log, ERR_CANCELLED);
     if (!list_empty(&take_log->commit.queue)) /* it would have to wake for them */
         take_log->commit.failure = ERR_CLOSED;

@@ -36,7 +36,7 @@ struct log_truncation {
     void *arg;
 };
 
-static struct log_truncation *of(const struct store_log *log)
+static struct log_truncation *truncation_of(const struct store_log *log)
 {
     return log->quiet.truncation;
 }
@@ -45,15 +45,15 @@ void log_truncate_drop(struct store_log *log)
 {
     if (log->quiet.purpose != LOG_IS_TRUNCATED)
         return;
-    rewind_deinit(&of(log)->rewind);
-    free(of(log));
+    rewind_deinit(&truncation_of(log)->rewind);
+    free(truncation_of(log));
     log->quiet = (struct log_quiet){.purpose = LOG_STAYS};
 }
 
 static void end(struct store_log *log, enum err err)
 {
-    store_done_fn done = of(log)->done;
-    void *arg = of(log)->arg;
+    store_done_fn done = truncation_of(log)->done;
+    void *arg = truncation_of(log)->arg;
     log_truncate_drop(log);
     log_refuses_update(log);
     log_mark_dirty(log);
@@ -189,7 +189,7 @@ static void segments_forget(struct store_log *log)
 
 static void cut(struct store_log *log)
 {
-    struct log_truncation *truncation = of(log);
+    struct log_truncation *truncation = truncation_of(log);
     const struct rewind *rewind = &truncation->rewind;
     enum err err = truncation->err;
     if (err != ERR_OK) {
@@ -217,7 +217,7 @@ static void cut(struct store_log *log)
  * it. */
 void log_truncate_stored(struct store_log *log, enum err err)
 {
-    struct log_truncation *truncation = of(log);
+    struct log_truncation *truncation = truncation_of(log);
     if (truncation->step != TRUNCATION_STORE)
         return;
     truncation->err = err;
@@ -262,7 +262,7 @@ static void remove_start(struct log_truncation *truncation)
 
 static void settled(struct store_log *log)
 {
-    struct log_truncation *truncation = of(log);
+    struct log_truncation *truncation = truncation_of(log);
     enum err err = log_is_offline(log) ? ERR_OFFLINE : ERR_OK;
     if (err == ERR_OK && (log->pieces.count > 0 || log->state != LOG_OPEN))
         err = ERR_BUSY; /* no checkpoint was possible */
@@ -281,7 +281,7 @@ void log_truncate_continue(struct store_log *log)
 {
     if (log->store->is_closing)
         return;
-    switch (of(log)->step) {
+    switch (truncation_of(log)->step) {
     case TRUNCATION_SETTLE:
         settled(log);
         break;
@@ -289,10 +289,10 @@ void log_truncate_continue(struct store_log *log)
         cut(log);
         break;
     case TRUNCATION_STORE:
-        if (of(log)->err == ERR_OK)
-            remove_start(of(log));
+        if (truncation_of(log)->err == ERR_OK)
+            remove_start(truncation_of(log));
         else
-            end(log, of(log)->err);
+            end(log, truncation_of(log)->err);
         break;
     case TRUNCATION_REWIND:
     case TRUNCATION_REMOVE:

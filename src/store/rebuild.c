@@ -329,7 +329,7 @@ static int log_compare(const void *a, const void *b)
 }
 
 /* Topic records come before checkpoints, as in normal operation. */
-static enum err changes_make(struct rebuild *rebuild, size_t *out_topic_count)
+static enum err changes_build(struct rebuild *rebuild, size_t *out_topic_count)
 {
     size_t position = 0, count = 0;
     struct store_log *log;
@@ -384,7 +384,7 @@ enum err rebuild_catalogue(struct store *store, struct diag *diag)
     if (err == ERR_OK)
         err = journals_read(&rebuild);
     if (err == ERR_OK)
-        err = changes_make(&rebuild, &topic_count);
+        err = changes_build(&rebuild, &topic_count);
     if (err == ERR_OK)
         err = catalogue_put_all(store->catalogue, &rebuild.changes);
     if (err == ERR_OK && !(store->options.recover & STORE_RECOVER_IMPORT))

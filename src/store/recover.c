@@ -331,19 +331,19 @@ enum err recover_replay(struct store *store, struct journal_replay_result *out, 
         .os = store->os,
         .logger = store->logger,
         .path = dir,
-        .tallies = &store->tallies,
+        .manifest = &store->manifest,
         .is_loss_accepted = store->options.recover & STORE_RECOVER_JOURNAL,
     };
     /* The release of format 1 deletes replayed pieces but leaves them in the manifest. */
     bool is_downgraded = !store->folder.is_rebuilt && !store_format_has_sentinel(store) &&
-                         tally_drop_guarded(&store->tallies);
-    bool has_unguarded = tally_has_unguarded(&store->tallies);
+                         journal_manifest_drop_guarded(&store->manifest);
+    bool has_unguarded = journal_manifest_has_unguarded(&store->manifest);
     store->folder.is_catalogue_unsure = has_unguarded && store->folder.format > 0;
     enum err err = journal_replay(&folder, found_entry, store, out);
     if (err == ERR_TRUNCATED)
         missing_diag(store, out, diag);
     else if (err == ERR_OK && (out->missing_count > 0 || is_downgraded))
-        err = tally_reset(&store->tallies);
+        err = journal_manifest_reset(&store->manifest);
     free(dir);
     size_t position = 0;
     struct store_log *log;
@@ -352,6 +352,6 @@ enum err recover_replay(struct store *store, struct journal_replay_result *out, 
     if (err == ERR_OK) /* the replay is the last step that can refuse the folder */
         store_format_upgrade(store);
     if (err == ERR_OK && has_unguarded && store_format_has_sentinel(store))
-        tally_guard(&store->tallies);
+        journal_manifest_guard(&store->manifest);
     return err;
 }

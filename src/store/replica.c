@@ -6,7 +6,7 @@
 
 #include "store/log.h"
 
-void store_replica_high_set(struct store_log *log, int64_t offset)
+void store_replica_high_watermark_set(struct store_log *log, int64_t offset)
 {
     log->retention.high = offset;
 }

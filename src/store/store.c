@@ -1,8 +1,8 @@
 // The store as a whole: opening a data folder, facts, full disks, draining, closing.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The data folder holds `lock`, `running` or `stopped` (tally.c), `catalogue/`, `journal/` and
-// `logs/<topic>-<partition>/`.
+// The data folder holds `lock`, `running` or `stopped` (journal_manifest.c), `catalogue/`,
+// `journal/` and `logs/<topic>-<partition>/`.
 #include "store/store.h"
 
 #include <errno.h>
@@ -159,7 +159,7 @@ static enum err journals_open(struct store *store, const struct journal_replay_r
             .piece_first = replay->piece_next,
             .on_pressure = on_pressure,
             .arg = home,
-            .tallies = &store->tallies,
+            .manifest = &store->manifest,
         };
         enum err err = journal_open(&options, &home->journal);
         if (err != ERR_OK)
@@ -183,7 +183,7 @@ static struct store *store_make(const struct store_options *options)
     store->options = *options;
     store->os = options->os;
     store->logger = options->logger;
-    store->lock_fd = store->tallies.fd = -1;
+    store->lock_fd = store->manifest.fd = -1;
     store->core_count = reactor_core_count(options->reactor);
     list_init(&store->damages);
     store->os->ops->random(store->os, &store->seed, sizeof(store->seed));
@@ -249,12 +249,12 @@ static void store_free(struct store *store)
         catalogue_close(store->catalogue);
     list_for_each_safe (node, following, &store->damages)
         free(LIST_ENTRY(node, struct store_damage, node));
-    tally_close(&store->tallies, store->dir, is_clean);
+    journal_manifest_close(&store->manifest, store->dir, is_clean);
     if (store->lock_fd >= 0)
         store->os->ops->close(store->os, store->lock_fd);
     map_deinit(&store->found);
     map_deinit(&store->claimed);
-    folder_deinit(&store->folder);
+    data_dir_deinit(&store->folder);
     free(store->space);
     free(store->cores);
     free(store->dir);
@@ -267,12 +267,12 @@ static enum err store_fill(struct store *store, struct diag *diag)
     struct journal_replay_result replay;
     core_timer_init(&store->space_timer, space_tick);
     store->space->store = store;
-    enum err err = folder_open(store, diag);
+    enum err err = data_dir_open(store, diag);
     (void)snprintf(path, sizeof(path), "%s/catalogue", store->dir);
     if (err == ERR_OK)
         err = catalogue_open(store->cores[0].core, path, &store->catalogue, diag);
     if (err == ERR_OK)
-        err = folder_check(store, diag);
+        err = data_dir_check(store, diag);
     if (err != ERR_OK)
         return err;
     err = recover_replay(store, &replay, diag);
@@ -421,7 +421,7 @@ static void checkpoint_found(void *arg, struct slice key, struct slice value)
 {
     struct forgotten_list *list = arg;
     struct store_log_key name = {0};
-    if (checkpoint_key_read(key, &name) && !folder_has(&list->store->folder, &name) &&
+    if (checkpoint_key_read(key, &name) && !data_dir_has(&list->store->folder, &name) &&
         !map_get(&list->store->claimed, slice_make(&name, sizeof(name))))
         text_add(&list->keys, key);
 }
@@ -457,7 +457,7 @@ static void unknown_mark(const struct store_log *log)
              path);
     (void)snprintf(path, sizeof(path), "%s/logs", store->dir);
     if (error >= 0)
-        error = folder_sync(store->os, path);
+        error = data_dir_sync(store->os, path);
     if (error < 0)
         log_error(store->logger, "store",
                   "cannot create a directory, so the next start deletes these records: %s dir=%s",
@@ -467,9 +467,9 @@ static void unknown_mark(const struct store_log *log)
 /* A log without a topic. The journal keeps its records unless it is known to be deleted. */
 static void unclaimed_settle(struct store_log *log)
 {
-    const struct folder_found *folder = &log->store->folder;
+    const struct data_dir_contents *folder = &log->store->folder;
     uint8_t key[CHECKPOINT_KEY_SIZE];
-    bool has_folder = folder_has(folder, &log->key);
+    bool has_folder = data_dir_has(folder, &log->key);
     if (catalogue_get(log->store->catalogue, checkpoint_key(&log->key, key)).data ||
         (!has_folder && !folder->is_catalogue_unsure))
         log_pieces_release(log, UINT64_MAX);
@@ -489,7 +489,7 @@ void store_logs_claimed(struct store *store)
     map_deinit(&store->found);
     map_init(&store->found, 0);
     checkpoints_forget(store);
-    folder_claimed(store);
+    data_dir_claimed(store);
     damages_claimed(store);
     store->is_claimed = true;
     map_deinit(&store->claimed);

@@ -128,9 +128,9 @@ static void part_close(struct core *core)
 const struct broker_module transaction_module = {
     .open = part_open, .drain = part_drain, .close = part_close};
 
-enum statelog_way transaction_coordinator_enter(struct core *core, struct broker_call *call,
-                                                struct slice id, bool create,
-                                                struct transaction_partition **out_partition)
+enum statelog_entry_result
+transaction_coordinator_enter(struct core *core, struct broker_call *call, struct slice id,
+                              bool create, struct transaction_partition **out_partition)
 {
     struct transaction_ids *transactions = transaction_coordinator(core);
     struct statelog_partition *log;
@@ -139,7 +139,7 @@ enum statelog_way transaction_coordinator_enter(struct core *core, struct broker
         broker_call_finish(core, call, ERR_INVALID);
         return STATELOG_WAIT;
     }
-    enum statelog_way way = statelog_enter(&transactions->log, call, id, create, &log);
+    enum statelog_entry_result way = statelog_enter(&transactions->log, call, id, create, &log);
     if (log)
         *out_partition = CONTAINER_OF(log, struct transaction_partition, log);
     return way;

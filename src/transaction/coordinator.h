@@ -67,9 +67,9 @@ struct transaction_ids {
 /* On core 0. */
 struct transaction_ids *transaction_coordinator(struct core *core);
 /* statelog_enter() for the id's partition. */
-enum statelog_way transaction_coordinator_enter(struct core *core, struct broker_call *call,
-                                                struct slice id, bool create,
-                                                struct transaction_partition **out_partition);
+enum statelog_entry_result
+transaction_coordinator_enter(struct core *core, struct broker_call *call, struct slice id,
+                              bool create, struct transaction_partition **out_partition);
 int64_t transaction_coordinator_now_ms(const struct transaction_ids *transactions);
 
 /* --- transaction.c --- */

@@ -21,7 +21,7 @@ static enum websocket_event fail(struct websocket_reader *reader, const char *wh
     reader->is_over = true;
     reader->status = STATUS_WRONG;
     reader->why = why;
-    return WEBSOCKET_WRONG;
+    return WEBSOCKET_INVALID;
 }
 
 /* --- compressed messages ---------------------------------------------------------------------- */
@@ -181,7 +181,7 @@ static enum websocket_event end_control(struct websocket_reader *reader)
     if (size > 2 && !text_is_utf8(slice_make(reader->control + 2, size - 2))) {
         (void)fail(reader, "invalid utf8 body in close frame");
         reader->status = STATUS_NO_UTF8;
-        return WEBSOCKET_WRONG;
+        return WEBSOCKET_INVALID;
     }
     reader->is_over = true;
     return WEBSOCKET_CLOSED;

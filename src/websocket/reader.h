@@ -10,11 +10,11 @@ struct z_stream_s; /* zlib's z_stream */
 
 /* The result of websocket_reader_take(). */
 enum websocket_event {
-    WEBSOCKET_MORE,   /* all input was consumed */
-    WEBSOCKET_FULL,   /* the output buffer is full */
-    WEBSOCKET_PING,   /* send a pong; `control` holds the payload */
-    WEBSOCKET_CLOSED, /* echo `status` and `control` in a close frame; final */
-    WEBSOCKET_WRONG,  /* protocol error, described by `why`; final */
+    WEBSOCKET_MORE,    /* all input was consumed */
+    WEBSOCKET_FULL,    /* the output buffer is full */
+    WEBSOCKET_PING,    /* send a pong; `control` holds the payload */
+    WEBSOCKET_CLOSED,  /* echo `status` and `control` in a close frame; final */
+    WEBSOCKET_INVALID, /* protocol error, described by `why`; final */
 };
 
 struct websocket_reader {

@@ -35,7 +35,7 @@ static void read_all(struct slice in, uint8_t flags, size_t piece, size_t room, 
         at += taken.consumed;
         story->size += taken.written;
         story->pings += event == WEBSOCKET_PING;
-        story->ends += event == WEBSOCKET_CLOSED || event == WEBSOCKET_WRONG;
+        story->ends += event == WEBSOCKET_CLOSED || event == WEBSOCKET_INVALID;
         if (event == WEBSOCKET_FULL)
             CHECK(taken.consumed + taken.written > 0);
         if (event == WEBSOCKET_MORE && at == end) {

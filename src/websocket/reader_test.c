@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "websocket/packer.h"
+#include "websocket/deflate.h"
 
 #define SIZE 200000u
 
@@ -29,14 +29,14 @@ static void what_is_packed_comes_back(void **state)
     size_t size = 0;
     struct budget budget;
     budget_init(&budget, 1 << 20);
-    struct websocket_packer *packer = websocket_packer_new();
+    struct websocket_deflate *compressor = websocket_deflate_new();
     struct websocket_reader reader = {
         .budget = &budget, .allows_compressed = true, .is_unmasked = true};
     struct slice rest = slice_make(plain, SIZE);
-    assert_int_equal(websocket_packer_finish(packer).size, 0);
+    assert_int_equal(websocket_deflate_finish(compressor).size, 0);
     while (rest.size > 0) {
-        websocket_packer_add(packer, &rest);
-        struct slice frame = websocket_packer_finish(packer);
+        websocket_deflate_add(compressor, &rest);
+        struct slice frame = websocket_deflate_finish(compressor);
         while (frame.size > 0 || websocket_reader_has_output(&reader)) {
             struct websocket_taken taken;
             assert_true(websocket_reader_take(&reader, frame, out + size,
@@ -50,7 +50,7 @@ static void what_is_packed_comes_back(void **state)
     assert_int_equal(size, SIZE);
     assert_memory_equal(out, plain, SIZE);
     websocket_reader_deinit(&reader);
-    websocket_packer_free(packer);
+    websocket_deflate_free(compressor);
     free(plain);
     free(out);
 }
@@ -66,7 +66,7 @@ static void an_inflater_is_asked_from_the_budget(void **state)
         .budget = &budget, .allows_compressed = true, .is_unmasked = true};
     assert_int_equal(
         websocket_reader_take(&reader, slice_make(frame, sizeof(frame)), out, sizeof(out), &taken),
-        WEBSOCKET_WRONG);
+        WEBSOCKET_INVALID);
     assert_string_equal(reader.why, "out of memory");
     websocket_reader_deinit(&reader);
 }
@@ -82,7 +82,7 @@ static void no_compressed_data(void **state)
         .budget = &budget, .allows_compressed = true, .is_unmasked = true};
     assert_int_equal(
         websocket_reader_take(&reader, slice_make(frame, sizeof(frame)), out, sizeof(out), &taken),
-        WEBSOCKET_WRONG);
+        WEBSOCKET_INVALID);
     assert_true(reader.is_over);
     websocket_reader_deinit(&reader);
     assert_int_equal(budget_used(&budget), 0);

@@ -163,7 +163,7 @@ static bool same_place(const struct http_url *a, const struct http_url *b)
 }
 
 /* Only browsers send an Origin header. */
-static const char *judge_origin(const struct head *head, const struct websocket_rules *rules)
+static const char *validate_origin(const struct head *head, const struct websocket_rules *rules)
 {
     struct http_url from;
     struct http_url own;
@@ -203,7 +203,7 @@ static bool ends_with(struct slice path, const char *end)
     return size >= strlen(end) && memcmp(path.data + size - strlen(end), end, strlen(end)) == 0;
 }
 
-static int judge(const struct head *head, const struct websocket_rules *rules, const char **why)
+static int validate(const struct head *head, const struct websocket_rules *rules, const char **why)
 {
     const struct {
         int status;
@@ -226,7 +226,7 @@ static int judge(const struct head *head, const struct websocket_rules *rules, c
         *why = checks[i].why;
         return checks[i].status;
     }
-    *why = judge_origin(head, rules);
+    *why = validate_origin(head, rules);
     return *why ? 403 : 101;
 }
 
@@ -259,7 +259,7 @@ bool websocket_request_read(struct slice input, const struct websocket_rules *ru
         out->why = "malformed HTTP request";
         return true;
     }
-    out->status = judge(&head, rules, &out->why);
+    out->status = validate(&head, rules, &out->why);
     out->key = head.key;
     out->address = is_address(head.address) ? head.address : SLICE_NULL;
     out->is_compressed = rules->compresses && head.has_compression;
@@ -298,16 +298,16 @@ static const char *status_text(int status)
     }
 }
 
-void websocket_request_answer(const struct websocket_request *request,
-                              const struct websocket_rules *rules, struct text *out)
+void websocket_request_respond(const struct websocket_request *request,
+                               const struct websocket_rules *rules, struct text *out)
 {
     if (request->why) {
-        const char *words = status_text(request->status);
+        const char *reason = status_text(request->status);
         text_add_format(out,
                         "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\n"
                         "Sec-Websocket-Version: 13\r\nContent-Length: %zu\r\n"
                         "Connection: close\r\n\r\n%s\n",
-                        request->status, words, strlen(words) + 1, words);
+                        request->status, reason, strlen(reason) + 1, reason);
         return;
     }
     text_add_text(out, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"

@@ -42,5 +42,5 @@ struct websocket_request {
 bool websocket_request_read(struct slice input, const struct websocket_rules *rules,
                             struct websocket_request *out);
 /* Appends the response that accepts or rejects the request. */
-void websocket_request_answer(const struct websocket_request *request,
-                              const struct websocket_rules *rules, struct text *out);
+void websocket_request_respond(const struct websocket_request *request,
+                               const struct websocket_rules *rules, struct text *out);

@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         CHECK(!cookie.data || (cookie.data >= data && cookie.data + cookie.size <= data + size));
     }
     text_init(&answer);
-    websocket_request_answer(&request, &rules, &answer);
+    websocket_request_respond(&request, &rules, &answer);
     CHECK(!answer.failed && memmem(answer.data, answer.size, "\r\n\r\n", 4));
     text_deinit(&answer);
     return 0;

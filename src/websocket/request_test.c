@@ -29,7 +29,7 @@ static void the_answer_proves_that_the_key_was_read(void **state)
     text_init(&answer);
     assert_int_equal(request.status, 101);
     assert_int_equal(request.consumed, strlen(START "\r\n"));
-    websocket_request_answer(&request, &rules, &answer);
+    websocket_request_respond(&request, &rules, &answer);
     assert_string_equal(answer.data, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
                                      "Connection: Upgrade\r\n"
                                      "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"

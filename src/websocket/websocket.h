@@ -6,12 +6,12 @@
 #include "security/tls.h"
 #include "websocket/request.h"
 
-#define WEBSOCKET_ARRIVALS_MAX 1024u /* concurrent handshakes; one more aborts the oldest */
+#define WEBSOCKET_HANDSHAKES_MAX 1024u /* concurrent handshakes; one more aborts the oldest */
 
 struct websocket;
 
 /* The status and reason of the close frame that the server sends. */
-struct websocket_farewell {
+struct websocket_close_frame {
     unsigned status; /* RFC 6455, section 7.4 */
     const char *text;
 };
@@ -26,11 +26,11 @@ struct websocket_options {
     const struct conn_ops *ops;
     void *arg;
     /* Returns the close frame. Called on any core, while the room's connection state exists. */
-    struct websocket_farewell (*farewell)(const struct conn *conn);
+    struct websocket_close_frame (*close_frame)(const struct conn *conn);
 };
 
 /* Client data from the upgrade request; lives as long as the connection. */
-struct websocket_guest {
+struct websocket_client_info {
     struct slice address; /* client address from X-Forwarded-For, or null */
     struct slice cookies[WEBSOCKET_COOKIE_COUNT];
 };
@@ -43,6 +43,6 @@ void websocket_close(struct websocket *websocket);
 NODISCARD enum err websocket_listen(struct websocket *websocket, struct listener_options *options,
                                     struct listener **out, struct diag *diag);
 /* Core 0. Sets the TLS context for new connections and takes a reference. */
-void websocket_secure(struct websocket *websocket, struct security_tls *tls);
+void websocket_set_tls(struct websocket *websocket, struct security_tls *tls);
 /* Returns NULL if conn is not a WebSocket connection. */
-const struct websocket_guest *websocket_guest_of(const struct conn *conn);
+const struct websocket_client_info *websocket_client_info_of(const struct conn *conn);

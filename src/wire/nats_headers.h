@@ -6,8 +6,8 @@
 #include "base/slice.h"
 #include "wire/writer.h"
 
-/* In whose name a message asks for lasting work: broker/mandate.h. Only the server writes it. */
-#define WIRE_NATS_MANDATE "Leat-Mandate"
+/* In whose name a message asks for lasting work: broker/run_as.h. Only the server writes it. */
+#define WIRE_NATS_RUN_AS "Leat-Mandate"
 
 /* "NATS/1.0[ <status>[ <description>]]\r\n" then "Name: value\r\n"... then "\r\n". */
 struct wire_nats_headers {

@@ -1,0 +1,490 @@
+// Stores ACLs in a broker table and evaluates them.
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/authorizer.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+
+#include "broker/account.h"
+#include "broker/authorizer_state.h"
+#include "broker/state.h"
+#include "broker/tenant.h"
+#include "cluster/image.h"
+
+/* The stored principal is prefixed with the account, so that a Leat version without accounts
+ * matches the ACL to no user. */
+struct authorizer_entry {
+    struct table_entry entry;
+    struct uuid id;
+    struct slice account;    /* null for $G */
+    struct security_acl acl; /* its strings point into the key, where account precedes principal */
+};
+
+/* --- the table -------------------------------------------------------------------------------- */
+
+static void key_add(struct text *key, struct slice start, struct slice bytes)
+{
+    uint8_t size[2];
+    be16_put(size, (uint16_t)(start.size + bytes.size));
+    text_add(key, slice_make(size, sizeof(size)));
+    text_add(key, start);
+    text_add(key, bytes);
+}
+
+/* The key contains the whole ACL, which prevents duplicates: resource u8, pattern u8, operation u8,
+ * permission u8, then name, principal and host, each preceded by its size as big-endian u16. */
+static void key_of(struct slice account, const struct security_acl *acl, struct text *out)
+{
+    const uint8_t kinds[] = {(uint8_t)acl->resource, (uint8_t)acl->pattern, (uint8_t)acl->operation,
+                             (uint8_t)acl->permission};
+    text_init(out);
+    text_add(out, slice_make(kinds, sizeof(kinds)));
+    key_add(out, SLICE_NULL, acl->name);
+    key_add(out, account, acl->principal);
+    key_add(out, SLICE_NULL, acl->host);
+}
+
+static enum err entry_new(struct core *core, const struct uuid *id, struct slice account,
+                          const struct security_acl *acl, struct table_entry **out)
+{
+    struct text key;
+    key_of(account, acl, &key);
+    struct authorizer_entry *entry =
+        key.failed ? NULL : broker_table_entry_new(core, sizeof(*entry), text_slice(&key));
+    text_deinit(&key);
+    if (!entry)
+        return ERR_NO_MEMORY;
+    const uint8_t *at = entry->entry.key.data + 4;
+    entry->id = *id;
+    entry->acl = *acl;
+    entry->acl.name = slice_make(at + 2, acl->name.size);
+    at += 2 + acl->name.size;
+    entry->account = account.size > 0 ? slice_make(at + 2, account.size) : SLICE_NULL;
+    at += account.size;
+    entry->acl.principal = slice_make(at + 2, acl->principal.size);
+    at += 2 + acl->principal.size;
+    entry->acl.host = slice_make(at + 2, acl->host.size);
+    *out = &entry->entry;
+    return ERR_OK;
+}
+
+static enum err entry_decode(struct core *core, struct slice key, struct slice value,
+                             struct table_entry **out, struct diag *diag)
+{
+    struct uuid id;
+    struct security_acl acl;
+    struct slice account = SLICE_NULL;
+    enum err err = broker_authorizer_record_decode(value, &id, &acl);
+    if (!err) {
+        struct slice principal = broker_account_id_plain(acl.principal);
+        if (principal.size < acl.principal.size)
+            account = slice_make(acl.principal.data, acl.principal.size - principal.size);
+        acl.principal = principal;
+        err = entry_new(core, &id, account, &acl, out);
+    }
+    if (err || slice_equal((*out)->key, key))
+        return err;
+    broker_table_entry_unref(*out);
+    return ERR_CORRUPT;
+}
+
+static void entry_encode(const struct table_entry *entry, struct text *out)
+{
+    const struct authorizer_entry *one = CONTAINER_OF(entry, struct authorizer_entry, entry);
+    struct security_acl acl = one->acl;
+    if (one->account.size > 0)
+        acl.principal = slice_make(one->account.data, one->account.size + one->acl.principal.size);
+    broker_authorizer_record_encode(&one->id, &acl, out);
+}
+
+/* --- compiled ACLs ---------------------------------------------------------------------------- */
+
+struct authorizer_set {
+    struct security_acl_set *acls;
+    struct slice account; /* the bytes follow this struct */
+};
+
+struct authorizer_sets {
+    struct security_acl_set *global;
+    struct security_acl_set *none; /* the empty set, for accounts without ACLs */
+    struct map accounts;           /* account -> struct authorizer_set */
+};
+
+static void compiled_release(void *compiled)
+{
+    struct authorizer_sets *sets = compiled;
+    struct authorizer_set *set;
+    size_t position = 0;
+    if (!sets)
+        return;
+    while ((set = map_next(&sets->accounts, &position))) {
+        security_acl_set_free(set->acls);
+        free(set);
+    }
+    map_deinit(&sets->accounts);
+    security_acl_set_free(sets->none);
+    security_acl_set_free(sets->global);
+    free(sets);
+}
+
+static struct security_acl_set *set_new(struct core *core, const struct security_acl *acls,
+                                        size_t count)
+{
+    const struct broker_authorizer_options *authorizer = broker_of(core)->authorizer;
+    return security_acl_set_new(
+        &(struct security_acl_options){.acls = acls,
+                                       .count = count,
+                                       .super_users = authorizer->super_users,
+                                       .super_user_count = authorizer->super_user_count,
+                                       .allows_without = authorizer->allows_without,
+                                       .seed = core_random(core)});
+}
+
+static int account_compare(const void *a, const void *b)
+{
+    const struct authorizer_entry *const *one = a, *const *other = b;
+    return slice_compare((*one)->account, (*other)->account);
+}
+
+/* All entries must belong to one account. */
+static bool account_add(struct core *core, struct authorizer_sets *sets,
+                        const struct authorizer_entry *const *entries, size_t count,
+                        struct security_acl *acls)
+{
+    struct slice account = entries[0]->account;
+    struct authorizer_set *set = malloc(sizeof(*set) + account.size);
+    if (!set)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        acls[i] = entries[i]->acl;
+    memcpy(set + 1, account.data, account.size);
+    set->account = slice_make(set + 1, account.size);
+    set->acls = set_new(core, acls, count);
+    if (set->acls && map_put(&sets->accounts, set->account, set, NULL))
+        return true;
+    security_acl_set_free(set->acls);
+    free(set);
+    return false;
+}
+
+/* Sorts the entries, $G first and then by account, and builds one set per account. */
+static bool sets_fill(struct core *core, struct authorizer_sets *sets,
+                      const struct authorizer_entry **entries, size_t count,
+                      struct security_acl *acls)
+{
+    size_t global = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct authorizer_entry *entry = entries[i];
+        if (entry->account.size > 0)
+            continue;
+        entries[i] = entries[global];
+        entries[global] = entry;
+        acls[global++] = entry->acl;
+    }
+    sets->global = set_new(core, acls, global);
+    sets->none = set_new(core, acls, 0);
+    if (!sets->global || !sets->none)
+        return false;
+    if (count > global)
+        qsort(entries + global, count - global, sizeof(*entries), account_compare);
+    for (size_t i = global, end; i < count; i = end) {
+        for (end = i + 1; end < count && account_compare(&entries[i], &entries[end]) == 0;)
+            end++;
+        if (!account_add(core, sets, entries + i, end - i, acls))
+            return false;
+    }
+    return true;
+}
+
+static enum err entries_compile(struct core *core, const struct map *entries, void **out)
+{
+    const struct authorizer_entry *entry;
+    size_t position = 0, count = 0;
+    *out = NULL;
+    if (!broker_of(core)->authorizer)
+        return ERR_OK;
+    struct authorizer_sets *sets = calloc(1, sizeof(*sets));
+    if (!sets)
+        return ERR_NO_MEMORY;
+    map_init(&sets->accounts, core_random(core));
+    struct security_acl *acls = reallocarray(NULL, entries->count + 1, sizeof(*acls));
+    const struct authorizer_entry **all = reallocarray(NULL, entries->count + 1, sizeof(*all));
+    while (all && (entry = map_next(entries, &position)))
+        all[count++] = entry;
+    bool is_made = acls && all && sets_fill(core, sets, all, count, acls);
+    free(acls);
+    free(all);
+    if (!is_made) {
+        compiled_release(sets);
+        return ERR_NO_MEMORY;
+    }
+    *out = sets;
+    return ERR_OK;
+}
+
+const struct broker_table_kind broker_authorizer_table = {
+    .id = BROKER_TABLE_ACL,
+    .prefix = "acl/",
+    .what = "an ACL",
+    .count_max = BROKER_AUTHORIZER_ACLS_MAX,
+    .decode = entry_decode,
+    .encode = entry_encode,
+    .compile = entries_compile,
+    .release = compiled_release,
+};
+
+/* --- authorization ---------------------------------------------------------------------------- */
+
+void broker_authorizer_caller(const struct security_principal *principal,
+                              const struct sockaddr_storage *peer, struct broker_caller *out)
+{
+    *out = (struct broker_caller){.principal = principal};
+    if (peer->ss_family == AF_INET6) {
+        const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)peer;
+        memcpy(out->address, v6->sin6_addr.s6_addr, sizeof(out->address));
+    } else if (peer->ss_family == AF_INET) {
+        const struct sockaddr_in *v4 = (const struct sockaddr_in *)peer;
+        out->address[10] = out->address[11] = 0xff;
+        memcpy(out->address + 12, &v4->sin_addr, 4);
+    }
+}
+
+static const struct authorizer_sets *sets_of(const struct core *core)
+{
+    const struct broker_table *table = broker_table_now(core, BROKER_TABLE_ACL);
+    return table ? table->compiled : NULL;
+}
+
+/* A null account means $G. Returns NULL if no authorizer is configured. */
+static const struct security_acl_set *set_of(const struct core *core, struct slice account)
+{
+    const struct authorizer_sets *sets = sets_of(core);
+    if (!sets || !account.data)
+        return sets ? sets->global : NULL;
+    const struct authorizer_set *set = map_get(&sets->accounts, account);
+    return set ? set->acls : sets->none;
+}
+
+bool broker_authorizer_is_enabled(const struct core *core)
+{
+    return sets_of(core) != NULL;
+}
+
+bool broker_authorizer_has_acls(const struct core *core, const struct security_principal *principal)
+{
+    uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    const struct authorizer_sets *sets = sets_of(core);
+    struct slice account = broker_account_prefix(principal, memory);
+    return sets && account.data && map_get(&sets->accounts, account);
+}
+
+uint64_t broker_authorizer_generation(const struct core *core)
+{
+    return broker_authorizer_is_enabled(core) ? broker_table_now(core, BROKER_TABLE_ACL)->generation
+                                              : 0;
+}
+
+/* Whether the resource belongs to the account. If so, *name becomes the name used within the
+ * account. memory must hold BROKER_TOPIC_NAME_SIZE_MAX bytes. */
+static bool is_in_account(struct slice account, enum security_acl_resource resource,
+                          struct slice *name, uint8_t *memory)
+{
+    struct slice stored = *name;
+    bool is_id = resource == SECURITY_ACL_GROUP || resource == SECURITY_ACL_TRANSACTIONAL_ID;
+    if (resource != SECURITY_ACL_TOPIC && !is_id)
+        return true;
+    if (is_id) {
+        *name = broker_account_id_plain(stored);
+        return stored.size - name->size == account.size &&
+               slice_equal(slice_make(stored.data, account.size), account);
+    }
+    if (!account.data && !broker_topic_name_is_hidden(stored))
+        return true;
+    if (!account.data)
+        /* streams of $G whose names are not valid topic names */
+        account = SLICE_LITERAL("\1_24G.");
+    size_t start = sizeof(BROKER_TOPIC_NAME_HIDDEN) - 1;
+    size_t size = start + account.size - 1; /* without BROKER_ACCOUNT_MARK */
+    if (!broker_topic_name_is_hidden(stored) || stored.size < size ||
+        memcmp(stored.data + start, account.data + 1, account.size - 1) != 0)
+        return false;
+    if (stored.size <= BROKER_TOPIC_NAME_SIZE_MAX) /* no topic has a longer name */
+        *name = broker_account_topic_plain(stored, memory);
+    return true;
+}
+
+bool broker_authorizer_allows(const struct core *core, const struct broker_caller *caller,
+                              enum security_acl_resource resource,
+                              enum security_acl_operation operation, struct slice name)
+{
+    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX], memory[BROKER_TOPIC_NAME_SIZE_MAX];
+    if (caller->principal->login == SECURITY_LOGIN_INTERNAL)
+        return true;
+    struct slice account = broker_account_prefix(caller->principal, prefix), stored = name;
+    if (!is_in_account(account, resource, &name, memory))
+        return false;
+    const struct security_acl_set *set = set_of(core, account);
+    struct security_acl_query query = {.resource = resource,
+                                       .operation = operation,
+                                       .name = name,
+                                       .user = caller->principal->name,
+                                       .address = caller->address};
+    if (caller->by_subjects &&
+        !broker_authorizer_subject_allows(core, caller, resource, operation, stored))
+        return false;
+    if (set)
+        return security_acl_allows(set, &query);
+    return resource != SECURITY_ACL_TOPIC || operation != SECURITY_ACL_READ ||
+           !broker_tenant_is_exposed_by(core, caller->principal, stored);
+}
+
+bool broker_authorizer_allows_any(const struct core *core, const struct broker_caller *caller,
+                                  enum security_acl_resource resource,
+                                  enum security_acl_operation operation)
+{
+    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    const struct security_acl_set *set =
+        set_of(core, broker_account_prefix(caller->principal, prefix));
+    struct security_acl_query query = {.resource = resource,
+                                       .operation = operation,
+                                       .user = caller->principal->name,
+                                       .address = caller->address};
+    if (caller->by_subjects && caller->principal->permissions)
+        return false;
+    return !set || caller->principal->login == SECURITY_LOGIN_INTERNAL ||
+           security_acl_allows_any(set, &query);
+}
+
+/* --- import ----------------------------------------------------------------------------------- */
+
+enum err broker_authorizer_import(struct slice record, struct text *out_key, struct diag *diag)
+{
+    struct uuid id;
+    struct security_acl acl = {0};
+    struct text key;
+    if (broker_authorizer_record_decode(record, &id, &acl) != ERR_OK ||
+        acl.principal.size > UINT16_MAX || !broker_account_has_id(NULL, acl.principal)) {
+        if (security_acl_check(&acl, diag) == ERR_OK)
+            diag_set(diag, "Its record or its principal has an unsupported format");
+        return ERR_INVALID;
+    }
+    key_of(SLICE_NULL, &acl, &key);
+    text_add_text(out_key, broker_authorizer_table.prefix);
+    text_add(out_key, text_slice(&key));
+    out_key->failed |= key.failed;
+    text_deinit(&key);
+    return ERR_OK;
+}
+
+/* --- ACLs of a cluster ------------------------------------------------------------------------ */
+
+bool broker_authorizer_is_adopted(const struct core *core)
+{
+    return atomic_load_explicit(&broker_of(core)->has_cluster_acls, memory_order_acquire);
+}
+
+static enum err record_adopt(struct core *core, struct slice value, struct table_entry **out)
+{
+    struct uuid id;
+    struct security_acl acl;
+    enum err err = broker_authorizer_record_adopt(value, &id, &acl);
+    return err ? err : entry_new(core, &id, SLICE_NULL, &acl, out);
+}
+
+/* An unreadable ACL could be a deny rule, so in that case no ACL is applied. */
+bool broker_authorizer_adopt(void *arg, const struct cluster_image *image)
+{
+    struct broker *broker = arg;
+    struct core *core = reactor_core(broker->reactor, 0);
+    const enum cluster_record_type type = CLUSTER_RECORD_ACCESS_CONTROL_ENTRY;
+    const struct cluster_entry *each = cluster_image_first(image, type);
+    size_t count = 0;
+    enum err err = ERR_OK;
+    if (!broker->authorizer)
+        return true;
+    struct table_entry **entries =
+        reallocarray(NULL, cluster_image_count(image, type) + 1, sizeof(*entries));
+    if (!entries)
+        return false;
+    for (; each && !err; each = cluster_image_next(each)) {
+        err = record_adopt(core, each->value, &entries[count]);
+        count += !err;
+    }
+    for (size_t i = 0; err && i < count; i++)
+        broker_table_entry_unref(entries[i]);
+    if (!err)
+        err = broker_table_adopt(core, &broker_authorizer_table, entries, count);
+    free(entries);
+    if (err)
+        log_error(broker->logger, "broker", "cannot apply the cluster's ACLs: %s", err_text(err));
+    return !err;
+}
+
+/* --- listing and changing ACLs ---------------------------------------------------------------- */
+
+const struct security_acl *broker_authorizer_next_of(const struct core *core, struct slice account,
+                                                     size_t *position)
+{
+    const struct authorizer_entry *entry;
+    do {
+        entry = broker_table_next(core, BROKER_TABLE_ACL, position);
+    } while (entry && !slice_equal(entry->account, account));
+    return entry ? &entry->acl : NULL;
+}
+
+const struct security_acl *broker_authorizer_next(const struct core *core, size_t *position)
+{
+    return broker_authorizer_next_of(core, SLICE_NULL, position);
+}
+
+static enum err acl_remove(struct broker_table_change *change, struct slice account,
+                           const struct security_acl *acl)
+{
+    struct text key;
+    key_of(account, acl, &key);
+    enum err err = key.failed ? ERR_NO_MEMORY : ERR_OK;
+    if (!err && broker_table_change_find(change, text_slice(&key)))
+        err = broker_table_change_remove(change, text_slice(&key));
+    text_deinit(&key);
+    return err;
+}
+
+static enum err acl_add(struct broker_table_change *change, struct slice account,
+                        const struct security_acl *acl)
+{
+    struct core *core = broker_table_change_core(change);
+    struct os *os = core_os(core);
+    struct table_entry *entry;
+    uint8_t random[16];
+    os->ops->random(os, random, sizeof(random));
+    struct uuid id = uuid_from_random(random);
+    enum err err = entry_new(core, &id, account, acl, &entry);
+    if (err || !broker_table_change_find(change, entry->key))
+        return err ? err : broker_table_change_put(change, entry);
+    broker_table_entry_unref(entry);
+    return ERR_OK;
+}
+
+static enum err alter_prepare(struct broker_table_change *change, struct broker_call *call)
+{
+    const struct broker_authorizer_alter *alter =
+        CONTAINER_OF(call, struct broker_authorizer_alter, call);
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < alter->remove_count && !err; i++)
+        err = acl_remove(change, alter->account, &alter->remove[i]);
+    for (size_t i = 0; i < alter->add_count && !err; i++)
+        err = acl_add(change, alter->account, &alter->add[i]);
+    return err;
+}
+
+static void alter_serve(struct core *core, struct broker_call *call)
+{
+    const struct broker_table_request request = {.kind = &broker_authorizer_table,
+                                                 .prepare = alter_prepare};
+    broker_table_serve(core, call, &request);
+}
+
+void broker_authorizer_alter(struct core *core, struct broker_authorizer_alter *alter)
+{
+    broker_call_to_owner(core, &alter->call, alter_serve);
+}

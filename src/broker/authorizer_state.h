@@ -1,0 +1,23 @@
+// The ACL table and its record codec; private to the authorizer's files.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/authorizer.h"
+#include "broker/table.h"
+
+extern const struct broker_table_kind broker_authorizer_table;
+
+/* Whether the caller's subject permissions allow the operation; true unless by_subjects is set. */
+bool broker_authorizer_subject_allows(const struct core *core, const struct broker_caller *caller,
+                                      enum security_acl_resource resource,
+                                      enum security_acl_operation operation, struct slice name);
+
+/* Encodes an ACL as an AccessControlEntryRecord of Kafka's metadata log. */
+void broker_authorizer_record_encode(const struct uuid *id, const struct security_acl *acl,
+                                     struct text *out);
+/* The strings in out point into value. Returns ERR_CORRUPT if the record is invalid. */
+NODISCARD enum err broker_authorizer_record_decode(struct slice value, struct uuid *out_id,
+                                                   struct security_acl *out);
+/* Decodes an ACL from a cluster, which need not satisfy Leat's rules for new ACLs. */
+NODISCARD enum err broker_authorizer_record_adopt(struct slice value, struct uuid *out_id,
+                                                  struct security_acl *out);

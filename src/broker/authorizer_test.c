@@ -1,0 +1,185 @@
+// Tests the authorizer: ACLs are durable, reach every core and apply to the right principals.
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/authorizer_state.h"
+#include "broker/broker_fixture.h"
+
+static const struct slice supers[] = {SLICE_LITERAL("User:admin")};
+static const struct broker_authorizer_options authorizer = {.super_users = supers,
+                                                            .super_user_count = 1};
+
+static struct fixture *guarded_new(void)
+{
+    struct fixture *f = fixture_new(2);
+    fixture_stop(f);
+    f->authorizer = &authorizer;
+    fixture_start(f);
+    return f;
+}
+
+static struct security_acl acl(const char *user, enum security_acl_operation operation,
+                               const char *topic)
+{
+    return (struct security_acl){.resource = SECURITY_ACL_TOPIC,
+                                 .pattern = SECURITY_ACL_LITERAL,
+                                 .name = slice_text(topic),
+                                 .principal = slice_text(user),
+                                 .host = SLICE_LITERAL("*"),
+                                 .operation = operation,
+                                 .permission = SECURITY_ACL_ALLOW};
+}
+
+struct change {
+    struct broker_authorizer_alter alter;
+    struct fixture *f;
+};
+
+static void changed(struct broker_call *call)
+{
+    sem_post(&CONTAINER_OF(call, struct change, alter.call)->f->sem);
+}
+
+static void change_fn(struct core *core, void *arg)
+{
+    struct change *change = arg;
+    change->alter.call.done = changed;
+    broker_authorizer_alter(core, &change->alter);
+}
+
+static enum err change(struct fixture *f, unsigned core, struct broker_authorizer_alter alter)
+{
+    struct change change = {alter, f};
+    fixture_on(f, core, change_fn, &change);
+    sem_wait(&f->sem);
+    return change.alter.call.err;
+}
+
+struct question {
+    const char *user;
+    const char *account; /* NULL for $G */
+    enum security_acl_operation operation;
+    const char *topic;
+    bool is_allowed;
+    size_t count;
+};
+
+static void ask_fn(struct core *core, void *arg)
+{
+    struct question *question = arg;
+    struct security_principal principal = {.name = slice_text(question->user),
+                                           .account = slice_text(question->account)};
+    const struct broker_caller caller = {.principal = &principal};
+    size_t position = 0;
+    question->is_allowed = broker_authorizer_allows(
+        core, &caller, SECURITY_ACL_TOPIC, question->operation, slice_text(question->topic));
+    while (broker_authorizer_next(core, &position))
+        question->count++;
+}
+
+static struct question ask(struct fixture *f, unsigned core, const char *user,
+                           enum security_acl_operation operation)
+{
+    struct question question = {.user = user, .operation = operation, .topic = "orders"};
+    fixture_on(f, core, ask_fn, &question);
+    return question;
+}
+
+static bool may_read(struct fixture *f, const char *user, const char *account, const char *topic)
+{
+    struct question question = {
+        .user = user, .account = account, .operation = SECURITY_ACL_READ, .topic = topic};
+    fixture_on(f, 1, ask_fn, &question);
+    return question.is_allowed;
+}
+
+static void accounts_have_acls_of_their_own(void **state)
+{
+    struct fixture *f = guarded_new();
+    const struct security_acl all = acl("User:*", SECURITY_ACL_READ, "*");
+    const struct security_acl one = acl("User:carl", SECURITY_ACL_READ, "my.orders");
+    struct broker_authorizer_alter global = {.add = &all, .add_count = 1};
+    struct broker_authorizer_alter shop = {
+        .account = SLICE_LITERAL("\1SHOP."), .add = &one, .add_count = 1};
+    assert_int_equal(change(f, 0, global), ERR_OK);
+    assert_int_equal(change(f, 0, shop), ERR_OK);
+    for (unsigned life = 0; life < 2; life++) {
+        assert_true(may_read(f, "carl", "SHOP", "__stream.SHOP.my_2Eorders"));
+        assert_false(may_read(f, "carl", "SHOP", "__stream.SHOP.other"));
+        assert_false(may_read(f, "dora", "SHOP", "__stream.SHOP.my_2Eorders"));
+        assert_false(may_read(f, "carl", "SHOP", "my.orders"));
+        assert_false(may_read(f, "carl", "BANK", "__stream.BANK.my_2Eorders"));
+        assert_false(may_read(f, "carl", "BANK", "__stream.SHOP.my_2Eorders"));
+        assert_true(may_read(f, "admin", "BANK", "__stream.BANK.x"));
+        assert_false(may_read(f, "admin", "BANK", "__stream.SHOP.x"));
+        assert_true(may_read(f, "carl", NULL, "my.orders"));
+        assert_false(may_read(f, "admin", NULL, "__stream.SHOP.x"));
+        assert_int_equal(ask(f, 0, "carl", SECURITY_ACL_READ).count, 1);
+        fixture_stop(f);
+        fixture_start(f);
+    }
+    shop.remove = shop.add;
+    shop.remove_count = 1;
+    shop.add_count = 0;
+    assert_int_equal(change(f, 0, shop), ERR_OK);
+    assert_false(may_read(f, "carl", "SHOP", "__stream.SHOP.my_2Eorders"));
+    fixture_free(f);
+}
+
+static void without_an_authorizer_everybody_may_do_everything(void **state)
+{
+    struct fixture *f = fixture_new(1);
+    assert_true(ask(f, 0, "alice", SECURITY_ACL_WRITE).is_allowed);
+    fixture_free(f);
+}
+
+static void acls_hold_on_every_core_and_after_a_restart(void **state)
+{
+    struct fixture *f = guarded_new();
+    const struct security_acl both[] = {acl("User:alice", SECURITY_ACL_READ, "orders"),
+                                        acl("User:alice", SECURITY_ACL_READ, "orders")};
+    assert_true(ask(f, 1, "admin", SECURITY_ACL_DELETE).is_allowed);
+    assert_false(ask(f, 0, "alice", SECURITY_ACL_READ).is_allowed);
+    assert_int_equal(change(f, 1, (struct broker_authorizer_alter){.add = both, .add_count = 2}),
+                     ERR_OK);
+    for (unsigned life = 0; life < 2; life++) {
+        for (unsigned core = 0; core < 2; core++) {
+            assert_true(ask(f, core, "alice", SECURITY_ACL_READ).is_allowed);
+            assert_false(ask(f, core, "alice", SECURITY_ACL_WRITE).is_allowed);
+            assert_false(ask(f, core, "bob", SECURITY_ACL_READ).is_allowed);
+            assert_int_equal(ask(f, core, "alice", SECURITY_ACL_READ).count, 1);
+        }
+        fixture_stop(f);
+        fixture_start(f);
+    }
+    assert_int_equal(
+        change(f, 0, (struct broker_authorizer_alter){.remove = both, .remove_count = 2}), ERR_OK);
+    assert_false(ask(f, 1, "alice", SECURITY_ACL_READ).is_allowed);
+    assert_true(ask(f, 1, "admin", SECURITY_ACL_READ).is_allowed);
+    fixture_free(f);
+}
+
+static void a_record_is_read_back_whole_or_not_at_all(void **state)
+{
+    struct security_acl in = acl("User:alice", SECURITY_ACL_READ, "orders"), out;
+    struct uuid id = {.bytes = {7}}, found;
+    struct text text;
+    text_init(&text);
+    broker_authorizer_record_encode(&id, &in, &text);
+    assert_int_equal(broker_authorizer_record_decode(text_slice(&text), &found, &out), ERR_OK);
+    assert_true(uuid_equal(&id, &found) && slice_equal(in.name, out.name));
+    assert_int_equal(out.operation, SECURITY_ACL_READ);
+    for (size_t size = 0; size < text.size; size++)
+        assert_int_equal(broker_authorizer_record_decode(slice_make(text.data, size), &found, &out),
+                         ERR_CORRUPT);
+    text_deinit(&text);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(accounts_have_acls_of_their_own),
+        cmocka_unit_test(without_an_authorizer_everybody_may_do_everything),
+        cmocka_unit_test(acls_hold_on_every_core_and_after_a_restart),
+        cmocka_unit_test(a_record_is_read_back_whole_or_not_at_all),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

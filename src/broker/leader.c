@@ -1,0 +1,312 @@
+// Serves the replicas that this node leads as partitions; delays appends until they replicate.
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/leader.h"
+
+#include <stdlib.h>
+
+#include "broker/cluster.h"
+#include "broker/keeper.h"
+#include "broker/leader_state.h"
+
+#define TRIM_POLL_NS UINT64_C(250000000) /* polls, since a lagging follower may get fenced */
+
+static struct broker_leader *leader_of(struct broker_keeper *keeper)
+{
+    return CONTAINER_OF(keeper, struct broker_leader, keeper);
+}
+
+static struct core *core_of(const struct broker_leader *leader)
+{
+    return reactor_core(leader->broker->reactor, 0);
+}
+
+/* --- appends waiting for replication ---------------------------------------------------------- */
+
+static struct broker_append *append_of(struct list *node)
+{
+    return CONTAINER_OF(LIST_ENTRY(node, struct broker_call, node), struct broker_append, call);
+}
+
+static int64_t append_end(const struct broker_append *append)
+{
+    return append->base_offset + append->store.header.last_offset_delta + 1;
+}
+
+/* The timer is set to the earliest deadline of any waiting append. */
+static void timer_set(struct broker_leader *leader, uint64_t deadline_ns)
+{
+    if (core_timer_is_set(&leader->timer) && leader->deadline_ns <= deadline_ns)
+        return;
+    leader->deadline_ns = deadline_ns;
+    core_timer_set(core_of(leader), &leader->timer, deadline_ns);
+}
+
+/* If too few replicas are in sync now, the append fails: it is written but may still be lost. An
+ * internal append succeeds as soon as all in-sync replicas have it. */
+static enum err append_result(const struct broker_leader *leader, struct broker_append *append,
+                              enum err err)
+{
+    if (!cluster_isr_lacks_replicas(leader->replica->isr) || (append->internal && !err))
+        return err;
+    append->lacks_replicas = true;
+    return ERR_LIMIT;
+}
+
+/* Completes the appends below the high watermark. The list is in log order. */
+static void waiting_complete(struct broker_leader *leader)
+{
+    struct list *node;
+    while ((node = list_first(&leader->waiting))) {
+        struct broker_append *append = append_of(node);
+        if (append_end(append) > leader->partition->high_watermark)
+            return;
+        list_remove(node);
+        broker_call_finish(core_of(leader), &append->call, append_result(leader, append, ERR_OK));
+    }
+}
+
+/* Fails the appends that have timed out. */
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct broker_leader *leader = CONTAINER_OF(timer, struct broker_leader, timer);
+    uint64_t now_ns = core_now_ns(core), next_ns = UINT64_MAX;
+    list_for_each_safe (node, following, &leader->waiting) {
+        struct broker_append *append = append_of(node);
+        if (append->deadline_ns > now_ns) {
+            next_ns = MIN(next_ns, append->deadline_ns);
+            continue;
+        }
+        list_remove(node);
+        broker_call_finish(core, &append->call, append_result(leader, append, ERR_TIMEOUT));
+    }
+    if (next_ns < UINT64_MAX)
+        timer_set(leader, next_ns);
+}
+
+/* --- trims waiting for replication ------------------------------------------------------------ */
+
+static struct broker_trim *trim_of(struct list *node)
+{
+    return CONTAINER_OF(LIST_ENTRY(node, struct broker_call, node), struct broker_trim, call);
+}
+
+/* Completes the trims that all live replicas have applied, and fails any that have timed out. */
+static void trims_complete(struct broker_leader *leader)
+{
+    if (list_empty(&leader->trims))
+        return;
+    struct core *core = core_of(leader);
+    int64_t low = cluster_leaders_low_watermark(leader->replica);
+    uint64_t now_ns = core_now_ns(core), next_ns = now_ns + TRIM_POLL_NS;
+    list_for_each_safe (node, following, &leader->trims) {
+        struct broker_trim *trim = trim_of(node);
+        if (low < trim->offset && now_ns < trim->deadline_ns) {
+            next_ns = MIN(next_ns, trim->deadline_ns);
+            continue;
+        }
+        list_remove(node);
+        trim->log_start = low;
+        broker_call_finish(core, &trim->call, low < trim->offset ? ERR_TIMEOUT : ERR_OK);
+    }
+    if (!list_empty(&leader->trims))
+        core_timer_set(core, &leader->trim_timer, next_ns);
+}
+
+static void trim_timer_run(struct core *core, struct core_timer *timer)
+{
+    trims_complete(CONTAINER_OF(timer, struct broker_leader, trim_timer));
+}
+
+/* --- the replication interface ---------------------------------------------------------------- */
+
+/* acks=all needs no lease: a deposed leader cannot complete such an append. */
+static enum err keeper_admit(struct broker_keeper *keeper, struct broker_append *append)
+{
+    const struct cluster_replica *replica = leader_of(keeper)->replica;
+    if (!append->acks_all)
+        return cluster_leaders_has_lease(replica) ? ERR_OK : ERR_MOVED;
+    if (!cluster_isr_lacks_replicas(replica->isr))
+        return ERR_OK;
+    append->lacks_replicas = true;
+    diag_set(&append->call.diag, "fewer replicas are in sync than min.insync.replicas");
+    return ERR_LIMIT;
+}
+
+static void keeper_appended(struct broker_keeper *keeper, const struct broker_append *append)
+{
+}
+
+static void keeper_visible(struct broker_keeper *keeper, int64_t next)
+{
+    cluster_leaders_grown(leader_of(keeper)->replica);
+}
+
+static void keeper_trimmed(struct broker_keeper *keeper, int64_t start)
+{
+    keeper->version++;
+    broker_watch_wake(core_of(leader_of(keeper)), leader_of(keeper)->partition);
+}
+
+static void keeper_closed(struct broker_keeper *keeper)
+{
+    struct broker_leader *leader = leader_of(keeper);
+    struct list *node;
+    core_timer_cancel(core_of(leader), &leader->timer);
+    while ((node = list_pop_front(&leader->waiting)))
+        broker_call_finish(core_of(leader), &append_of(node)->call, ERR_MOVED);
+    core_timer_cancel(core_of(leader), &leader->trim_timer);
+    while ((node = list_pop_front(&leader->trims)))
+        broker_call_finish(core_of(leader), &trim_of(node)->call, ERR_MOVED);
+}
+
+static bool keeper_hold(struct broker_keeper *keeper, struct broker_append *append)
+{
+    struct broker_leader *leader = leader_of(keeper);
+    if (append_end(append) <= leader->partition->high_watermark)
+        return false;
+    append->deadline_ns = core_now_ns(core_of(leader)) + append->wait_ns;
+    list_push_back(&leader->waiting, &append->call.node);
+    timer_set(leader, append->deadline_ns);
+    return true;
+}
+
+static void keeper_hold_trim(struct broker_keeper *keeper, struct broker_trim *trim)
+{
+    struct broker_leader *leader = leader_of(keeper);
+    trim->deadline_ns = core_now_ns(core_of(leader)) + trim->wait_ns;
+    list_push_back(&leader->trims, &trim->call.node);
+    trims_complete(leader);
+}
+
+/* Only an in-sync follower may be marked idle: any other needs its fetches to rejoin the ISR. */
+static enum err keeper_fetched(struct broker_keeper *keeper, struct broker_read *read)
+{
+    struct broker_leader *leader = leader_of(keeper);
+    const struct cluster_isr *state = leader->replica->isr;
+    struct cluster_span has = {read->replica_start, read->offset};
+    enum err err =
+        cluster_leaders_fetched(leader->replica, read->replica->id, read->replica->epoch, has);
+    if (err)
+        return err;
+    trims_complete(leader);
+    struct cluster_follower_state *follower = cluster_isr_follower(state, read->replica->id);
+    follower->is_idle = follower->is_in_sync && read->offset == state->high_watermark &&
+                        read->offset == store_log_durable(leader->partition->log);
+    if (follower->is_idle)
+        read->version = keeper->version;
+    return ERR_OK;
+}
+
+/* ERR_MOVED makes a client look up the leader again, which is about to change. */
+static enum err keeper_damaged(struct broker_keeper *keeper, const struct broker_read *read)
+{
+    struct cluster_span damage = {read->offset, read->store.offset_next};
+    bool is_replica = read->replica && read->replica != &broker_cluster_self;
+    if (cluster_leaders_may_skip(leader_of(keeper)->replica, damage, is_replica))
+        return ERR_CORRUPT;
+    return is_replica ? ERR_IO : ERR_MOVED;
+}
+
+static const struct broker_keeper_ops keeper_ops = {
+    .admit = keeper_admit,
+    .appended = keeper_appended,
+    .visible = keeper_visible,
+    .trimmed = keeper_trimmed,
+    .closed = keeper_closed,
+    .hold = keeper_hold,
+    .fetched = keeper_fetched,
+    .damaged = keeper_damaged,
+    .hold_trim = keeper_hold_trim,
+};
+
+/* --- gaining and losing leadership ------------------------------------------------------------ */
+
+static void *leader_begin(void *arg, struct cluster_replica *replica)
+{
+    struct broker *broker = arg;
+    struct core *core = reactor_core(broker->reactor, 0);
+    struct broker_leader *leader = calloc(1, sizeof(*leader));
+    struct topic_settings *settings = broker_topic_config_new(broker_core(core)->settings);
+    if (settings) /* delete nothing until broker_cluster_update() applies the topic's settings */
+        settings->log.retain = settings->log.compact = settings->log.async = false;
+    if (leader && settings)
+        leader->partition = broker_partition_lend(broker, &replica->key, settings, replica->log);
+    broker_topic_config_unref(settings);
+    if (!leader || !leader->partition) {
+        free(leader);
+        return NULL;
+    }
+    leader->keeper = (struct broker_keeper){.ops = &keeper_ops, .version = 1};
+    leader->broker = broker;
+    leader->replica = replica;
+    list_init(&leader->waiting);
+    list_init(&leader->trims);
+    core_timer_init(&leader->timer, timer_run);
+    core_timer_init(&leader->trim_timer, trim_timer_run);
+    list_push_back(&broker->leaders, &leader->node);
+    leader->partition->leader = leader;
+    leader->partition->keeper = &leader->keeper;
+    leader->partition->high_watermark = replica->isr->high_watermark;
+    atomic_store_explicit(&leader->partition->epoch, replica->isr->epoch, memory_order_relaxed);
+    broker_cluster_leader_changed(broker, &replica->key.topic);
+    return leader;
+}
+
+static void leader_end(void *arg, void *holder)
+{
+    const struct broker_leader *leader = holder;
+    broker_cluster_leader_changed(leader->broker, &leader->partition->topic_id);
+    broker_partition_close(core_of(leader), leader->partition);
+}
+
+static void leader_changed(void *arg, void *holder)
+{
+    struct broker_leader *leader = holder;
+    struct broker_partition *partition = leader->partition;
+    partition->high_watermark = leader->replica->isr->high_watermark;
+    atomic_store_explicit(&partition->epoch, leader->replica->isr->epoch, memory_order_relaxed);
+    /* The partition epoch grows with each change of the leader or of the replicas. */
+    leader->keeper.version += leader->partition_epoch != leader->replica->isr->partition_epoch;
+    leader->partition_epoch = leader->replica->isr->partition_epoch;
+    broker_watch_wake(core_of(leader), partition);
+    waiting_complete(leader);
+}
+
+bool broker_leader_has_lease(const struct broker_leader *leader)
+{
+    return cluster_leaders_has_lease(leader->replica);
+}
+
+bool broker_leader_is_behind(const struct broker_leader *leader)
+{
+    const struct cluster_isr *state = leader->replica->isr;
+    return state->high_watermark < state->epoch_start;
+}
+
+void broker_leader_return(struct broker_partition *partition, bool is_stopped)
+{
+    struct broker_leader *leader = partition->leader;
+    store_log_events_set(partition->log, NULL, NULL);
+    if (is_stopped)
+        cluster_replicas_drop(leader->replica);
+    else
+        cluster_replicas_return(leader->replica);
+    partition->leader = NULL;
+    core_timer_cancel(core_of(leader),
+                      &leader->timer); /* appends may still be waiting at shutdown */
+    core_timer_cancel(core_of(leader), &leader->trim_timer);
+    list_remove(&leader->node);
+    free(leader);
+}
+
+const struct cluster_leaders_ops broker_leader_ops = {.begin = leader_begin,
+                                                      .end = leader_end,
+                                                      .moved = leader_changed,
+                                                      .updated = broker_cluster_update};
+
+void broker_leader_close(struct broker *broker)
+{
+    struct list *node;
+    while ((node = list_first(&broker->leaders)))
+        broker_partition_drop(LIST_ENTRY(node, struct broker_leader, node)->partition);
+}

@@ -1,0 +1,13 @@
+// Cluster partitions that this node leads; their logs belong to the cluster's replicas.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Appends and reads work as on a local partition, except that readers stop at the high watermark
+// and an append can wait for the in-sync replicas. The topic is not a local topic: look it up
+// through broker/cluster.h.
+#pragma once
+
+#include "broker/broker.h"
+#include "cluster/leaders.h"
+
+/* For cluster_leaders_options; arg is the broker. */
+extern const struct cluster_leaders_ops broker_leader_ops;

@@ -1,0 +1,66 @@
+// State of a cluster partition that this node leads; private to this room.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/keeper.h"
+#include "broker/state.h"
+
+struct cluster_image;
+struct cluster_replica;
+
+struct broker_leader {
+    struct broker_keeper keeper;
+    struct list node; /* in broker.leads */
+    struct broker *broker;
+    struct cluster_replica *replica;
+    struct broker_partition *partition;
+    struct list waiting;     /* appends above the high watermark, by broker_call.node */
+    struct core_timer timer; /* fires when a waiting append times out */
+    uint64_t deadline_ns;    /* expiry of timer */
+    struct list trims;       /* trims that a live follower has yet to apply, by broker_call.node */
+    struct core_timer trim_timer;
+    int32_t partition_epoch; /* epoch at which keeper.version was last incremented */
+};
+
+/* Whether the lease is valid. If not, the controllers may have elected another leader. */
+bool broker_leader_has_lease(const struct broker_leader *leader);
+/* True until the high watermark reaches the start of this leader epoch. Until then it may be below
+ * offsets that the previous leader has served. */
+bool broker_leader_is_behind(const struct broker_leader *leader);
+/* Returns the log of a closed, idle partition to the cluster. is_stopped: the reactor has
+ * stopped. */
+void broker_leader_return(struct broker_partition *partition, bool is_stopped);
+/* Call after the reactor has stopped. */
+void broker_leader_close(struct broker *broker);
+
+/* --- cluster.c --- */
+/* Records that this node has gained or lost leadership of a partition of the topic.
+ * broker_cluster_update() applies the change later. */
+void broker_cluster_leader_changed(struct broker *broker, const struct uuid *topic_id);
+/* Implements the metadata callback of struct cluster_leaders_ops. */
+bool broker_cluster_update(void *arg, const struct cluster_image *image);
+/* Schedules an update of the cluster's topics after this node's own settings have changed. */
+void broker_cluster_settings_changed(struct broker *broker);
+/* Call after the reactor has stopped. */
+void broker_cluster_close(struct broker *broker);
+
+/* --- cluster_settings.c, on core 0 --- */
+/* Updates broker.cluster_defaults. Returns false if out of memory. */
+NODISCARD bool broker_cluster_settings_update(struct broker *broker,
+                                              const struct cluster_image *image);
+/* Returns a reference to a topic's effective settings, or NULL if out of memory. Call
+ * broker_cluster_settings_update() first. Appends the names of ignored settings to ignored, which
+ * may be NULL. */
+struct topic_settings *broker_cluster_settings_of(struct broker *broker,
+                                                  const struct cluster_image *image,
+                                                  struct slice name, struct text *ignored);
+void broker_cluster_settings_close(struct broker *broker);
+
+/* --- cluster_read.c --- */
+struct cluster_read;
+/* Moves the records of another broker's response into read. On ERR_NO_MEMORY they are dropped. */
+NODISCARD enum err broker_cluster_read_take(struct cluster_read *remote, struct broker_read *read);
+
+/* --- cluster_append.c --- */
+/* Call after the reactor has stopped. */
+void broker_cluster_append_close(struct broker *broker);

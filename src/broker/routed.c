@@ -1,0 +1,501 @@
+// Serves a read locally if this node leads the partition, else sends it to the leader.
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/routed.h"
+
+#include <stdlib.h>
+
+#include "broker/leader_state.h"
+#include "cluster/cluster.h"
+#include "cluster/image.h"
+#include "cluster/reads.h"
+#include "cluster/replicas.h"
+#include "cluster/sizes.h"
+
+#define RETRY_TIMEOUT_NS UINT64_C(3000000000)
+#define RETRY_NS         UINT64_C(50000000)  /* retry delay, while waiting for a new leader */
+#define CANCEL_NS        UINT64_C(100000000) /* interval for polling is_cancelled */
+
+/* --- topics ----------------------------------------------------------------------------------- */
+
+const struct broker_topic *broker_routed_topic(struct core *core, struct slice name)
+{
+    const struct broker_topic *topic = broker_cluster_topic(core, name);
+    return topic || !broker_cluster_is_on(core) ? topic : broker_topic_find(core, name);
+}
+
+const struct broker_topic *broker_routed_topic_with_id(struct core *core, const struct uuid *id)
+{
+    const struct broker_topic *topic = broker_cluster_topic_with_id(core, id);
+    return topic || !broker_cluster_is_on(core) ? topic : broker_topic_find_id(core, id);
+}
+
+const struct broker_topic *broker_routed_topic_after(struct core *core, struct slice name)
+{
+    const struct broker_topic *shared = broker_cluster_topic_after(core, name);
+    if (!broker_cluster_is_on(core))
+        return shared;
+    const struct broker_topic *own = broker_topic_after(core, name);
+    if (!shared || !own)
+        return shared ? shared : own;
+    return slice_compare(own->name, shared->name) < 0 ? own : shared;
+}
+
+bool broker_routed_is_cluster_topic(struct core *core, const struct broker_topic *topic)
+{
+    return broker_cluster_is_on(core) && broker_cluster_topic_with_id(core, &topic->id);
+}
+
+/* --- leader and replicas ---------------------------------------------------------------------- */
+
+static bool own_nodes(struct core *core, const struct broker_partition *partition,
+                      struct arena *arena, struct broker_routed_nodes *out)
+{
+    int32_t *id = arena_alloc_array(arena, 1, sizeof(*id));
+    if (!id || !partition)
+        return false;
+    *id = broker_node_id(broker_of(core));
+    *out = (struct broker_routed_nodes){.leader = broker_partition_is_offline(partition) ? -1 : *id,
+                                        .replicas = id,
+                                        .replica_count = 1,
+                                        .in_sync = id,
+                                        .in_sync_count = 1};
+    return true;
+}
+
+bool broker_routed_nodes(struct core *core, const struct broker_topic *topic, int32_t partition,
+                         struct arena *arena, struct broker_routed_nodes *out)
+{
+    const struct broker *broker = broker_core(core)->broker;
+    struct kafka_partition_record found;
+    if (!broker_routed_is_cluster_topic(core, topic))
+        return own_nodes(core, topic->partitions[partition], arena, out);
+    const struct cluster_image *image = broker->cluster_ops->metadata(broker->cluster);
+    if (!image || !cluster_image_partition(image, &topic->id, partition, arena, &found))
+        return false;
+    *out = (struct broker_routed_nodes){.leader = found.leader,
+                                        .replicas = found.replicas,
+                                        .replica_count = found.replicas_count,
+                                        .in_sync = found.isr,
+                                        .in_sync_count = found.isr_count};
+    return true;
+}
+
+bool broker_routed_is_replica_damaged(struct core *core, const struct broker_topic *topic,
+                                      int32_t partition)
+{
+    const struct broker *broker = broker_core(core)->broker;
+    struct store_log_key key = {topic->id, (uint32_t)partition};
+    const struct cluster_replica *replica =
+        broker->cluster ? cluster_replicas_find(cluster_replicas_of(broker->cluster), &key) : NULL;
+    return replica && cluster_marks_damage(replica).next > 0;
+}
+
+size_t broker_routed_partition_count(struct core *core)
+{
+    return broker_partition_count_total(core) + broker_core(core)->cluster.partition_count;
+}
+
+/* --- completion ------------------------------------------------------------------------------- */
+
+struct broker_routed_remote {
+    struct cluster_read read;
+    struct broker_routed_call *routed; /* NULL if the call was cancelled */
+};
+
+static int32_t leader_of(const struct broker_routed_call *routed)
+{
+    struct broker_routed_nodes nodes = {.leader = -1};
+    struct arena arena;
+    arena_init(&arena, 0);
+    if (!broker_routed_nodes(routed->core, routed->topic, routed->partition, &arena, &nodes))
+        nodes.leader = -1;
+    arena_deinit(&arena);
+    return nodes.leader;
+}
+
+static void routed_end(struct broker_routed_call *routed, enum err err)
+{
+    bool is_cluster_topic = broker_routed_is_cluster_topic(routed->core, routed->topic);
+    routed->leader =
+        is_cluster_topic && (err == ERR_MOVED || err == ERR_ACCESS) ? leader_of(routed) : -1;
+    routed->is_here = routed->leader == broker_node_id(broker_of(routed->core));
+    core_timer_cancel(routed->core, &routed->timer);
+    routed->err = err;
+    routed->done(routed);
+}
+
+/* Retries if the partition has a leader. Without one it waits for an offline replica, so a retry is
+ * unlikely to help. */
+static void retry_or_end(struct broker_routed_call *routed, enum err err)
+{
+    uint64_t now_ns = core_now_ns(routed->core);
+    if (err == ERR_MOVED && routed->may_retry && now_ns - routed->begun_ns < RETRY_TIMEOUT_NS &&
+        leader_of(routed) >= 0)
+        core_timer_set(routed->core, &routed->timer, now_ns + RETRY_NS);
+    else
+        routed_end(routed, err);
+}
+
+void broker_routed_explain(const struct broker_routed_call *routed, struct diag *diag)
+{
+    if (routed->err == ERR_MOVED && routed->leader < 0)
+        diag_set(diag, "it has no leader");
+    else if (routed->err == ERR_MOVED && routed->is_here)
+        diag_set(diag, "this node is its leader but does not yet know which records are committed");
+    else if (routed->err == ERR_MOVED)
+        diag_set(diag, "its leader, broker %d, does not respond", routed->leader);
+    else if (routed->err == ERR_ACCESS && routed->leader >= 0)
+        diag_set(diag, "this node is not authorized to read the topic in the cluster");
+    else
+        diag_set(diag, "%s", err_text(routed->err));
+}
+
+/* --- remote partitions ------------------------------------------------------------------------ */
+
+static void remote_lookup(struct broker_routed_call *routed, enum cluster_read_lookup lookup);
+
+static enum err records_take(struct broker_routed_call *routed, struct cluster_read *result)
+{
+    struct broker_read *read = &routed->read;
+    read->log_start = result->log_start;
+    read->high_watermark = result->high_watermark;
+    read->last_stable = read->limit = result->last_stable;
+    if (result->err == ERR_OUT_OF_RANGE && result->log_start < 0)
+        return ERR_AGAIN; /* request the log start offset next */
+    if (result->err)
+        return result->err;
+    if (result->records.buf)
+        return broker_cluster_read_take(result, read);
+    /* A new leader may not yet know that the records are committed. */
+    return result->last_stable <= read->offset && read->offset < routed->end ? ERR_MOVED : ERR_OK;
+}
+
+static enum err offset_take(struct broker_routed_call *routed, const struct cluster_read *result)
+{
+    int64_t lookup = result->high_watermark;
+    if (result->err)
+        return result->err;
+    if (routed->op == BROKER_ROUTED_TIME) {
+        routed->offset = lookup < 0 ? -1 : MAX(lookup, routed->from);
+    } else if (routed->op == BROKER_ROUTED_READ) {
+        routed->read.log_start = lookup; /* a leader that lacks the records may get them soon */
+        return lookup > routed->read.offset ? ERR_OUT_OF_RANGE : ERR_MOVED;
+    } else if (result->lookup == CLUSTER_READ_START) {
+        routed->log_start = lookup;
+        return ERR_AGAIN;
+    } else {
+        routed->end = lookup;
+    }
+    return ERR_OK;
+}
+
+static void remote_done(struct cluster_read *result)
+{
+    struct broker_routed_remote *remote = CONTAINER_OF(result, struct broker_routed_remote, read);
+    struct broker_routed_call *routed = remote->routed;
+    if (!routed) {
+        buf_unref(result->records.buf);
+        free(result->aborted);
+        free(remote);
+        return;
+    }
+    routed->remote = NULL;
+    enum err err = result->offset < 0 ? offset_take(routed, result) : records_take(routed, result);
+    free(remote);
+    if (err == ERR_AGAIN)
+        remote_lookup(routed,
+                      routed->op == BROKER_ROUTED_READ ? CLUSTER_READ_START : CLUSTER_READ_END);
+    else
+        retry_or_end(routed, err);
+}
+
+static struct broker_routed_remote *remote_new(struct broker_routed_call *routed)
+{
+    struct broker_routed_remote *remote = calloc(1, sizeof(*remote));
+    if (!remote)
+        return NULL;
+    *remote = (struct broker_routed_remote){.routed = routed};
+    remote->read.done = remote_done;
+    remote->read.topic = routed->topic->id;
+    remote->read.partition = routed->partition;
+    remote->read.is_committed = routed->is_committed;
+    remote->read.is_prompt = true;
+    return remote;
+}
+
+static void remote_send(struct broker_routed_call *routed, struct broker_routed_remote *remote)
+{
+    const struct broker *broker = broker_core(routed->core)->broker;
+    if (!remote) {
+        routed_end(routed, ERR_NO_MEMORY);
+        return;
+    }
+    routed->remote = remote;
+    if (routed->is_cancelled)
+        core_timer_set(routed->core, &routed->timer, core_now_ns(routed->core) + CANCEL_NS);
+    broker->cluster_ops->read(broker->cluster, &remote->read);
+}
+
+static void remote_lookup(struct broker_routed_call *routed, enum cluster_read_lookup lookup)
+{
+    struct broker_routed_remote *remote = remote_new(routed);
+    if (remote) {
+        remote->read.offset = -1;
+        remote->read.lookup = lookup;
+        remote->read.time_ms = routed->time_ms;
+    }
+    remote_send(routed, remote);
+}
+
+static void remote_fetch(struct broker_routed_call *routed)
+{
+    struct broker_routed_remote *remote = remote_new(routed);
+    memset(&routed->read.store, 0, sizeof(routed->read.store));
+    list_init(&routed->read.store.node);
+    routed->read.store.offset_next = routed->read.offset;
+    if (remote) {
+        remote->read.offset = routed->read.offset;
+        remote->read.size_max = (uint32_t)MIN(routed->read.size_max, (size_t)INT32_MAX);
+    }
+    remote_send(routed, remote);
+}
+
+/* --- local partitions ------------------------------------------------------------------------- */
+
+static void local_end(struct broker_routed_call *routed, enum err err)
+{
+    broker_topic_unref(routed->local_topic);
+    routed->local_topic = NULL;
+    retry_or_end(routed, err);
+}
+
+/* A new leader may not yet know that the records are committed. */
+static void records_are_read(struct broker_call *call)
+{
+    struct broker_routed_call *routed = CONTAINER_OF(call, struct broker_routed_call, read.call);
+    const struct broker_read *read = &routed->read;
+    bool is_unsure = !call->err && read->limit <= read->offset && read->offset < routed->end &&
+                     broker_routed_is_cluster_topic(routed->core, routed->topic);
+    local_end(routed, is_unsure ? ERR_MOVED : call->err);
+}
+
+static void time_is_found(struct broker_call *call)
+{
+    struct broker_routed_call *routed = CONTAINER_OF(call, struct broker_routed_call, find.call);
+    routed->offset = routed->find.offset;
+    local_end(routed, call->err == ERR_AGAIN ? ERR_MOVED : call->err);
+}
+
+static void state_is_known(struct broker_call *call)
+{
+    struct broker_routed_call *routed = CONTAINER_OF(call, struct broker_routed_call, state.call);
+    routed->log_start = routed->state.log_start;
+    routed->end = routed->end < 0 ? routed->state.high_watermark : routed->end;
+    routed->size_bytes = (int64_t)routed->state.size_bytes;
+    routed->is_offline = routed->state.offline;
+    local_end(routed, call->err);
+}
+
+/* The read returns no records, only the start and end offsets. */
+static void ends_are_read(struct broker_call *call)
+{
+    struct broker_routed_call *routed = CONTAINER_OF(call, struct broker_routed_call, read.call);
+    routed->log_start = routed->read.log_start;
+    routed->end = routed->read.last_stable;
+    if (!call->err)
+        broker_read_release(&routed->read);
+    local_end(routed, call->err == ERR_OUT_OF_RANGE ? ERR_OK : call->err);
+}
+
+static void state_request(struct broker_routed_call *routed, struct broker_partition *partition)
+{
+    routed->state = (struct broker_partition_state){.call.done = state_is_known};
+    broker_partition_state(routed->core, partition, &routed->state);
+}
+
+/* For a replicated partition: a new leader reports the end offset only once it is certain. */
+static void end_is_found(struct broker_call *call)
+{
+    struct broker_routed_call *routed = CONTAINER_OF(call, struct broker_routed_call, find.call);
+    routed->end = routed->find.offset;
+    if (call->err)
+        local_end(routed, call->err == ERR_AGAIN ? ERR_MOVED : call->err);
+    else
+        state_request(routed, routed->local_topic->partitions[routed->partition]);
+}
+
+static void local_start(struct broker_routed_call *routed, struct broker_partition *partition)
+{
+    struct core *core = routed->core;
+    if (routed->op == BROKER_ROUTED_READ) {
+        routed->read.call.done = records_are_read;
+        routed->read.epoch = BROKER_EPOCH_ANY;
+        routed->read.read_committed = true;
+        broker_read(core, partition, &routed->read);
+    } else if (routed->op == BROKER_ROUTED_TIME) {
+        routed->find = (struct broker_offset_find){
+            .call.done = time_is_found,
+            .kind = routed->time_ms == BROKER_ROUTED_NEWEST ? BROKER_OFFSET_MAX_TIMESTAMP
+                                                            : BROKER_OFFSET_TIMESTAMP,
+            .timestamp_ms = routed->time_ms,
+            .epoch = BROKER_EPOCH_ANY,
+            .read_committed = true,
+            .offset_min = routed->from,
+            .is_rough = routed->time_ms != BROKER_ROUTED_NEWEST};
+        broker_offset_find(core, partition, &routed->find);
+    } else if (broker_routed_is_cluster_topic(core, routed->topic)) {
+        routed->find = (struct broker_offset_find){.call.done = end_is_found,
+                                                   .kind = BROKER_OFFSET_LATEST,
+                                                   .epoch = BROKER_EPOCH_ANY,
+                                                   .read_committed = routed->is_committed};
+        broker_offset_find(core, partition, &routed->find);
+    } else if (routed->is_committed) {
+        routed->read = (struct broker_read){.call.done = ends_are_read,
+                                            .offset = INT64_MAX,
+                                            .epoch = BROKER_EPOCH_ANY,
+                                            .read_committed = true};
+        broker_read(core, partition, &routed->read);
+    } else {
+        state_request(routed, partition);
+    }
+}
+
+/* --- starting and retrying -------------------------------------------------------------------- */
+
+static void routed_try(struct broker_routed_call *routed)
+{
+    const struct broker_topic *topic = routed->topic;
+    if (broker_cluster_is_on(routed->core))
+        topic = broker_routed_topic_with_id(routed->core, &topic->id);
+    if (!topic || (uint32_t)routed->partition >= topic->partition_count) {
+        routed_end(routed, ERR_NOT_FOUND);
+        return;
+    }
+    struct broker_partition *partition = topic->partitions[routed->partition];
+    if (partition) {
+        routed->local_topic = broker_topic_ref(topic);
+        local_start(routed, partition);
+    } else if (routed->op == BROKER_ROUTED_READ) {
+        remote_fetch(routed);
+    } else {
+        enum cluster_read_lookup lookup =
+            routed->time_ms == BROKER_ROUTED_NEWEST ? CLUSTER_READ_NEWEST : CLUSTER_READ_TIME;
+        remote_lookup(routed, routed->op == BROKER_ROUTED_TIME ? lookup : CLUSTER_READ_START);
+    }
+}
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct broker_routed_call *routed = CONTAINER_OF(timer, struct broker_routed_call, timer);
+    if (routed->is_cancelled && atomic_load(routed->is_cancelled)) {
+        if (routed->remote)
+            routed->remote->routed = NULL;
+        routed_end(routed, ERR_CANCELLED);
+    } else if (routed->remote) {
+        core_timer_set(core, &routed->timer, core_now_ns(core) + CANCEL_NS);
+    } else {
+        routed_try(routed);
+    }
+}
+
+static void routed_start(struct core *core, struct broker_routed_call *routed,
+                         enum broker_routed_op op)
+{
+    CHECK(core_id(core) == 0);
+    routed->op = op;
+    routed->core = core;
+    routed->local_topic = NULL;
+    routed->remote = NULL;
+    routed->size_bytes = -1;
+    routed->is_offline = false;
+    routed->begun_ns = core_now_ns(core);
+    core_timer_init(&routed->timer, timer_run);
+    routed_try(routed);
+}
+
+void broker_routed_read(struct core *core, struct broker_routed_call *routed, int64_t end)
+{
+    routed->end = end;
+    routed_start(core, routed, BROKER_ROUTED_READ);
+}
+
+void broker_routed_time(struct core *core, struct broker_routed_call *routed, int64_t timestamp_ms,
+                        int64_t from)
+{
+    routed->time_ms = timestamp_ms;
+    routed->from = from;
+    routed->is_committed = true;
+    routed_start(core, routed, BROKER_ROUTED_TIME);
+}
+
+void broker_routed_ends(struct core *core, struct broker_routed_call *routed)
+{
+    routed->log_start = routed->end = -1;
+    routed_start(core, routed, BROKER_ROUTED_ENDS);
+}
+
+/* --- batches of calls ------------------------------------------------------------------------- */
+
+struct broker_routed_size {
+    struct cluster_size remote;
+    struct broker_routed_call *routed;
+};
+
+static void batch_unref(struct broker_routed_batch *batch)
+{
+    if (--batch->left > 0)
+        return;
+    for (size_t i = 0; batch->sizes && i < batch->count; i++)
+        if (batch->sizes[i].routed)
+            batch->list[i].size_bytes = batch->sizes[i].remote.size_bytes;
+    free(batch->sizes);
+    batch->sizes = NULL;
+    batch->done(batch);
+}
+
+static void one_is_done(struct broker_routed_call *routed)
+{
+    batch_unref(routed->batch);
+}
+
+static void size_is_known(struct cluster_size *remote)
+{
+    batch_unref(CONTAINER_OF(remote, struct broker_routed_size, remote)->routed->batch);
+}
+
+/* Runs concurrently with the offset requests. If memory runs out, the sizes stay unknown. */
+static void sizes_request(struct core *core, struct broker_routed_batch *batch)
+{
+    const struct broker *broker = broker_core(core)->broker;
+    batch->sizes = calloc(batch->count + 1, sizeof(*batch->sizes));
+    for (size_t i = 0; batch->sizes && i < batch->count; i++) {
+        struct broker_routed_size *size = &batch->sizes[i];
+        const struct broker_topic *topic = batch->list[i].topic;
+        if (topic->partitions[batch->list[i].partition] ||
+            !broker_routed_is_cluster_topic(core, topic))
+            continue;
+        *size = (struct broker_routed_size){
+            .remote = {.done = size_is_known,
+                       .topic = topic->id,
+                       .partition = batch->list[i].partition},
+            .routed = &batch->list[i],
+        };
+        batch->left++;
+        broker->cluster_ops->get_size(broker->cluster, &size->remote);
+    }
+}
+
+void broker_routed_all_ends(struct core *core, struct broker_routed_batch *batch)
+{
+    batch->left = batch->count + 1;
+    batch->sizes = NULL;
+    for (size_t i = 0; i < batch->count; i++) {
+        batch->list[i].done = one_is_done;
+        batch->list[i].batch = batch;
+    }
+    if (batch->has_sizes && broker_cluster_is_on(core))
+        sizes_request(core, batch);
+    for (size_t i = 0; i < batch->count; i++)
+        broker_routed_ends(core, &batch->list[i]);
+    batch_unref(batch);
+}

@@ -1,0 +1,99 @@
+// Topic lookups and partition reads that are routed to the leader, whichever node that is.
+// SPDX-License-Identifier: Apache-2.0
+//
+// On a cluster member these functions cover both the cluster's topics and the local ones. On a
+// standalone node they cover the local topics.
+#pragma once
+
+#include <stdatomic.h>
+
+#include "base/arena.h"
+#include "broker/cluster.h"
+
+/* Like broker_topic_find() and its variants, on any core; all other functions here run on core 0. A
+ * cluster topic hides a local topic of the same name. In a cluster topic, a partition is NULL if
+ * another node leads it. */
+const struct broker_topic *broker_routed_topic(struct core *core, struct slice name);
+const struct broker_topic *broker_routed_topic_with_id(struct core *core, const struct uuid *id);
+const struct broker_topic *broker_routed_topic_after(struct core *core, struct slice name);
+
+/* --- Leader and replicas of a partition --- */
+struct broker_routed_nodes {
+    int32_t leader; /* -1 if there is no leader */
+    const int32_t *replicas;
+    size_t replica_count;
+    const int32_t *in_sync;
+    size_t in_sync_count;
+};
+/* Allocates the arrays in the arena. Returns false if the partition is gone or out of memory. */
+NODISCARD bool broker_routed_nodes(struct core *core, const struct broker_topic *topic,
+                                   int32_t partition, struct arena *arena,
+                                   struct broker_routed_nodes *out);
+/* Whether this node's replica of a cluster's partition has damaged records. */
+bool broker_routed_is_replica_damaged(struct core *core, const struct broker_topic *topic,
+                                      int32_t partition);
+/* An upper bound on the partitions of the topics that broker_routed_topic_after() lists. */
+size_t broker_routed_partition_count(struct core *core);
+bool broker_routed_is_cluster_topic(struct core *core, const struct broker_topic *topic);
+
+/* --- Records and offsets of a partition --- */
+enum broker_routed_op { BROKER_ROUTED_READ, BROKER_ROUTED_TIME, BROKER_ROUTED_ENDS };
+
+struct broker_routed_call {
+    void (*done)(struct broker_routed_call *routed); /* called once, possibly synchronously */
+    const struct broker_topic *topic;                /* any version; must stay valid until done */
+    int32_t partition;
+    bool is_committed; /* the end is the last stable offset; reads always use read_committed */
+    bool may_retry;    /* retry for 3 seconds if the leader does not respond */
+    const _Atomic bool *is_cancelled; /* aborts the call with CANCELLED; may be NULL */
+    /* Results. err is MOVED (no leader responds), ACCESS (this node may not read the topic),
+     * NOT_FOUND, or any error of a local partition. */
+    enum err err;
+    int32_t leader;    /* the broker that returned the error; -1 if there is no leader */
+    bool is_here;      /* this node is the leader */
+    int64_t offset;    /* result of broker_routed_time(); -1 if no record matches */
+    int64_t log_start; /* this and the next three: results of broker_routed_ends() */
+    int64_t end;
+    int64_t size_bytes; /* -1 if the leader is remote and its size was not requested or reported */
+    bool is_offline;
+    union {
+        struct broker_read read; /* for broker_routed_read() */
+        struct broker_offset_find find;
+        struct broker_partition_state state;
+    };
+    /* private */
+    enum broker_routed_op op;
+    struct core *core;
+    struct broker_routed_batch *batch; /* the batch that this call belongs to */
+    int64_t time_ms;
+    int64_t from;
+    const struct broker_topic *local_topic; /* referenced while the call is served locally */
+    struct broker_routed_remote *remote;    /* the pending remote request, or NULL */
+    struct core_timer timer;
+    uint64_t begun_ns;
+};
+
+/* Like broker_read() with read_committed. The caller sets read.offset, size_max and want_one, and
+ * releases the result. Records below end are known to be committed. */
+void broker_routed_read(struct core *core, struct broker_routed_call *routed, int64_t end);
+/* Finds the first record at or after from whose timestamp is at least timestamp_ms; the result may
+ * be an earlier record of the same batch. BROKER_ROUTED_NEWEST finds the first record with the
+ * greatest timestamp. */
+#define BROKER_ROUTED_NEWEST INT64_MAX
+void broker_routed_time(struct core *core, struct broker_routed_call *routed, int64_t timestamp_ms,
+                        int64_t from);
+void broker_routed_ends(struct core *core, struct broker_routed_call *routed);
+
+/* Formats the error of a failed call for the user, naming the leader. Any thread. */
+void broker_routed_explain(const struct broker_routed_call *routed, struct diag *diag);
+
+/* A batch of concurrent calls. */
+struct broker_routed_batch {
+    void (*done)(struct broker_routed_batch *batch); /* called once, possibly synchronously */
+    struct broker_routed_call *list; /* the caller fills topic, partition and flags */
+    size_t count;
+    bool has_sizes; /* also request sizes from other brokers */
+    size_t left;    /* private from here on */
+    struct broker_routed_size *sizes;
+};
+void broker_routed_all_ends(struct core *core, struct broker_routed_batch *batch);

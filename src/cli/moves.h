@@ -1,8 +1,0 @@
-// leat cluster move and leave: reassign replicas from one broker to others.
-// SPDX-License-Identifier: Apache-2.0
-#pragma once
-
-#include "cli/cli.h"
-
-enum cli_exit cli_moves_move(struct cli *cli);
-enum cli_exit cli_moves_leave(struct cli *cli);

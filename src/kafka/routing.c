@@ -1,0 +1,544 @@
+// Serves requests in a cluster: from the metadata, through a controller, or by redirecting.
+// SPDX-License-Identifier: Apache-2.0
+#include "kafka/routing.h"
+
+#include <arpa/inet.h>
+#include <netinet/in.h>
+
+#include "broker/cluster.h"
+#include "cluster/call.h"
+#include "kafka/authorizer.h"
+#include "kafka/configs.h"
+#include "kafka/error.h"
+#include "kafka/state.h"
+#include "kafka/topic.h"
+#include "wire/kafka_alter_configs.h"
+#include "wire/kafka_codecs.h"
+#include "wire/kafka_describe_configs.h"
+#include "wire/kafka_describe_log_dirs.h"
+#include "wire/kafka_describe_topic_partitions.h"
+#include "wire/kafka_find_coordinator.h"
+#include "wire/kafka_incremental_alter_configs.h"
+#include "wire/kafka_init_producer_id.h"
+#include "wire/kafka_metadata.h"
+
+struct route {
+    struct cluster_call call;
+    struct kafka_request *request;
+    void *asked;
+    int16_t code; /* error code from routing.def */
+};
+
+static const struct kafka_codec *codec_of(const struct kafka_request *request, bool is_response)
+{
+    for (size_t i = 0; i < kafka_codecs_count; i++)
+        if (kafka_codecs[i]->key == request->frame.api->key &&
+            kafka_codecs[i]->is_response == is_response)
+            return kafka_codecs[i];
+    CHECK(false); /* every API has both codecs */
+    return NULL;
+}
+
+/* --- the caller ------------------------------------------------------------------------------- */
+
+static struct slice address_of(struct kafka_request *request)
+{
+    const struct sockaddr_storage *peer = conn_peer_address(kafka_conn_conn(request->conn));
+    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)peer;
+    struct slice bytes = slice_make(&((const struct sockaddr_in *)peer)->sin_addr, 4);
+    if (peer->ss_family == AF_INET6)
+        bytes = IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr) ? slice_make(v6->sin6_addr.s6_addr + 12, 4)
+                                                     : slice_make(v6->sin6_addr.s6_addr, 16);
+    return arena_copy(&request->arena, bytes);
+}
+
+/* Omits an unauthorized topic from a listing of all topics. A request that names the topic gets an
+ * authorization error instead. */
+static bool route_hides(const struct cluster_call *call, const struct core *core,
+                        struct slice topic)
+{
+    const struct kafka_request *request = CONTAINER_OF(call, const struct route, call)->request;
+    return request->caller.principal &&
+           !broker_authorizer_allows(core, &request->caller, SECURITY_ACL_TOPIC,
+                                     SECURITY_ACL_DESCRIBE, topic);
+}
+
+/* Copies the caller's identity, since the connection may close while the call is in flight. Returns
+ * NULL if the request was rejected. */
+static struct route *route_new(struct kafka_request *request)
+{
+    const struct security_principal *principal = kafka_conn_principal(request->conn);
+    struct route *route = kafka_request_alloc(request, 1, sizeof(*route));
+    if (!route)
+        return NULL;
+    route->request = request;
+    route->call = (struct cluster_call){
+        .request = codec_of(request, false),
+        .response = codec_of(request, true),
+        .version = request->version,
+        .arena = &request->arena,
+        .listener = kafka_conn_listener(request->conn)->name,
+        .bytes = request->bytes,
+        .client_id = request->frame.header.client_id,
+        .user = arena_copy(&request->arena, principal->name),
+        .has_token = principal->login == SECURITY_LOGIN_DELEGATION_TOKEN,
+        .address = address_of(request),
+        .hides = route_hides,
+    };
+    return route;
+}
+
+/* Returns NULL if the request was rejected. */
+static struct route *route_decode(struct kafka_request *request)
+{
+    struct route *route = route_new(request);
+    if (!route)
+        return NULL;
+    route->asked = kafka_request_alloc(request, 1, route->call.request->size);
+    route->call.asked = route->asked;
+    return route->asked && kafka_request_decode(request, route->call.request, route->asked) ? route
+                                                                                            : NULL;
+}
+
+/* Closes the connection, so that the client tries another node. */
+static void route_fail(struct route *route)
+{
+    kafka_request_reject(route->request, route->call.err,
+                         route->call.err == ERR_LOADING ? "the cluster metadata is not loaded yet"
+                                                        : "no controller responded");
+}
+
+static struct cluster *cluster_of(const struct kafka_request *request)
+{
+    return kafka_core(request->core)->kafka->cluster;
+}
+
+/* Disk space is not in the metadata, so this node fills it in. */
+static void log_dirs_finish(const struct route *route)
+{
+    const struct kafka_describe_log_dirs_response *response = route->call.answer;
+    uint64_t total_bytes, free_bytes;
+    broker_space(route->request->core, &total_bytes, &free_bytes);
+    if (response->results_count == 0 || total_bytes == OS_SPACE_UNKNOWN)
+        return;
+    response->results[0].total_bytes = (int64_t)MIN(total_bytes, (uint64_t)INT64_MAX);
+    response->results[0].usable_bytes = (int64_t)MIN(free_bytes, (uint64_t)INT64_MAX);
+}
+
+/* --- served by other nodes -------------------------------------------------------------------- */
+
+static void route_close(struct kafka_request *request, int16_t code)
+{
+    kafka_request_reject(request, ERR_MOVED, "this node holds no partitions of the cluster");
+}
+
+static void route_refuse(struct kafka_request *request, int16_t code)
+{
+    struct route *route = route_decode(request);
+    if (!route)
+        return;
+    kafka_authorizer_refuse(request, code, route->call.response, route->asked);
+}
+
+/* --- served by this node as leader or coordinator --------------------------------------------- */
+
+static void route_lead(struct kafka_request *request, int16_t code)
+{
+    kafka_handlers_find(request->frame.api->key)->handle(request);
+}
+
+static void route_coordinate(struct kafka_request *request, int16_t code)
+{
+    if (broker_cluster_is_on(request->core))
+        route_lead(request, code);
+    else
+        route_refuse(request, code);
+}
+
+static void route_offsets(struct kafka_request *request, int16_t code)
+{
+    if (broker_cluster_is_on(request->core))
+        route_lead(request, code);
+    else
+        route_close(request, code);
+}
+
+/* --- served from the metadata ----------------------------------------------------------------- */
+
+static void metadata_refuse(const struct route *route, struct kafka_metadata_response *response)
+{
+    const struct kafka_metadata_request *asked = route->asked;
+    for (size_t i = 0; i < response->topics_count && i < asked->topics_count; i++) {
+        struct kafka_metadata_response_topic *topic = &response->topics[i];
+        struct slice name = topic->name;
+        int16_t refused = name.data
+                              ? kafka_authorizer_topic(route->request, SECURITY_ACL_DESCRIBE, name)
+                              : KAFKA_NONE;
+        if (!refused)
+            continue;
+        kafka_metadata_response_topic_init(topic);
+        topic->error_code = refused;
+        topic->topic_id = asked->topics[i].topic_id;
+        topic->name = uuid_is_zero(&topic->topic_id) ? name : SLICE_NULL;
+    }
+}
+
+static void metadata_finish(struct route *route)
+{
+    const struct kafka_metadata_request *asked = route->asked;
+    struct kafka_metadata_response *response = route->call.answer;
+    metadata_refuse(route, response);
+    for (size_t i = 0; i < response->topics_count; i++) {
+        struct kafka_metadata_response_topic *topic = &response->topics[i];
+        if (topic->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+            kafka_topic_name_fault(topic->name))
+            topic->error_code = KAFKA_INVALID_TOPIC_EXCEPTION;
+        if (!topic->error_code && asked->include_topic_authorized_operations)
+            topic->topic_authorized_operations =
+                kafka_authorizer_topic_operations(route->request, topic->name);
+    }
+    if (asked->include_cluster_authorized_operations)
+        response->cluster_authorized_operations =
+            kafka_authorizer_cluster_operations(route->request);
+}
+
+static void topics_finish(struct route *route)
+{
+    struct kafka_describe_topic_partitions_response *response = route->call.answer;
+    for (size_t i = 0; i < response->topics_count; i++) {
+        struct kafka_describe_topic_partitions_response_topic *topic = &response->topics[i];
+        struct slice name = topic->name;
+        int16_t refused = kafka_authorizer_topic(route->request, SECURITY_ACL_DESCRIBE, name);
+        if (refused) {
+            kafka_describe_topic_partitions_response_topic_init(topic);
+            topic->name = name;
+            topic->error_code = refused;
+        } else {
+            topic->topic_authorized_operations =
+                kafka_authorizer_topic_operations(route->request, name);
+        }
+    }
+}
+
+static int16_t coordinator_refusal(const struct kafka_request *request, int8_t type,
+                                   struct slice key)
+{
+    bool is_group = type == 0;
+    if (type == 2)
+        return kafka_authorizer_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION)
+                   ? KAFKA_NONE
+                   : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    if (kafka_authorizer_allows(request,
+                                is_group ? SECURITY_ACL_GROUP : SECURITY_ACL_TRANSACTIONAL_ID,
+                                SECURITY_ACL_DESCRIBE, key))
+        return KAFKA_NONE;
+    return is_group ? KAFKA_GROUP_AUTHORIZATION_FAILED
+                    : KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+}
+
+static void coordinator_finish(const struct route *route)
+{
+    const struct kafka_find_coordinator_request *asked = route->asked;
+    struct kafka_find_coordinator_response *response = route->call.answer;
+    int16_t refused = KAFKA_NONE;
+    for (size_t i = 0; i < response->coordinators_count; i++) {
+        struct kafka_find_coordinator_response_coordinator *one = &response->coordinators[i];
+        refused = coordinator_refusal(route->request, asked->key_type, one->key);
+        if (!refused)
+            continue;
+        one->error_code = refused;
+        one->node_id = one->port = -1;
+        one->host = slice_text("");
+    }
+    if (route->call.version >= 4 || !refused)
+        return;
+    response->error_code = refused;
+    response->node_id = response->port = -1;
+    response->host = slice_text("");
+}
+
+/* The controller was queried with this node's identity, so the client is authorized here. */
+static void configs_finish(const struct route *route)
+{
+    struct kafka_describe_configs_response *response = route->call.answer;
+    for (size_t i = 0; i < response->results_count; i++) {
+        struct kafka_describe_configs_response_result *one = &response->results[i];
+        int16_t refused = kafka_configs_refusal(route->request, one->resource_type,
+                                                one->resource_name, SECURITY_ACL_DESCRIBE_CONFIGS);
+        if (!refused)
+            continue;
+        one->error_code = refused;
+        one->error_message = SLICE_LITERAL("Authorization failed.");
+        one->configs_count = 0;
+    }
+}
+
+static void answered(struct cluster_call *call)
+{
+    struct route *route = CONTAINER_OF(call, struct route, call);
+    if (call->err) {
+        route_fail(route);
+        return;
+    }
+    switch (call->request->key) {
+    case KAFKA_API_METADATA:
+        metadata_finish(route);
+        break;
+    case KAFKA_API_DESCRIBE_TOPIC_PARTITIONS:
+        topics_finish(route);
+        break;
+    case KAFKA_API_DESCRIBE_LOG_DIRS:
+        log_dirs_finish(route);
+        break;
+    case KAFKA_API_FIND_COORDINATOR:
+        coordinator_finish(route);
+        break;
+    case KAFKA_API_DESCRIBE_CONFIGS:
+        configs_finish(route);
+        break;
+    default:
+        break;
+    }
+    kafka_request_answer(route->request, call->response, call->answer);
+}
+
+static void route_answer(struct kafka_request *request, int16_t code)
+{
+    struct route *route = route_decode(request);
+    if (!route)
+        return;
+    if (request->frame.api->key == KAFKA_API_METADATA) {
+        struct kafka_metadata_request *asked = route->asked;
+        asked->allow_auto_topic_creation &=
+            broker_settings_now(request->core)->auto_create_topics_enable;
+    }
+    if (request->frame.api->key == KAFKA_API_INIT_PRODUCER_ID) {
+        const struct kafka_init_producer_id_request *asked = route->asked;
+        if (asked->transactional_id.data) {
+            route_coordinate(request, code);
+            return;
+        }
+        if (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_IDEMPOTENT_WRITE) &&
+            !broker_authorizer_allows_any(request->core, &request->caller, SECURITY_ACL_TOPIC,
+                                          SECURITY_ACL_WRITE)) {
+            kafka_authorizer_refuse(request, KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+                                    route->call.response, asked);
+            return;
+        }
+    }
+    route->call.done = answered;
+    cluster_call_describe(cluster_of(request), request->core, &route->call);
+}
+
+/* --- served by the active controller ---------------------------------------------------------- */
+
+/* If the controller does not support the version, the connection is closed, which makes the client
+ * negotiate versions again. */
+static void forwarded(struct cluster_call *call)
+{
+    struct route *route = CONTAINER_OF(call, struct route, call);
+    if (call->err)
+        route_fail(route);
+    else if (!call->output.data)
+        kafka_request_reject(route->request, ERR_UNSUPPORTED,
+                             "the controller does not support this API version");
+    else
+        kafka_request_answer_bytes(route->request, call->output);
+}
+
+static void route_forward(struct kafka_request *request, int16_t code)
+{
+    struct route *route = route_new(request);
+    if (!route)
+        return;
+    route->call.done = forwarded;
+    cluster_call_forward(cluster_of(request), request->core, &route->call);
+}
+
+/* Counts the resources that are local to this node and the resources that belong to the cluster. */
+struct split {
+    size_t here;
+    size_t elsewhere;
+};
+
+static void split_add(const struct kafka_request *request, int8_t type, struct slice name,
+                      struct split *split)
+{
+    bool is_here = type == KAFKA_RESOURCE_LOGGER ||
+                   (type == KAFKA_RESOURCE_BROKER && kafka_configs_is_node(request->core, name));
+    split->here += is_here;
+    split->elsewhere += !is_here;
+}
+
+static struct split split_of(const struct route *route)
+{
+    const struct kafka_request *request = route->request;
+    const struct kafka_alter_configs_request *alter = route->asked;
+    const struct kafka_incremental_alter_configs_request *change = route->asked;
+    const struct kafka_describe_configs_request *describe = route->asked;
+    struct split split = {0};
+    int16_t key = request->frame.api->key;
+    if (key == KAFKA_API_ALTER_CONFIGS)
+        for (size_t i = 0; i < alter->resources_count; i++)
+            split_add(request, alter->resources[i].resource_type, alter->resources[i].resource_name,
+                      &split);
+    else if (key == KAFKA_API_INCREMENTAL_ALTER_CONFIGS)
+        for (size_t i = 0; i < change->resources_count; i++)
+            split_add(request, change->resources[i].resource_type,
+                      change->resources[i].resource_name, &split);
+    else
+        for (size_t i = 0; i < describe->resources_count; i++)
+            split_add(request, describe->resources[i].resource_type,
+                      describe->resources[i].resource_name, &split);
+    return split;
+}
+
+/* Returns true if the request was handled here. Clients query each broker's own settings in a
+ * separate request. */
+static bool is_of_node(struct route *route)
+{
+    struct split split = split_of(route);
+    if (split.here == 0)
+        return false;
+    if (split.elsewhere == 0)
+        kafka_handlers_find(route->request->frame.api->key)->handle(route->request);
+    else
+        kafka_request_reject(route->request, ERR_INVALID,
+                             "the request mixes settings of this node and of the cluster");
+    return true;
+}
+
+static void route_settings(struct kafka_request *request, int16_t code)
+{
+    struct route *route = route_decode(request);
+    if (!route || is_of_node(route))
+        return;
+    route->call.done = forwarded;
+    cluster_call_forward(cluster_of(request), request->core, &route->call);
+}
+
+static void route_relay(struct kafka_request *request, int16_t code)
+{
+    struct route *route = route_decode(request);
+    if (!route || (request->frame.api->key == KAFKA_API_DESCRIBE_CONFIGS && is_of_node(route)))
+        return;
+    route->call.done = answered;
+    cluster_call_relay(cluster_of(request), request->core, &route->call);
+}
+
+static void route_hide(struct kafka_request *request, int16_t code)
+{
+    kafka_request_reject(request, ERR_UNSUPPORTED, "this API is not supported in a cluster");
+}
+
+/* --- features --------------------------------------------------------------------------------- */
+
+/* ApiVersions is answered even before the metadata is loaded, but without finalized features. */
+static void features_known(struct cluster_call *call)
+{
+    struct route *route = CONTAINER_OF(call, struct route, call);
+    struct kafka_request *request = route->request;
+    if (!call->answer || call->err) {
+        call->answer = kafka_request_alloc(request, 1, call->response->size);
+        if (!call->answer)
+            return;
+        call->response->init(call->answer);
+    }
+    request->state = call->answer;
+    if (request->conn)
+        kafka_conn_run(request, kafka_api_versions_handle);
+    else
+        kafka_request_answer_none(request);
+}
+
+static void route_api_versions(struct kafka_request *request, int16_t code)
+{
+    struct route *route = route_new(request);
+    if (!route)
+        return;
+    route->call.done = features_known;
+    cluster_call_describe(cluster_of(request), request->core, &route->call);
+}
+
+const struct kafka_api_versions_response *
+kafka_routing_features(const struct kafka_request *request)
+{
+    return cluster_of(request) ? request->state : NULL;
+}
+
+/* --- the table -------------------------------------------------------------------------------- */
+
+#define route_ANSWER     route_answer
+#define route_FORWARD    route_forward
+#define route_RELAY      route_relay
+#define route_REFUSE     route_refuse
+#define route_COORDINATE route_coordinate
+#define route_OFFSETS    route_offsets
+#define route_CLOSE      route_close
+#define route_LEAD       route_lead
+#define route_HIDE       route_hide
+#define route_SETTINGS   route_settings
+
+#define KAFKA_ROUTE(api, kind, code)                                                               \
+    static void handle_##api(struct kafka_request *request)                                        \
+    {                                                                                              \
+        route_##kind(request, KAFKA_##code);                                                       \
+    }
+#include "kafka/routing.def"
+#undef KAFKA_ROUTE
+
+static void handle_API_VERSIONS(struct kafka_request *request)
+{
+    route_api_versions(request, KAFKA_NONE);
+}
+
+static const struct {
+    int16_t key;
+    bool is_hidden;
+    kafka_handler_fn handle;
+} routes[] = {
+    {KAFKA_API_API_VERSIONS, false, handle_API_VERSIONS},
+#define KAFKA_ROUTE(api, kind, code) {KAFKA_API_##api, route_##kind == route_hide, handle_##api},
+#include "kafka/routing.def"
+#undef KAFKA_ROUTE
+};
+
+static void reject_without_cluster(struct kafka_request *request)
+{
+    kafka_request_reject(request, ERR_UNSUPPORTED, "this node is not in a cluster");
+}
+
+/* All requests are rejected until the cluster's ACLs are loaded. */
+static void reject_without_acls(struct kafka_request *request)
+{
+    kafka_request_reject(request, ERR_LOADING, "the cluster's ACLs are not loaded yet");
+}
+
+/* Whether the API is used only between the brokers of a cluster. */
+static bool is_between_brokers(int16_t key)
+{
+    return key >= KAFKA_API_INITIALIZE_SHARE_GROUP_STATE &&
+           key <= KAFKA_API_READ_SHARE_GROUP_STATE_SUMMARY;
+}
+
+kafka_handler_fn kafka_routing_handler(const struct kafka_request *request,
+                                       kafka_handler_fn handler)
+{
+    if (!cluster_of(request) && is_between_brokers(request->frame.api->key))
+        return reject_without_cluster;
+    for (size_t i = 0; cluster_of(request) && i < COUNT_OF(routes); i++)
+        if (routes[i].key == request->frame.api->key)
+            return i == 0 || !broker_authorizer_is_enabled(request->core) ||
+                           broker_authorizer_is_adopted(request->core)
+                       ? routes[i].handle
+                       : reject_without_acls;
+    return handler;
+}
+
+bool kafka_routing_advertises(const struct kafka_request *request, int16_t key)
+{
+    for (size_t i = 0; cluster_of(request) && i < COUNT_OF(routes); i++)
+        if (routes[i].key == key)
+            return !routes[i].is_hidden;
+    return cluster_of(request) || !is_between_brokers(key);
+}

@@ -1,0 +1,39 @@
+// Routes messages between accounts: stream imports, service imports and their replies.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "nats/conn.h"
+
+/* Publishes a message that another account imports, or that replies to a request from another
+ * account. Returns false, without publishing, if only the client's own account is involved. */
+bool nats_account_import_handle(struct nats_conn *conn, const struct wire_nats_request *request,
+                                struct buf *buf);
+/* Publishes a JetStream request with headers that identify the requester. Returns false, without
+ * publishing, if no such headers are needed. */
+bool nats_account_import_identify(struct nats_conn *conn, const struct wire_nats_request *request,
+                                  struct buf *buf);
+/* Returns whether the streams of the client's account enforce its ACLs, and so need the publisher's
+ * identity. Streams in $G do not, because their subjects are bound to topics (nats/authorizer.h).
+ */
+bool nats_account_import_needs_run_as(const struct nats_conn *conn);
+/* Copies the message and adds the publisher's identity. The caller unrefs the copy's payload
+ * buffer. Returns false if out of memory. */
+bool nats_account_import_add_run_as(struct nats_conn *conn, const struct nats_message *message,
+                                    struct nats_message *out);
+/* Adds a header with the publisher's identity to the request. Returns the request's new buffer,
+ * which the caller unrefs, or NULL if out of memory. */
+struct buf *nats_account_import_add_header(struct nats_conn *conn,
+                                           struct wire_nats_request *request, struct buf *buf);
+/* Publishes a server message in an account other than $G, and in each account that imports it or
+ * awaits it as a reply. Returns false if it has no subscriber. */
+bool nats_account_import_publish(struct nats_core *home, struct nats_message *message);
+/* If subject is the reply subject of a cross-account request that this core tracks, replaces both
+ * arguments with the requester's account and reply subject. The new subject is valid until the next
+ * publish. */
+bool nats_account_import_requester(struct nats_core *home, uint32_t *account,
+                                   struct slice *subject);
+/* Delivers a reply from another core to the requesting account. Returns false if the message is not
+ * such a reply. */
+bool nats_account_import_reply(struct nats_core *home, struct nats_message *message);
+void nats_account_import_init(struct nats_core *home);
+void nats_account_import_deinit(struct nats_core *home);

@@ -1,0 +1,113 @@
+// Follows exports and imports to find the subscribers that a subject of an account reaches.
+// SPDX-License-Identifier: Apache-2.0
+#include "nats/account_interest.h"
+
+#include "base/subject.h"
+#include "nats/account_import.h"
+#include "nats/account_state.h"
+#include "nats/mapping.h"
+#include "nats/view.h"
+
+/* Appends `to`, with its wildcards replaced by the tokens that the wildcards of `from` match. */
+static void fill_wildcards(struct slice subject, struct slice from, struct slice to,
+                           struct text *out)
+{
+    struct slice pattern = SLICE_NULL, token = SLICE_NULL, of_to;
+    for (bool is_first = true; subject_token_next(&to, &of_to); is_first = false) {
+        bool is_tail = slice_equal_text(of_to, ">");
+        struct slice part = of_to;
+        if (is_tail || slice_equal_text(of_to, "*")) {
+            do {
+                part = subject;
+                CHECK(subject_token_next(&from, &pattern) && subject_token_next(&subject, &token));
+            } while (!slice_equal(pattern, of_to));
+            if (!is_tail)
+                part = token;
+        }
+        text_add_text(out, is_first ? "" : ".");
+        text_add(out, part);
+    }
+}
+
+void nats_account_interest_map(struct nats_core *home, const struct nats_import_route *route,
+                               struct slice subject, struct text *out)
+{
+    struct text renamed;
+    text_init(&renamed);
+    fill_wildcards(subject, route->from_filter, route->to_filter, &renamed);
+    out->failed |= renamed.failed;
+    if (!renamed.failed && !(route->is_service && nats_mapping_find(home, route->to->mappings,
+                                                                    text_slice(&renamed), out)))
+        text_add(out, text_slice(&renamed));
+    text_deinit(&renamed);
+}
+
+struct query {
+    nats_account_interest_fn has;
+    const void *arg;
+};
+
+static bool has_here(struct nats_core *home, uint32_t account, struct slice subject,
+                     const struct query *query)
+{
+    const struct nats_account_state *acc = nats_account_state_get(home, account);
+    return acc && query->has(query->arg, nats_view_interest(acc, subject), subject);
+}
+
+/* Follows the same import routes as a message does in account_import.c. */
+static bool has_via_imports(struct nats_core *home, const struct nats_import_route *import_routes,
+                            struct slice subject, const struct query *query, unsigned depth)
+{
+    bool is_found = false;
+    for (const struct nats_import_route *at = import_routes; at && !is_found; at = at->next) {
+        if (!subject_matches(subject, at->from_filter))
+            continue;
+        struct text renamed;
+        text_init(&renamed);
+        nats_account_interest_map(home, at, subject, &renamed);
+        struct slice there = text_slice(&renamed);
+        is_found = !renamed.failed && there.size > 0 &&
+                   (has_here(home, at->to->shared->number, there, query) ||
+                    (at->is_service && depth < NATS_ACCOUNT_INTEREST_DEPTH_MAX &&
+                     has_via_imports(home, at->to->import_routes, there, query, depth + 1)));
+        text_deinit(&renamed);
+    }
+    return is_found;
+}
+
+bool nats_account_interest_any(struct nats_core *home, uint32_t account, struct slice subject,
+                               nats_account_interest_fn has, const void *arg)
+{
+    const struct query query = {has, arg};
+    if (account == 0 || nats_account_import_requester(home, &account, &subject))
+        return has_here(home, account, subject, &query);
+    return has_here(home, account, subject, &query) ||
+           has_via_imports(home, nats_account_state_routes(home, account), subject, &query, 0);
+}
+
+static bool has_subscriber(const void *arg, struct interest *interest, struct slice subject)
+{
+    return interest_wants(interest, subject);
+}
+
+bool nats_account_interest_exists(struct nats_core *home, uint32_t account, struct slice subject)
+{
+    return nats_account_interest_any(home, account, subject, has_subscriber, NULL);
+}
+
+bool nats_account_interest_affects(const struct nats_core *home, const struct bus_watch *watch,
+                                   uint32_t account, struct slice filter)
+{
+    if (watch->account == account && subject_matches(watch->subject, filter))
+        return true;
+    const struct nats_import_route *at = nats_account_state_routes(home, watch->account);
+    for (; at; at = at->next) {
+        bool is_there = at->to->shared->number == account;
+        /* Mappings and further imports may change the subject of a request. */
+        bool may_lead = at->is_service ? is_there || at->to->import_routes
+                                       : is_there && subject_collide(at->to_filter, filter);
+        if (may_lead && subject_matches(watch->subject, at->from_filter))
+            return true;
+    }
+    return false;
+}

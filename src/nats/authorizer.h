@@ -1,0 +1,34 @@
+// Enforces topic ACLs on NATS clients, which reach topics through subjects.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "nats/conn.h"
+
+/* ACLs apply to a topic however it is reached. A view subject or a bound subject needs WRITE to
+ * publish and READ to receive. A JetStream request needs the ACL for its operation on the stream's
+ * topic; in an account other than $G, only once that account has ACLs. Subjects that map to no
+ * topic are not checked. Without an authorizer, everything is allowed. */
+bool nats_authorizer_may_publish(struct nats_conn *conn, struct slice subject);
+bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_message *message);
+/* Returns whether the response to this JetStream request is filtered to the streams that the client
+ * may describe. Such a request must carry the client's run-as identity. */
+bool nats_authorizer_filters(const struct nats_conn *conn, struct slice subject);
+/* Returns whether the client may direct a reply or a trace event to the subject. Such a message
+ * does not carry the client's identity, so the client must be allowed to publish there itself. */
+bool nats_authorizer_may_direct(struct nats_conn *conn, struct slice subject);
+/* Checks what a request makes others do for the client: write replies, deliver a consumer's
+ * messages, or read a source stream. Returns the subject or stream that the client may not use, or
+ * a null slice. */
+struct slice nats_authorizer_find_denied(struct nats_conn *conn,
+                                         const struct wire_nats_request *request);
+/* Returns whether ACLs govern the client's access to topics and streams. In an account other than
+ * $G they do only once that account has ACLs. */
+bool nats_authorizer_applies(const struct nats_conn *conn);
+void nats_authorizer_write_run_as(const struct nats_conn *conn, struct text *out);
+/* Returns whether the run-as user (broker/run_as.h) may publish to the subject. */
+bool nats_authorizer_may_publish_as(struct nats_core *home, struct slice account,
+                                    struct slice run_as, struct slice subject);
+/* Reports to the broker's authorizer whether this core's configuration has tenant accounts. */
+void nats_authorizer_configure(struct nats_core *home);
+/* Returns whether the client may auto-create the topic by publishing. */
+bool nats_authorizer_may_create(struct nats_conn *conn, struct slice topic);

@@ -1,0 +1,329 @@
+// Lets internal services subscribe and publish like client connections.
+// SPDX-License-Identifier: Apache-2.0
+#include "nats/bus.h"
+
+#include <stdlib.h>
+
+#include "base/subject.h"
+#include "nats/account_import.h"
+#include "nats/account_interest.h"
+#include "nats/account_state.h"
+#include "nats/authorizer.h"
+#include "nats/creator.h"
+#include "nats/direct_writer.h"
+#include "nats/reply.h"
+#include "nats/trace.h"
+#include "nats/view.h"
+#include "wire/nats_headers.h"
+
+static struct nats_bus *bus_of(struct bus *bus)
+{
+    return CONTAINER_OF(bus, struct nats_bus, bus);
+}
+
+static struct interest *interest_of(const struct nats_bus *bus, uint32_t account,
+                                    struct slice subject)
+{
+    const struct nats_account_state *acc = nats_account_state_get(bus->home, account);
+    return acc ? nats_view_interest(acc, subject) : NULL;
+}
+
+static enum err subscribe(struct bus *to, struct slice filter, struct bus_service *service)
+{
+    struct nats_bus *bus = bus_of(to);
+    struct nats_account_state *acc = nats_account_state_open(bus->home, service->account);
+    struct nats_sub *sub = acc ? malloc(nats_conn_sub_size(filter.size)) : NULL;
+    if (!sub)
+        return ERR_NO_MEMORY;
+    *sub = (struct nats_sub){.service = service};
+    memcpy(sub->text, filter.data, filter.size);
+    interest_set(&sub->interest, slice_make(sub->text, filter.size), 0);
+    enum err err = interest_add(nats_view_interest(acc, filter), &sub->interest);
+    if (err) {
+        free(sub);
+        return err;
+    }
+    service->sub = sub;
+    list_push_back(&bus->services, &service->node);
+    return ERR_OK;
+}
+
+static void unsubscribe(struct bus *from, struct bus_service *service)
+{
+    struct nats_bus *bus = bus_of(from);
+    struct nats_sub *sub = service->sub;
+    if (!sub)
+        return;
+    interest_remove(interest_of(bus, service->account, interest_subject(&sub->interest)),
+                    &sub->interest);
+    list_remove(&service->node);
+    service->sub = NULL;
+    free(sub);
+}
+
+static bool publish(struct bus *on, const struct bus_outbound_message *outbound)
+{
+    struct nats_bus *bus = bus_of(on);
+    return nats_reply_publish(bus->sender, outbound);
+}
+
+static void flush(struct bus *on)
+{
+    struct nats_reply_sender *sender = bus_of(on)->sender;
+    nats_reply_end(sender);
+    sender->buf = NULL;
+    sender->used = 0;
+}
+
+static bool writer_find(struct bus *on, uint32_t account, struct slice to,
+                        struct bus_direct_writer *out)
+{
+    return account == 0 && nats_direct_writer_find(bus_of(on)->home, to, out);
+}
+
+static bool writer_open(struct bus *on, struct bus_direct_writer *writer, size_t size)
+{
+    return nats_direct_writer_open(bus_of(on)->home, writer, size);
+}
+
+static void writer_close(struct bus *on, struct bus_direct_writer *writer)
+{
+    nats_direct_writer_close(bus_of(on)->home, writer);
+}
+
+static bool may_publish(struct bus *on, struct slice account, struct slice run_as,
+                        struct slice subject)
+{
+    return nats_authorizer_may_publish_as(bus_of(on)->home, account, run_as, subject);
+}
+
+static bool may_adopt(struct bus *on, struct slice account, struct slice run_as, struct slice topic)
+{
+    return nats_creator_may_adopt(bus_of(on)->home, account, run_as, topic);
+}
+
+static int64_t authorized_until(struct bus *on, struct slice account, struct slice run_as)
+{
+    return nats_creator_authorized_until(bus_of(on)->home, account, run_as);
+}
+
+static bool has_interest(struct bus *on, uint32_t account, struct slice subject)
+{
+    return nats_account_interest_exists(bus_of(on)->home, account, subject);
+}
+
+static bool has_literal(const void *arg, struct interest *interest, struct slice subject)
+{
+    const struct nats_core *home = arg;
+    const struct interest_match *match;
+    if (interest_match(interest, subject, &match) != ERR_OK)
+        return false;
+    for (uint32_t i = 0; i < match->plain_count; i++)
+        if (match->plain[i] && slice_equal(interest_subject(match->plain[i]), subject))
+            return true;
+    for (uint32_t core = 1; core < home->nats->core_count; core++)
+        if (interest_remote_get(interest, core, subject, SLICE_NULL) > 0)
+            return true;
+    return false;
+}
+
+static bool has_literal_interest(struct bus *on, uint32_t account, struct slice subject)
+{
+    struct nats_core *home = bus_of(on)->home;
+    return nats_account_interest_any(home, account, subject, has_literal, home);
+}
+
+static bool has_member(const void *arg, struct interest *interest, struct slice subject)
+{
+    const struct slice *queue = arg;
+    const struct interest_match *match;
+    if (interest_match(interest, subject, &match) != ERR_OK)
+        return interest_wants(interest, subject); /* a false negative would never be corrected */
+    if (queue->size == 0)
+        return match->plain_count > 0 || match->core_count > 0;
+    for (uint32_t i = 0; i < match->group_count; i++)
+        if (slice_equal(match->groups[i].name, *queue))
+            return true;
+    return false;
+}
+
+static bool has_queue_interest(struct bus *on, uint32_t account, struct slice subject,
+                               struct slice queue)
+{
+    return nats_account_interest_any(bus_of(on)->home, account, subject, has_member, &queue);
+}
+
+static void watch(struct bus *on, struct bus_watch *take)
+{
+    list_push_back(&bus_of(on)->watches, &take->node);
+}
+
+static void unwatch(struct bus *on, struct bus_watch *watch)
+{
+    list_remove(&watch->node);
+}
+
+static bool account_next(struct bus *on, size_t *position, struct bus_account *out)
+{
+    const struct nats_config *config = bus_of(on)->home->config;
+    const struct nats_account *account = map_next(&config->accounts, position);
+    if (!account)
+        return false;
+    *out = account->jetstream;
+    out->number = account->shared->number;
+    out->name = account->name;
+    return true;
+}
+
+static const struct bus_ops ops = {
+    .subscribe = subscribe,
+    .unsubscribe = unsubscribe,
+    .publish = publish,
+    .flush = flush,
+    .writer_find = writer_find,
+    .writer_open = writer_open,
+    .writer_close = writer_close,
+    .may_publish = may_publish,
+    .may_adopt = may_adopt,
+    .authorized_until = authorized_until,
+    .has_interest = has_interest,
+    .has_literal_interest = has_literal_interest,
+    .has_queue_interest = has_queue_interest,
+    .watch = watch,
+    .unwatch = unwatch,
+    .account_next = account_next,
+};
+
+void nats_bus_interest_changed(struct nats_core *home, uint32_t account, struct slice filter)
+{
+    list_for_each_safe (node, following, &home->nats->bus->watches) {
+        struct bus_watch *watch = LIST_ENTRY(node, struct bus_watch, node);
+        if (nats_account_interest_affects(home, watch, account, filter))
+            watch->changed(watch);
+    }
+}
+
+void nats_bus_accounts_changed(struct nats_core *home)
+{
+    struct bus *bus = &home->nats->bus->bus;
+    if (bus->accounts_changed)
+        bus->accounts_changed(bus->arg);
+    list_for_each_safe (node, following, &home->nats->bus->watches) {
+        struct bus_watch *watch = LIST_ENTRY(node, struct bus_watch, node);
+        if (watch->account != 0) /* its exports and imports may have changed */
+            watch->changed(watch);
+    }
+}
+
+static void announce(void *arg, struct slice subject, struct slice queue, uint32_t count)
+{
+    const struct nats_account_state *acc = arg;
+    nats_bus_interest_changed(acc->home, acc->account, subject);
+    if (acc->home->nats->core_count > 1)
+        nats_announce_interest(arg, subject, queue, count);
+}
+
+nats_bus_announce_fn nats_bus_announcer(const struct nats *nats, const struct core *core)
+{
+    if (core_id(core) == 0)
+        return announce;
+    return nats->core_count > 1 ? nats_announce_interest : NULL;
+}
+
+/* Services that store messages report the outcome themselves. Of the other services, the trace
+ * shows only the JetStream API, which nats-server imports from the system account. */
+static bool receive_traced(struct bus_service *service, struct nats_trace *trace,
+                           struct bus_message *message)
+{
+    if (!service->handles_trace) {
+        nats_trace_api(trace, message->subject);
+        return nats_trace_is_only(trace) || service->receive(service, message);
+    }
+    message->trace = nats_trace_service(trace);
+    if (!message->trace && nats_trace_is_only(trace))
+        return true; /* out of memory */
+    bool is_taken = service->receive(service, message);
+    nats_trace_service_cancel(message->trace);
+    return is_taken;
+}
+
+bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message)
+{
+    struct bus_message received = {
+        .account = message->account,
+        .subject = message->subject,
+        .reply = message->reply,
+        .header_size = message->header_size,
+        .payload = message->payload,
+        .is_forwarded = message->is_forwarded,
+    };
+    if (message->to.data && message->to.data[0] == '$' && !sub->service->handles_trace)
+        return false; /* a consumer's delivery is never a request, whatever its subject */
+    if (message->source)
+        return false; /* a record read from the log, which services already have */
+    struct slice headers = slice_make(buf_range_slice(message->payload).data, message->header_size);
+    if (message->names_client)
+        (void)wire_nats_headers_find(headers, "Nats-Request-Info", &received.client);
+    if (message->run_as_size > 0)
+        received.run_as =
+            slice_make(headers.data + message->payload.size + 2, message->run_as_size);
+    bool is_taken = message->trace ? receive_traced(sub->service, message->trace, &received)
+                                   : sub->service->receive(sub->service, &received);
+    if (received.is_full) {
+        message->met_full = true;
+        if (message->publisher)
+            nats_stall_begin(message->publisher, NULL);
+    }
+    return is_taken;
+}
+
+bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn,
+                             const struct wire_nats_request *request, struct buf_range payload)
+{
+    struct bus_message received; /* setting every field is faster than zeroing first */
+    received.account = conn->account;
+    received.subject = request->subject;
+    received.reply = request->reply;
+    received.header_size = request->header_size;
+    received.client = SLICE_NULL;
+    received.run_as = SLICE_NULL;
+    received.payload = payload;
+    received.is_forwarded = false;
+    received.is_full = false;
+    received.trace = NULL;
+    bool is_taken = service->receive(service, &received);
+    if (received.is_full)
+        nats_stall_begin(conn, NULL);
+    metric_add(&conn->home->counters.out_messages, is_taken);
+    metric_add(&conn->home->counters.out_bytes, is_taken ? payload.size : 0);
+    return is_taken;
+}
+
+enum err nats_bus_open(struct nats *nats)
+{
+    struct nats_bus *bus = calloc(1, sizeof(*bus));
+    struct nats_reply_sender *sender = calloc(1, sizeof(*sender));
+    if (!bus || !sender) {
+        free(bus);
+        free(sender);
+        return ERR_NO_MEMORY;
+    }
+    sender->home = &nats->cores[0];
+    *bus = (struct nats_bus){.bus.ops = &ops, .home = &nats->cores[0], .sender = sender};
+    list_init(&bus->services);
+    list_init(&bus->watches);
+    nats->bus = bus;
+    return ERR_OK;
+}
+
+void nats_bus_close(struct nats *nats)
+{
+    struct nats_bus *bus = nats->bus;
+    if (!bus)
+        return;
+    list_for_each_safe (node, following, &bus->services)
+        unsubscribe(&bus->bus, LIST_ENTRY(node, struct bus_service, node));
+    buf_unref(bus->sender->buf);
+    free(bus->sender);
+    free(bus);
+}

@@ -1,0 +1,31 @@
+// The NATS implementation of the bus, which lets internal services subscribe and publish.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "interest/bus.h"
+#include "nats/conn.h"
+
+struct nats_bus {
+    struct bus bus;
+    struct nats_core *home;           /* core 0 */
+    struct list services;             /* struct bus_service */
+    struct list watches;              /* struct bus_watch */
+    struct nats_reply_sender *sender; /* outbound messages not yet flushed */
+};
+
+NODISCARD enum err nats_bus_open(struct nats *nats);
+/* Also removes the subscriptions that services left behind. */
+void nats_bus_close(struct nats *nats);
+/* Delivers a message to the service that owns the subscription. */
+bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message);
+/* Fast path for a client's message with no trace, run-as identity or other subscriber. */
+bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn,
+                             const struct wire_nats_request *request, struct buf_range payload);
+/* Core 0. Notifies watches that the filter gained or lost subscribers on any core. */
+void nats_bus_interest_changed(struct nats_core *home, uint32_t account, struct slice filter);
+/* Core 0. Notifies services that the accounts may have changed. */
+void nats_bus_accounts_changed(struct nats_core *home);
+/* The interest_options.announce callback for the accounts of a core. */
+typedef void (*nats_bus_announce_fn)(void *arg, struct slice subject, struct slice queue,
+                                     uint32_t count);
+nats_bus_announce_fn nats_bus_announcer(const struct nats *nats, const struct core *core);

@@ -1,0 +1,12 @@
+// The direct writer: sends a run of server messages to one client.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "interest/bus.h"
+#include "nats/state.h"
+
+/* Implement lane_find, lane_open and lane_close of bus_ops for subjects in $G. */
+bool nats_direct_writer_find(struct nats_core *home, struct slice to,
+                             struct bus_direct_writer *out);
+bool nats_direct_writer_open(struct nats_core *home, struct bus_direct_writer *writer, size_t size);
+void nats_direct_writer_close(struct nats_core *home, struct bus_direct_writer *writer);

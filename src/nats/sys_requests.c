@@ -1,0 +1,257 @@
+// Serves the requests about its own user and account that any nats-server client may send.
+// SPDX-License-Identifier: Apache-2.0
+#include "nats/sys_requests.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#include "nats/account_stats.h"
+#include "nats/reply.h"
+#include "nats/report.h"
+#include "wire/nats_json.h"
+
+#define PREFIX          "$SYS.REQ."
+#define NS_PER_MS       1000000
+#define LIMIT_CONNS     1024 /* default limit, as for /connz */
+#define FLAGS_JETSTREAM 7    /* capability flags of nats-server 2.15 with JetStream */
+
+/* A request to core 0, which collects the data from the other cores. */
+struct query {
+    struct core_message message;
+    struct core *core; /* the core that collects the data */
+    unsigned home;     /* the requester's core */
+    uint32_t account;
+    struct slice account_name;          /* stored after reply */
+    struct nats_report_options options; /* for /connz */
+    struct text body;
+    size_t reply_size;
+    uint8_t reply[];
+};
+
+void nats_sys_requests_add_server(const struct nats_core *home, struct text *out)
+{
+    const struct nats *nats = home->nats;
+    const struct nats_config *config = home->config;
+    struct slice id = slice_make(nats->id, NATS_ID_SIZE);
+    int64_t now_ms = core_wall_ms(home->core);
+    time_t seconds = (time_t)(now_ms / 1000);
+    struct tm date;
+    char when[32];
+    gmtime_r(&seconds, &date);
+    strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%S", &date);
+    text_add_text(out, "\"server\":{\"name\":");
+    text_add_json(out, config->server_name.data ? config->server_name : id);
+    if (nats->options.domain.data) {
+        text_add_text(out, ",\"domain\":");
+        text_add_json(out, nats->options.domain);
+    }
+    text_add_format(out,
+                    ",\"host\":\"%s\",\"id\":\"%s\",\"ver\":\"" NATS_VERSION
+                    "\",\"jetstream\":%s,\"flags\":%d,\"seq\":%llu,\"time\":\"%s.%03dZ\"}",
+                    nats->host, nats->id, config->has_jetstream ? "true" : "false",
+                    config->has_jetstream ? FLAGS_JETSTREAM : 0,
+                    (unsigned long long)(atomic_fetch_add(&home->nats->response_count, 1) + 1),
+                    when, (int)(now_ms % 1000));
+}
+
+/* Opens the response; the caller appends the data. */
+static void add_server(const struct nats_core *home, struct text *out)
+{
+    text_add_text(out, "{");
+    nats_sys_requests_add_server(home, out);
+    text_add_text(out, ",\"data\":");
+}
+
+static void add_rules(struct text *out, const char *key, const struct security_rules *rules)
+{
+    text_add_format(out, "\"%s\":[", key);
+    for (size_t i = 0; i < rules->count; i++) {
+        text_add_text(out, i > 0 ? "," : "");
+        text_add_json(out, rules->items[i].subject);
+    }
+    text_add_text(out, "]");
+}
+
+static void add_sides(struct text *out, const char *key, const struct security_rules *allow,
+                      const struct security_rules *deny)
+{
+    text_add_format(out, "\"%s\":{", key);
+    if (allow->count > 0)
+        add_rules(out, "allow", allow);
+    text_add_text(out, allow->count > 0 && deny->count > 0 ? "," : "");
+    if (deny->count > 0)
+        add_rules(out, "deny", deny);
+    text_add_text(out, "}");
+}
+
+static void add_user(const struct nats_conn *conn, struct text *out)
+{
+    const struct security_permissions *may = conn->principal->permissions;
+    bool has_name = conn->principal != &security_principal_anonymous;
+    text_add_text(out, "{\"user\":");
+    text_add_json(out, has_name ? conn->principal->name : SLICE_LITERAL(""));
+    text_add_text(out, ",\"account\":");
+    text_add_json(out, conn->principal->account);
+    text_add_text(out, ",\"account_name\":");
+    text_add_json(out, conn->principal->account);
+    if (may) {
+        text_add_text(out, ",\"permissions\":{");
+        add_sides(out, "publish", &may->publish_allow, &may->publish_deny);
+        text_add_text(out, ",");
+        add_sides(out, "subscribe", &may->subscribe_allow, &may->subscribe_deny);
+        if (may->has_responses)
+            text_add_format(
+                out, ",\"responses\":{\"max\":%lld,\"ttl\":%lld}", (long long)may->responses_max,
+                (long long)MIN(may->response_ttl_ms, INT64_MAX / NS_PER_MS) * NS_PER_MS);
+        text_add_text(out, "}");
+    }
+    text_add_text(out, "}}");
+}
+
+static void respond(struct nats_core *home, uint32_t account, struct slice reply,
+                    const struct text *json)
+{
+    struct nats_reply_sender sender = {.home = home, .account = account};
+    nats_reply_add(&sender, reply, json);
+    nats_reply_end(&sender);
+}
+
+/* --- data from other cores -------------------------------------------------------------------- */
+
+static void query_returns(struct core *core, struct core_message *message)
+{
+    struct query *query = CONTAINER_OF(message, struct query, message);
+    respond(nats_state_of(core), query->account, slice_make(query->reply, query->reply_size),
+            &query->body);
+    text_deinit(&query->body);
+    free(query);
+}
+
+static void on_connz(void *arg, struct slice body)
+{
+    struct query *query = arg;
+    text_add(&query->body, body);
+    text_add_text(&query->body, "}");
+    query->body.failed |= !body.data;
+    query->message.run = query_returns;
+    core_send(query->core, query->home, &query->message);
+}
+
+static void collect_connz(struct core *core, struct core_message *message)
+{
+    struct query *query = CONTAINER_OF(message, struct query, message);
+    query->core = core;
+    query->options.account = query->account_name;
+    nats_report_connz(nats_state_of(core)->nats, &query->options, on_connz, query);
+}
+
+static void on_statz(void *arg, const struct nats_account_stats *counts)
+{
+    struct query *query = arg;
+    const struct nats_account_stat *account =
+        counts ? nats_account_stats_get(counts, query->account) : NULL;
+    query->body.failed |= !account;
+    if (account)
+        nats_account_stats_write(account, query->account_name, &query->body);
+    text_add_text(&query->body, "}]}}");
+    query->message.run = query_returns;
+    core_send(query->core, query->home, &query->message);
+}
+
+static void collect_statz(struct core *core, struct core_message *message)
+{
+    struct query *query = CONTAINER_OF(message, struct query, message);
+    struct nats *nats = nats_state_of(core)->nats;
+    query->core = core;
+    nats_report_head(nats, &query->body);
+    text_add_text(&query->body, "\"account_statz\":[{");
+    nats_account_stats_collect(nats, on_statz, query);
+}
+
+/* Parses the /connz options in the request's JSON object and ignores unknown keys. */
+static struct nats_report_options read_options(const struct wire_nats_request *request)
+{
+    struct nats_report_options options = {.limit = LIMIT_CONNS};
+    struct slice body = slice_make(request->payload.data + request->header_size,
+                                   request->payload.size - request->header_size);
+    struct wire_nats_json json;
+    struct wire_nats_json_token token;
+    struct slice name = SLICE_NULL;
+    uint64_t number;
+    wire_nats_json_init(&json, body);
+    while (body.size > 0 && wire_nats_json_next(&json, &token) == ERR_OK &&
+           token.kind != WIRE_NATS_JSON_DONE) {
+        bool is_true = token.kind == WIRE_NATS_JSON_TRUE;
+        if (token.depth != 1)
+            continue;
+        if (token.is_key)
+            name = token.raw;
+        else if (slice_equal_text(name, "auth"))
+            options.auth = is_true;
+        else if (slice_equal_text(name, "subscriptions"))
+            options.subscriptions = is_true;
+        else if (slice_equal_text(name, "subscriptions_detail"))
+            options.detail = is_true;
+        else if (!text_parse_u64(token.raw, &number))
+            continue;
+        else if (slice_equal_text(name, "limit") && number > 0)
+            options.limit = number;
+        else if (slice_equal_text(name, "offset"))
+            options.offset = number;
+        else if (slice_equal_text(name, "cid"))
+            options.id = number;
+        else if (slice_equal_text(name, "state") && number <= NATS_REPORT_ANY)
+            options.state = (enum nats_report_state)number;
+    }
+    return options;
+}
+
+static void query_start(struct nats_conn *conn, const struct wire_nats_request *request,
+                        struct text *take_head,
+                        void (*run)(struct core *core, struct core_message *message))
+{
+    struct slice name = conn->principal->account;
+    struct slice reply = request->reply;
+    struct query *query = malloc(sizeof(*query) + reply.size + name.size);
+    if (!query) {
+        text_deinit(take_head);
+        metric_add(&conn->home->counters.dropped, 1);
+        return;
+    }
+    *query = (struct query){
+        .message.run = run,
+        .home = core_id(conn->home->core),
+        .account = conn->account,
+        .account_name = slice_make(query->reply + reply.size, name.size),
+        .options = read_options(request),
+        .body = *take_head,
+        .reply_size = reply.size,
+    };
+    memcpy(query->reply, reply.data, reply.size);
+    memcpy(query->reply + reply.size, name.data, name.size);
+    core_send(conn->home->core, 0, &query->message);
+}
+
+bool nats_sys_requests_handle(struct nats_conn *conn, const struct wire_nats_request *request)
+{
+    static const char *const names[] = {PREFIX "USER.INFO", PREFIX "ACCOUNT.PING.STATZ",
+                                        PREFIX "ACCOUNT.PING.CONNZ", PREFIX "SERVER.PING.CONNZ"};
+    size_t which = 0;
+    while (which < COUNT_OF(names) && !slice_equal_text(request->subject, names[which]))
+        which++;
+    if (which == COUNT_OF(names) || !request->reply.data)
+        return false;
+    if (which > 0 && slice_equal(conn->principal->account, conn->home->config->system_account))
+        return false; /* in the system account these requests cover all accounts */
+    struct text json;
+    text_init(&json);
+    add_server(conn->home, &json);
+    if (which != 0) {
+        query_start(conn, request, &json, which == 1 ? collect_statz : collect_connz);
+        return true;
+    }
+    add_user(conn, &json);
+    respond(conn->home, conn->account, request->reply, &json);
+    text_deinit(&json);
+    return true;
+}

@@ -1,0 +1,12 @@
+// The $SYS.REQ services that are available in every NATS account.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "nats/conn.h"
+
+/* Appends "server":{...}, with the server's identity and the response's sequence number. */
+void nats_sys_requests_add_server(const struct nats_core *home, struct text *out);
+
+/* Responds to $SYS.REQ.USER.INFO, $SYS.REQ.ACCOUNT.PING.CONNZ or .STATZ. Returns false for any
+ * other subject, or if there is no reply subject. */
+bool nats_sys_requests_handle(struct nats_conn *conn, const struct wire_nats_request *request);
