@@ -21,9 +21,9 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "base/crc32c.h"
-#include "base/endian.h"
-#include "base/list.h"
+#include "lib/base/crc32c.h"
+#include "lib/base/endian.h"
+#include "lib/base/list.h"
 
 #define BLOCK_SIZE       4096
 #define BUFFER_SIZE      (256 * 1024)

@@ -7,14 +7,14 @@
 #include <time.h>
 
 #include "bench/stats.h"
-#include "record/build.h"
-#include "wire/kafka_api_versions.h"
-#include "wire/kafka_apis.h"
-#include "wire/kafka_create_topics.h"
-#include "wire/kafka_fetch.h"
-#include "wire/kafka_metadata.h"
-#include "wire/kafka_produce.h"
-#include "wire/kafka_request_header.h"
+#include "lib/record/build.h"
+#include "lib/wire/kafka_api_versions.h"
+#include "lib/wire/kafka_apis.h"
+#include "lib/wire/kafka_create_topics.h"
+#include "lib/wire/kafka_fetch.h"
+#include "lib/wire/kafka_metadata.h"
+#include "lib/wire/kafka_produce.h"
+#include "lib/wire/kafka_request_header.h"
 
 #define LENGTH_SIZE          4
 #define CORRELATION_AT       8 /* in a request with its length */

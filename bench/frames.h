@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/arena.h"
+#include "lib/base/arena.h"
 
 #define FRAMES_PRODUCE_VERSION 7
 #define FRAMES_FETCH_VERSION   11

@@ -11,12 +11,12 @@
 #include "bench/frames.h"
 #include "bench/link.h"
 #include "bench/stats.h"
-#include "wire/kafka_apis.h"
-#include "wire/kafka_find_coordinator.h"
-#include "wire/kafka_heartbeat.h"
-#include "wire/kafka_join_group.h"
-#include "wire/kafka_offset_commit.h"
-#include "wire/kafka_sync_group.h"
+#include "lib/wire/kafka_apis.h"
+#include "lib/wire/kafka_find_coordinator.h"
+#include "lib/wire/kafka_heartbeat.h"
+#include "lib/wire/kafka_join_group.h"
+#include "lib/wire/kafka_offset_commit.h"
+#include "lib/wire/kafka_sync_group.h"
 
 #define FIND_VERSION          1
 #define JOIN_VERSION          5

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "bench/stats.h"
-#include "security/acl.h"
+#include "lib/security/acl.h"
 
 #define TOPICS 1000
 #define USERS  100

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/slice.h"
 #include "bench/link.h"
+#include "lib/base/slice.h"
 
 struct jetpeer {
     struct link link;

@@ -11,13 +11,13 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "base/endian.h"
 #include "bench/frames.h"
 #include "bench/groups.h"
 #include "bench/link.h"
 #include "bench/options.h"
 #include "bench/stats.h"
 #include "bench/transactions.h"
+#include "lib/base/endian.h"
 
 #define TRAIN_SIZE        (64 * 1024) /* of requests that may go out in one write */
 #define EVENTS_MAX        64

@@ -13,8 +13,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "base/endian.h"
 #include "bench/stats.h"
+#include "lib/base/endian.h"
 
 #define LENGTH_SIZE     4
 #define FRAME_MAX       (1u << 30)

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/slice.h"
+#include "lib/base/slice.h"
 
 #define LINK_READ_SIZE (64 * 1024)
 

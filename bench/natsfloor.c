@@ -15,8 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "bench/stats.h"
+#include "lib/base/check.h"
 
 #define READ_SIZE   65536
 #define EVENTS_MAX  64

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/check.h"
+#include "lib/base/check.h"
 
 /* Says what failed, and why (errno), and ends the program. */
 _Noreturn void stats_die(const char *what);

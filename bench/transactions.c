@@ -8,12 +8,12 @@
 #include "bench/frames.h"
 #include "bench/link.h"
 #include "bench/stats.h"
-#include "record/batch.h"
-#include "wire/kafka_add_partitions_to_txn.h"
-#include "wire/kafka_apis.h"
-#include "wire/kafka_end_txn.h"
-#include "wire/kafka_find_coordinator.h"
-#include "wire/kafka_init_producer_id.h"
+#include "lib/record/batch.h"
+#include "lib/wire/kafka_add_partitions_to_txn.h"
+#include "lib/wire/kafka_apis.h"
+#include "lib/wire/kafka_end_txn.h"
+#include "lib/wire/kafka_find_coordinator.h"
+#include "lib/wire/kafka_init_producer_id.h"
 
 #define FIND_VERSION            1
 #define FIND_TRANSACTIONS       1

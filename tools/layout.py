@@ -61,11 +61,11 @@ SYSTEM_CALL_FAMILIES = ("pthread_", "epoll_", "io_uring_", "timerfd_", "inotify_
 
 # The exceptions, each with its reason.
 CALLS_ALLOWED = {
-    ("src/base/check.c", "fprintf"): "the last words before abort, in every build",
-    ("src/base/check.c", "vfprintf"): "the last words before abort, in every build",
-    ("src/base/buf.c", "mmap"): "pools give memory back, which malloc does not promise",
-    ("src/base/buf.c", "munmap"): "as mmap",
-    ("src/base/buf.c", "madvise"): "as mmap",
+    ("src/lib/base/check.c", "fprintf"): "the last words before abort, in every build",
+    ("src/lib/base/check.c", "vfprintf"): "the last words before abort, in every build",
+    ("src/lib/base/buf.c", "mmap"): "pools give memory back, which malloc does not promise",
+    ("src/lib/base/buf.c", "munmap"): "as mmap",
+    ("src/lib/base/buf.c", "madvise"): "as mmap",
     ("src/server/main.c", "getenv"): "main hands the environment down as a callback",
     ("src/server/main.c", "fprintf"): "main alone speaks to the terminal",
     ("src/server/main.c", "printf"): "main alone speaks to the terminal",
@@ -80,26 +80,26 @@ NAMES_ALLOWED = {
     "LLVMFuzzerInitialize": "libFuzzer demands it",
 }
 PREFIXES_ALLOWED = {
-    ("src/base/metrics", "metric"): "the file is about all of them, a call about one",
-    ("src/base/metrics", "histogram"): "a histogram is a row of counters",
-    ("src/base/err", "diag"): "the words that go with an error",
-    ("src/base/torture_test", "__wrap"): "the linker's --wrap demands it",
-    ("src/record/torture_test", "__wrap"): "the linker's --wrap demands it",
-    ("src/os/fake_torture", "__wrap"): "the linker's --wrap demands it",
-    ("src/record/batch", "record"): "a batch's file walks its records too",
+    ("src/lib/base/metrics", "metric"): "the file is about all of them, a call about one",
+    ("src/lib/base/metrics", "histogram"): "a histogram is a row of counters",
+    ("src/lib/base/err", "diag"): "the words that go with an error",
+    ("src/lib/base/torture_test", "__wrap"): "the linker's --wrap demands it",
+    ("src/lib/record/torture_test", "__wrap"): "the linker's --wrap demands it",
+    ("src/lib/os/fake_torture", "__wrap"): "the linker's --wrap demands it",
+    ("src/lib/record/batch", "record"): "a batch's file walks its records too",
     ("src/broker/store_fixture", "store"): "stands in for the room below",
-    ("src/server/history_fixture", "store"): "stands in for the room below",
-    ("src/server/pages_fixture", "store"): "stands in for the room below",
-    ("src/server/pages_fixture", "admin"): "stands in for the room below",
-    ("src/server/pages_fixture", "jetstream"): "stands in for the room below",
+    ("src/service/monitor/history_fixture", "store"): "stands in for the room below",
+    ("src/service/monitor/pages_fixture", "store"): "stands in for the room below",
+    ("src/service/monitor/pages_fixture", "admin"): "stands in for the room below",
+    ("src/service/monitor/pages_fixture", "jetstream"): "stands in for the room below",
     ("src/kafka/state", "kafka_core"): "the room's own state on a core",
     ("src/broker/state", "broker_core"): "the room's own state on a core",
-    ("src/interest/state", "interest"): "the structures that the room's files share",
-    ("src/group/coordinator", "group_partition"): "the state of a partition, as its struct",
+    ("src/lib/interest/state", "interest"): "the structures that the room's files share",
+    ("src/state/group/coordinator", "group_partition"): "the state of a partition, as its struct",
 }
 PARAMETERS_ALLOWED = {
-    "src/os/": "the table follows the kernel's own calls, plus the os",
-    "src/query/": "SQLite says what its callbacks are given",
+    "src/lib/os/": "the table follows the kernel's own calls, plus the os",
+    "src/service/query/": "SQLite says what its callbacks are given",
 }
 GLOBALS_ALLOWED: dict[str, str] = {
     "query_allocator": "SQLite's allocator is global and has no context argument.",

@@ -192,7 +192,7 @@ def write_header(file: File) -> str:
     banner(code, title, "schema/kafka/%s.msg" % file.stem)
     code.add("#pragma once")
     code.add()
-    code.add('#include "wire/kafka_codec.h"')
+    code.add('#include "lib/wire/kafka_codec.h"')
     code.add()
     if file.api:
         upper = file.stem.upper()
@@ -610,7 +610,7 @@ def write_source(file: File) -> str:
     code = Code()
     title = "Codec of %s." % (file.api.name if file.api else file.stem)
     banner(code, title, "schema/kafka/%s.msg" % file.stem)
-    code.add('#include "wire/kafka_%s.h"' % file.stem)
+    code.add('#include "lib/wire/kafka_%s.h"' % file.stem)
     code.add()
     for message in file.messages:
         write_message_source(code, file, message)

@@ -42,7 +42,7 @@ def apis_header(apis: list[File]) -> str:
     code.add()
     code.add("#include <stdbool.h>")
     code.add()
-    code.add('#include "base/check.h"')
+    code.add('#include "lib/base/check.h"')
     code.add()
     code.open("enum kafka_api_key")
     for file in apis:
@@ -93,13 +93,13 @@ def has_throttle(file: File) -> bool:
 
 def apis_source(apis: list[File]) -> str:
     code = start("The table of Kafka APIs.")
-    code.add('#include "wire/kafka_apis.h"')
+    code.add('#include "lib/wire/kafka_apis.h"')
     code.add()
     code.add("#include <stddef.h>")
     code.add()
     for file in apis:
         if has_throttle(file):
-            code.add('#include "wire/kafka_%s.h"' % file.stem)
+            code.add('#include "lib/wire/kafka_%s.h"' % file.stem)
     code.add()
     code.open("const struct kafka_api kafka_apis[] =")
     for file in apis:
@@ -136,7 +136,7 @@ def codecs_header() -> str:
     code = start("All messages behind one type, for tests, fuzzing and tools.")
     code.add("""#pragma once
 
-#include "wire/kafka_codec.h"
+#include "lib/wire/kafka_codec.h"
 
 extern const struct kafka_codec *const kafka_codecs[];
 extern const size_t kafka_codecs_count;""")
@@ -151,10 +151,10 @@ def ordered(files: list[File], apis: list[File]) -> list[tuple[File, Message]]:
 
 def codecs_source(files: list[File], apis: list[File]) -> str:
     code = start("The table of all messages.")
-    code.add('#include "wire/kafka_codecs.h"')
+    code.add('#include "lib/wire/kafka_codecs.h"')
     code.add()
     for file in files:
-        code.add('#include "wire/kafka_%s.h"' % file.stem)
+        code.add('#include "lib/wire/kafka_%s.h"' % file.stem)
     code.add()
     code.open("const struct kafka_codec *const kafka_codecs[] =")
     for _, message in ordered(files, apis):
@@ -169,7 +169,7 @@ def fill_header() -> str:
     code = start("Messages filled with random values, for tests.")
     code.add("""#pragma once
 
-#include "wire/fill.h"
+#include "lib/wire/fill.h"
 
 /* Fills one struct with random values: every field that the version has. */
 typedef void (*kafka_fill_fn)(struct wire_fill *f, int16_t version, void *out);
@@ -227,10 +227,10 @@ def fill_struct(code: Code, struct: Struct) -> None:
 
 def fill_source(files: list[File], apis: list[File]) -> str:
     code = start("Random values for every message.")
-    code.add('#include "wire/kafka_fill.h"')
+    code.add('#include "lib/wire/kafka_fill.h"')
     code.add()
     for file in files:
-        code.add('#include "wire/kafka_%s.h"' % file.stem)
+        code.add('#include "lib/wire/kafka_%s.h"' % file.stem)
     code.add()
     for _, message in ordered(files, apis):
         for struct in message.structs:

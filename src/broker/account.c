@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/account.h"
 
-#include "security/principal.h"
+#include "lib/security/principal.h"
 
 #define TOPICS SLICE_LITERAL(BROKER_TOPIC_NAME_HIDDEN)
 

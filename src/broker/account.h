@@ -9,8 +9,8 @@
 // '_' and two hexadecimal digits.
 #pragma once
 
-#include "base/arena.h"
 #include "broker/topic_name.h"
+#include "lib/base/arena.h"
 
 struct security_principal;
 

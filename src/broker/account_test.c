@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "broker/account.h"
-#include "security/principal.h"
+#include "lib/security/principal.h"
 
 struct world {
     struct arena arena;

@@ -9,7 +9,7 @@
 #include "broker/authorizer_state.h"
 #include "broker/state.h"
 #include "broker/tenant.h"
-#include "cluster/image.h"
+#include "cluster/metadata/image.h"
 
 /* The stored principal is prefixed with the account, so that a Leat version without accounts
  * matches the ACL to no user. */

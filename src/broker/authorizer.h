@@ -3,8 +3,8 @@
 #pragma once
 
 #include "broker/broker.h"
-#include "security/acl.h"
-#include "security/principal.h"
+#include "lib/security/acl.h"
+#include "lib/security/principal.h"
 
 /* Kafka's ACLs are stored in the catalogue, as records of Kafka's metadata log. Core 0 compiles
  * them after each change and publishes the result to every core. If no authorizer is configured,

@@ -1,13 +1,13 @@
 // Authorizes reads of whole topics by subject permissions, for callers that do not subscribe.
 // SPDX-License-Identifier: Apache-2.0
-#include "base/subject.h"
-#include "base/text.h"
 #include "broker/authorizer_state.h"
 #include "broker/binding.h"
 #include "broker/state.h"
 #include "broker/subject.h"
 #include "broker/tenant.h"
 #include "broker/topic_name.h"
+#include "lib/base/subject.h"
+#include "lib/base/text.h"
 
 _Static_assert(BROKER_AUTHORIZER_SUBJECT_SIZE > BROKER_SUBJECT_VIEW_SIZE_MAX + 2, "room for .*");
 

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/subject.h"
 #include "broker/owner.h"
+#include "lib/base/subject.h"
 
 #define TEXT_SIZE_MAX ((size_t)32 << 10) /* of the whole list: Kafka's string is not longer */
 

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/list.h"
-#include "base/tree.h"
 #include "broker/broker.h"
+#include "lib/base/list.h"
+#include "lib/base/tree.h"
 
 #define BROKER_BINDING_NAME "nats.subjects"
 

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-#include "base/subject.h"
 #include "broker/broker_fixture.h"
+#include "lib/base/subject.h"
 
 static enum err create(struct fixture *f, const char *name, const char *subjects)
 {

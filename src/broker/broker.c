@@ -5,12 +5,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/text.h"
 #include "broker/binding.h"
 #include "broker/ignored_config.h"
 #include "broker/leader_state.h"
 #include "broker/owner.h"
 #include "broker/table.h"
+#include "lib/base/text.h"
 
 #define BROKER_SPACE_AGE_NS 1000000000ull
 

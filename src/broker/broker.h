@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/arena.h"
-#include "base/list.h"
-#include "base/map.h"
-#include "base/uuid.h"
 #include "broker/call.h"
 #include "broker/topic_config.h"
+#include "lib/base/arena.h"
+#include "lib/base/list.h"
+#include "lib/base/map.h"
+#include "lib/base/uuid.h"
 #include "store/store.h"
 
 /* Calls are asynchronous and may be made on any core; done runs on the calling core. */

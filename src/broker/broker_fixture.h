@@ -15,7 +15,7 @@
 #ifndef FIXTURE_REAL_STORE
 #include "broker/store_fixture.h"
 #endif
-#include "record/build.h"
+#include "lib/record/build.h"
 
 /* Defined before the include by tests of what keeps state on core 0: pointers to broker_module. */
 #ifndef FIXTURE_MODULES

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/err.h"
-#include "base/list.h"
-#include "reactor/reactor.h"
+#include "lib/base/err.h"
+#include "lib/base/list.h"
+#include "lib/reactor/reactor.h"
 
 struct broker_partition;
 

@@ -4,11 +4,11 @@
 
 #include <stdlib.h>
 
-#include "base/crc32c.h"
 #include "broker/leader_state.h"
 #include "broker/owner.h"
 #include "cluster/cluster.h"
-#include "cluster/leaders.h"
+#include "cluster/replication/leaders.h"
+#include "lib/base/crc32c.h"
 
 const struct broker_replica broker_cluster_self = {.id = -1, .epoch = -1};
 

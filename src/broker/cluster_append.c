@@ -7,11 +7,11 @@
 // trips for small messages.
 #include <stdlib.h>
 
-#include "base/endian.h"
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
 #include "cluster/appends.h"
 #include "cluster/cluster.h"
+#include "lib/base/endian.h"
 
 #define WAIT_NS         UINT64_C(30000000000) /* timeout for finding a leader and replicating */
 #define RETRY_NS        UINT64_C(100000000)

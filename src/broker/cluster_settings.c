@@ -7,7 +7,7 @@
 
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
-#include "cluster/image.h"
+#include "cluster/metadata/image.h"
 
 /* The controllers accept some numbers that Leat does not, such as retention.bytes=-2 for "no
  * limit". The nearest valid number is closer to their meaning than a default is. */

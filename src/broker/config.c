@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/text.h"
 #include "broker/ignored_config.h"
+#include "lib/base/text.h"
 
 /* Every word that a setting of kind TEXT or LIST may have. Values point here, so nobody owns them.
  */

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/text.h"
 #include "broker/broker.h"
+#include "lib/base/text.h"
 
 struct config_rule {
     const char *name;

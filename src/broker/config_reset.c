@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/text.h"
 #include "broker/config.h"
+#include "lib/base/text.h"
 
 #define DURATION_PREFIX "by_duration:"
 #define FRACTION_DIGITS 9

@@ -8,8 +8,8 @@
 // entry is removed.
 #include <stdlib.h>
 
-#include "base/endian.h"
 #include "broker/owner.h"
+#include "lib/base/endian.h"
 
 #define FACT_DAMAGE_PREFIX "damage/"
 #define PREFIX_SIZE        (sizeof(FACT_DAMAGE_PREFIX) - 1)

@@ -7,18 +7,18 @@
 //   key "settings-cluster"  settings          key "settings-node"  settings
 //   key "topic/" id (16)    flags u8 (1: internal), partition count u32, created i64 (ms),
 //                           name size u8, name, settings
-//   key "quota/" entity     see quota/facts.c
-//   key "client-metrics/" name   see telemetry/facts.c
+//   key "quota/" entity     see state/quota/facts.c
+//   key "client-metrics/" name   see state/telemetry/facts.c
 //   key "group/" name   settings
-//   key "replica/" id, partition   see cluster/replicas.c, cluster/joining.c
-//   key "user-scram/" hash, name   see users/scram_record.c
+//   key "replica/" id, partition   see cluster/replication/replicas.c,
+//   cluster/replication/joining.c key "user-scram/" hash, name   see state/users/scram_record.c
 //   settings                count u16, each: name size u8, name, value size u16, value as text
-#include "base/endian.h"
-#include "base/text.h"
 #include "broker/binding.h"
 #include "broker/ignored_config.h"
 #include "broker/owner.h"
 #include "broker/stream_config.h"
+#include "lib/base/endian.h"
+#include "lib/base/text.h"
 
 #define FACT_VERSION        1
 #define FACT_TOPIC_PREFIX   "topic/"

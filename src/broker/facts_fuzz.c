@@ -1,7 +1,7 @@
 // Fuzz target: a topic's fact that decodes is encoded to the same topic again.
 // SPDX-License-Identifier: Apache-2.0
-#include "base/text.h"
 #include "broker/owner.h"
+#include "lib/base/text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

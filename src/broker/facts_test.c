@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "base/text.h"
 #include "broker/owner.h"
+#include "lib/base/text.h"
 
 struct fixture {
     struct settings_version *base;

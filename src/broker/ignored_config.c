@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 
 /* strings holds name and value pairs, each string NUL-terminated. */
 struct broker_ignored_config {

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "broker/broker.h"
-#include "cluster/leaders.h"
+#include "cluster/replication/leaders.h"
 
 /* For cluster_leaders_options; arg is the broker. */
 extern const struct cluster_leaders_ops broker_leader_ops;

@@ -3,8 +3,8 @@
 //
 // One record. Its key: version i16 = 0, type i16 (0: abort, 1: commit); its value: version i16 = 0,
 // coordinator epoch i32; big-endian, as Kafka writes them.
-#include "base/endian.h"
 #include "broker/state.h"
+#include "lib/base/endian.h"
 
 #define MARKER_KEY_SIZE       4
 #define MARKER_VALUE_SIZE     6

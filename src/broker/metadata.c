@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata.h"
 
-#include "base/varint.h"
+#include "lib/base/varint.h"
 
 #define FRAME_VERSION 1
 

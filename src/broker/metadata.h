@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/text.h"
+#include "lib/base/text.h"
 
 /* A record starts with its frame version (1), type and version, as unsigned varints. Strings and
  * bytes are preceded by their size + 1 as an unsigned varint. Integers are big-endian. The record

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
 #include "broker/binding.h"
+#include "lib/base/endian.h"
 
 /* One pass over a plan. */
 struct check {

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/text.h"
 #include "broker/broker.h"
-#include "reactor/reactor.h"
+#include "lib/base/text.h"
+#include "lib/reactor/reactor.h"
 
 /* The desired state of a topic. */
 struct broker_plan_topic {

@@ -2,10 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/text.h"
 #include "broker/binding.h"
 #include "broker/ignored_config.h"
 #include "broker/plan_state.h"
+#include "lib/base/text.h"
 
 #define TURN_STEPS 50 /* topics that are looked at before others have their turn */
 

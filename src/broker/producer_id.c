@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/text.h"
 #include "broker/owner.h"
+#include "lib/base/text.h"
 
 #define PRODUCER_BLOCK_SIZE 1000
 

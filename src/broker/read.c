@@ -5,7 +5,7 @@
 #include "broker/cluster.h"
 #include "broker/keeper.h"
 #include "broker/state.h"
-#include "record/build.h"
+#include "lib/record/build.h"
 
 /* ERR_CORRUPT lets the reader skip the damage; other replicas of a cluster may have the records. */
 static enum err damage_judge(const struct broker_read *read)

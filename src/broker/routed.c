@@ -6,9 +6,9 @@
 
 #include "broker/leader_state.h"
 #include "cluster/cluster.h"
-#include "cluster/image.h"
+#include "cluster/metadata/image.h"
 #include "cluster/reads.h"
-#include "cluster/replicas.h"
+#include "cluster/replication/replicas.h"
 #include "cluster/sizes.h"
 
 #define RETRY_TIMEOUT_NS UINT64_C(3000000000)

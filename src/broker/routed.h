@@ -7,8 +7,8 @@
 
 #include <stdatomic.h>
 
-#include "base/arena.h"
 #include "broker/cluster.h"
+#include "lib/base/arena.h"
 
 /* Like broker_topic_find() and its variants, on any core; all other functions here run on core 0. A
  * cluster topic hides a local topic of the same name. In a cluster topic, a partition is NULL if

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/text.h"
 #include "broker/authorizer.h"
+#include "lib/base/text.h"
 
 /* A run-as identity is a string stored with the work: "192.0.2.7|subject alice", where subject is
  * the subject of the request that created the work. Older versions wrote "192.0.2.7 alice". */

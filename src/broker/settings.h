@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/err.h"
-#include "base/slice.h"
+#include "lib/base/err.h"
+#include "lib/base/slice.h"
 
 /* settings.def: SETTING(kind, field, "kafka.name", default, min, max, dynamic, "documentation")
  * kind: BOOL bool, INT int32_t, LONG int64_t, DOUBLE double (max INT64_MAX: none), TEXT and LIST

@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/text.h"
 #include "broker/binding.h"
 #include "broker/ignored_config.h"
 #include "broker/leader_state.h"
 #include "broker/owner.h"
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
+#include "lib/base/text.h"
 
 enum err broker_settings_pairs_apply(struct topic_settings *settings,
                                      const struct broker_setting_pair *pairs, size_t count,

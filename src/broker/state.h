@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/map.h"
-#include "base/tree.h"
 #include "broker/broker.h"
 #include "broker/config.h"
 #include "broker/table.h"
 #include "broker/usage.h"
-#include "record/build.h"
+#include "lib/base/map.h"
+#include "lib/base/tree.h"
+#include "lib/record/build.h"
 
 /* --- settings.c, topic_config.c --- */
 

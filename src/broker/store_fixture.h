@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/map.h"
+#include "lib/base/map.h"
 #include "store/producers.h"
 #include "store/replica.h"
 #include "store/transactions.h"

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/err.h"
-#include "base/slice.h"
+#include "lib/base/err.h"
+#include "lib/base/slice.h"
 
 /* The topic setting that holds the string. Clients can read it; only the stream hook can change it
  * (is_kept). A topic with this setting is a stream: it has one partition, and the hook decides

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/subject.h"
 
-#include "base/subject.h"
-#include "base/text.h"
 #include "broker/binding.h"
+#include "lib/base/subject.h"
+#include "lib/base/text.h"
 
 #define ESCAPE "%2E"
 

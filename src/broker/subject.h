@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/slice.h"
-#include "record/batch.h"
+#include "lib/base/slice.h"
+#include "lib/record/batch.h"
 
 enum broker_subject_limit {
     BROKER_SUBJECT_PREFIX_SIZE_MAX = 64,

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "base/subject.h"
-#include "record/build.h"
+#include "lib/base/subject.h"
+#include "lib/record/build.h"
 
 #define PREFIX SLICE_LITERAL("kafka")
 

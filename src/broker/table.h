@@ -7,9 +7,9 @@
 // tables that contain them.
 #pragma once
 
-#include "base/budget.h"
-#include "base/text.h"
 #include "broker/broker.h"
+#include "lib/base/budget.h"
+#include "lib/base/text.h"
 
 enum broker_table_id {
     BROKER_TABLE_QUOTA,

@@ -2,10 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/text.h"
 #include "broker/binding.h"
 #include "broker/owner.h"
 #include "broker/retire.h"
+#include "lib/base/text.h"
 
 /* A new version of a topic, or its end, on its way to the catalogue and to all cores. */
 struct topic_change {

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/hash.h"
 #include "broker/owner.h"
+#include "lib/base/hash.h"
 
 /* __cluster_metadata: the log of Kafka's controllers. */
 static const char *const internal_names[] = {"__consumer_offsets",  "__transaction_state",

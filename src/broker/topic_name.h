@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/err.h"
-#include "base/slice.h"
+#include "lib/base/err.h"
+#include "lib/base/slice.h"
 
 #define BROKER_TOPIC_NAME_SIZE_MAX 249
 

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 
 #include "broker/state.h"
-#include "os/fake_torture.h"
-#include "record/build.h"
+#include "lib/os/fake_torture.h"
+#include "lib/record/build.h"
 
 #define APPEND_COUNT 8
 #define TURNS_MAX    200

@@ -3,14 +3,14 @@
 #include "cli/acl.h"
 
 #include "cli/acl_syntax.h"
-#include "cli/cluster.h"
-#include "cli/doc.h"
-#include "cli/error.h"
-#include "security/acl_explain.h"
-#include "wire/kafka_apis.h"
-#include "wire/kafka_create_acls.h"
-#include "wire/kafka_delete_acls.h"
-#include "wire/kafka_describe_acls.h"
+#include "cli/client/cluster.h"
+#include "cli/client/error.h"
+#include "cli/term/doc.h"
+#include "lib/security/acl_explain.h"
+#include "lib/wire/kafka_apis.h"
+#include "lib/wire/kafka_create_acls.h"
+#include "lib/wire/kafka_delete_acls.h"
+#include "lib/wire/kafka_describe_acls.h"
 
 /* Values that are valid only in filters. */
 #define ANY   1

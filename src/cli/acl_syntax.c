@@ -4,7 +4,7 @@
 
 #include <ctype.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 
 #define ANY           "any"
 #define NAME_SIZE_MAX 100 /* longest input quoted in an error message */

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/err.h"
-#include "security/acl.h"
+#include "lib/base/err.h"
+#include "lib/security/acl.h"
 
 /* Parses a list of operations into bits 1 << enum security_acl_operation; "any" sets every bit.
  * Kafka's spellings (DescribeConfigs, DESCRIBE_CONFIGS) are also accepted. Errors: ERR_INVALID,

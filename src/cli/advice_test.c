@@ -1,16 +1,16 @@
 // What the doctor says, and that the tables agree.
 // SPDX-License-Identifier: Apache-2.0
-#include "cli/advice.h"
+#include "cli/client/advice.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 
 #include <cmocka.h>
 
-#include "base/endian.h"
 #include "cli/command.h"
 #include "cli/facts.h"
-#include "wire/kafka_fetch.h"
+#include "lib/base/endian.h"
+#include "lib/wire/kafka_fetch.h"
 
 static void check(const struct cli_advice_case *found, enum cli_advice_level level,
                   const char *what_part, const char *fix_part)

@@ -14,8 +14,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "cli/doc.h"
-#include "cli/stamp.h"
+#include "cli/term/doc.h"
+#include "cli/term/stamp.h"
 
 #define INCOMPLETE "incomplete-backup"
 

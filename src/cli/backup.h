@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "cli/cli.h"
+#include "cli/term/cli.h"
 
 /* A file or directory to copy. */
 struct cli_backup_item {

@@ -9,9 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/duration.h"
 #include "cli/backup.h"
-#include "cli/stamp.h"
+#include "cli/term/stamp.h"
+#include "lib/base/duration.h"
 
 #define PART_SIZE   ((uint64_t)8 << 20)
 #define BUFFER_SIZE ((size_t)1 << 20)

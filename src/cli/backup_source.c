@@ -14,8 +14,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/data_format.h"
 #include "cli/backup.h"
+#include "lib/base/data_format.h"
 
 #define SOCKET_NAME  "leatd.socket"
 #define ALIVE_MS     5000 /* keepalive interval; the server times out after a minute */

@@ -13,8 +13,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cli/doc.h"
-#include "security/certificate.h"
+#include "cli/term/doc.h"
+#include "lib/security/certificate.h"
 
 #define AUTHORITY      "ca"
 #define AUTHORITY_DAYS 3650

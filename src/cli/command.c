@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/command.h"
 
-#include "base/nearest.h"
 #include "cli/acl.h"
 #include "cli/backup.h"
 #include "cli/cert.h"
@@ -20,11 +19,12 @@
 #include "cli/reassign.h"
 #include "cli/replicas.h"
 #include "cli/sql.h"
-#include "cli/stamp.h"
+#include "cli/term/stamp.h"
 #include "cli/token.h"
 #include "cli/topic.h"
 #include "cli/txn.h"
 #include "cli/user.h"
+#include "lib/base/nearest.h"
 
 const struct cli_command cli_command_rows[] = {
 #define CLI_NOUN(noun, summary) {noun, NULL, "", "", 0, 0, "", NULL, summary, ""},

@@ -4,9 +4,9 @@
 
 #include <stdio.h>
 
-#include "cli/cluster.h"
+#include "cli/client/cluster.h"
 #include "cli/command.h"
-#include "wire/kafka_list_groups.h"
+#include "lib/wire/kafka_list_groups.h"
 
 /* Long enough for a server near by; a shell must not hang. */
 #define TIMEOUT_MS 1000

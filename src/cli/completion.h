@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/cli.h"
+#include "cli/term/cli.h"
 
 /* The command completion. */
 enum cli_exit cli_completion_script(struct cli *cli);

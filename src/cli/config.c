@@ -5,12 +5,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/nearest.h"
-#include "cli/error.h"
-#include "cli/stamp.h"
-#include "cli/topics.h"
-#include "wire/kafka_describe_configs.h"
-#include "wire/kafka_incremental_alter_configs.h"
+#include "cli/client/error.h"
+#include "cli/client/topics.h"
+#include "cli/term/stamp.h"
+#include "lib/base/nearest.h"
+#include "lib/wire/kafka_describe_configs.h"
+#include "lib/wire/kafka_incremental_alter_configs.h"
 
 #define VALUE_SHOWN_MAX  60
 #define OPERATION_SET    0

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/doc.h"
+#include "cli/term/doc.h"
 
 enum cli_config_kind { CLI_CONFIG_TOPIC = 2, CLI_CONFIG_BROKER = 4, CLI_CONFIG_GROUP = 32 };
 

@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/client.h"
-#include "cli/escape.h"
-#include "cli/template.h"
-#include "cli/topics.h"
+#include "cli/client/client.h"
+#include "cli/client/topics.h"
+#include "cli/term/escape.h"
+#include "cli/term/template.h"
 
 #define POLL_MS 100
 #define SAY_MS  1000 /* a server that is away for less is not worth a word */

@@ -4,9 +4,9 @@
 
 #include <inttypes.h>
 
-#include "cli/doc.h"
-#include "cli/nats.h"
-#include "wire/nats_json.h"
+#include "cli/client/nats.h"
+#include "cli/term/doc.h"
+#include "lib/wire/nats_json.h"
 
 struct reply {
     struct slice why;     /* null if the response is an error */

@@ -5,21 +5,21 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/duration.h"
-#include "cli/advice.h"
-#include "cli/conn.h"
-#include "cli/doc.h"
-#include "cli/error.h"
-#include "cli/escape.h"
-#include "cli/nats.h"
-#include "cli/property.h"
-#include "cli/topics.h"
+#include "cli/client/advice.h"
+#include "cli/client/conn.h"
+#include "cli/client/error.h"
+#include "cli/client/nats.h"
+#include "cli/client/property.h"
+#include "cli/client/topics.h"
+#include "cli/term/doc.h"
+#include "cli/term/escape.h"
 #include "cli/txn.h"
-#include "security/acl.h"
-#include "wire/kafka_api_versions.h"
-#include "wire/kafka_describe_acls.h"
-#include "wire/kafka_describe_log_dirs.h"
-#include "wire/kafka_list_transactions.h"
+#include "lib/base/duration.h"
+#include "lib/security/acl.h"
+#include "lib/wire/kafka_api_versions.h"
+#include "lib/wire/kafka_describe_acls.h"
+#include "lib/wire/kafka_describe_log_dirs.h"
+#include "lib/wire/kafka_list_transactions.h"
 
 #define NATS_LINE_SIZE_MAX 65536
 #define AHEAD_MS           (INT64_C(5) * 60000)

@@ -4,17 +4,17 @@
 
 #include <stdlib.h>
 
-#include "base/nearest.h"
-#include "cli/error.h"
+#include "cli/client/error.h"
+#include "cli/client/lookup.h"
+#include "cli/client/topics.h"
 #include "cli/facts_share.h"
-#include "cli/lookup.h"
-#include "cli/topics.h"
 #include "cli/txn.h"
-#include "wire/kafka_consumer.h"
-#include "wire/kafka_consumer_group_describe.h"
-#include "wire/kafka_describe_groups.h"
-#include "wire/kafka_list_groups.h"
-#include "wire/kafka_offset_fetch.h"
+#include "lib/base/nearest.h"
+#include "lib/wire/kafka_consumer.h"
+#include "lib/wire/kafka_consumer_group_describe.h"
+#include "lib/wire/kafka_describe_groups.h"
+#include "lib/wire/kafka_list_groups.h"
+#include "lib/wire/kafka_offset_fetch.h"
 
 #define COORDINATOR_LOADING  14
 #define GROUP_ID_NOT_FOUND   69

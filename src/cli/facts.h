@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/cluster.h"
-#include "membership/why.h"
+#include "cli/client/cluster.h"
+#include "state/membership/why.h"
 
 struct cli_facts {
     struct group_why_facts why;

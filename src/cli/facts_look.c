@@ -1,8 +1,8 @@
 // Looks into logs: whether what lies before a reader is records, or only marks and aborted ones.
 // SPDX-License-Identifier: Apache-2.0
-#include "base/endian.h"
 #include "cli/facts.h"
-#include "wire/kafka_fetch.h"
+#include "lib/base/endian.h"
+#include "lib/wire/kafka_fetch.h"
 
 #define FETCH_BY_NAME       12 /* version 13 knows topics by id alone */
 #define FETCH_SIZE          (64 << 10)

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/facts_share.h"
 
+#include "cli/client/error.h"
 #include "cli/config.h"
-#include "cli/error.h"
-#include "wire/kafka_describe_configs.h"
+#include "lib/wire/kafka_describe_configs.h"
 
 bool cli_facts_share_describe(struct cli *cli, struct slice group, int32_t coordinator,
                               struct kafka_share_group_describe_response *out)

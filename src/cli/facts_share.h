@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/cluster.h"
-#include "wire/kafka_describe_share_group_offsets.h"
-#include "wire/kafka_share_group_describe.h"
+#include "cli/client/cluster.h"
+#include "lib/wire/kafka_describe_share_group_offsets.h"
+#include "lib/wire/kafka_share_group_describe.h"
 
 /* State and members, from the group's coordinator. False: there is no share group of that name, or
  * the server knows no such groups. */

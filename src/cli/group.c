@@ -4,11 +4,11 @@
 
 #include <stdlib.h>
 
-#include "cli/doc.h"
-#include "cli/error.h"
+#include "cli/client/error.h"
 #include "cli/facts.h"
-#include "wire/kafka_delete_groups.h"
-#include "wire/kafka_list_groups.h"
+#include "cli/term/doc.h"
+#include "lib/wire/kafka_delete_groups.h"
+#include "lib/wire/kafka_list_groups.h"
 
 struct listed {
     struct kafka_list_groups_response_group group;

@@ -1,10 +1,10 @@
 // leat group forget: takes a group's offsets in some topics away.
 // SPDX-License-Identifier: Apache-2.0
-#include "cli/error.h"
+#include "cli/client/error.h"
 #include "cli/facts.h"
 #include "cli/group.h"
-#include "wire/kafka_delete_share_group_offsets.h"
-#include "wire/kafka_offset_delete.h"
+#include "lib/wire/kafka_delete_share_group_offsets.h"
+#include "lib/wire/kafka_offset_delete.h"
 
 /* What the group has of the topic, in a request for it; false: nothing. */
 static bool take_topic(struct cli *cli, const struct cli_facts *facts, struct slice name,

@@ -3,13 +3,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cli/doc.h"
-#include "cli/error.h"
+#include "cli/client/error.h"
+#include "cli/client/topics.h"
 #include "cli/facts.h"
 #include "cli/group.h"
-#include "cli/topics.h"
-#include "wire/kafka_alter_share_group_offsets.h"
-#include "wire/kafka_offset_commit.h"
+#include "cli/term/doc.h"
+#include "lib/wire/kafka_alter_share_group_offsets.h"
+#include "lib/wire/kafka_offset_commit.h"
 
 #define OFFSET_COMMIT_BY_NAME 9 /* version 10 knows topics by id alone */
 

@@ -1,9 +1,9 @@
 // leat group why: gathers, watches for a moment, and says the one reason.
 // SPDX-License-Identifier: Apache-2.0
-#include "cli/doc.h"
 #include "cli/facts.h"
 #include "cli/group.h"
-#include "cli/stamp.h"
+#include "cli/term/doc.h"
+#include "cli/term/stamp.h"
 
 #define WATCH_STEP_MS 250
 #define WATCH_MAX_MS  600000

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "cli/doc.h"
+#include "cli/term/doc.h"
 
 static const char head[] = "leat: the command-line client for Leat and any other Kafka "
                            "server.\n\nusage: leat COMMAND [ARGUMENTS] [FLAGS]\n";

@@ -9,14 +9,14 @@
 
 #include <inttypes.h>
 
-#include "cli/cluster.h"
-#include "cli/doc.h"
-#include "cli/error.h"
-#include "cli/http.h"
+#include "cli/client/cluster.h"
+#include "cli/client/error.h"
+#include "cli/client/http.h"
 #include "cli/join_offsets.h"
 #include "cli/join_plan.h"
-#include "wire/kafka_alter_partition_reassignments.h"
-#include "wire/kafka_create_topics.h"
+#include "cli/term/doc.h"
+#include "lib/wire/kafka_alter_partition_reassignments.h"
+#include "lib/wire/kafka_create_topics.h"
 
 #define TOPIC_EXISTS      36
 #define BAD_REPLICAS      38

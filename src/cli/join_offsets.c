@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/join_offsets.h"
 
-#include "cli/cluster.h"
-#include "cli/conn.h"
-#include "cli/error.h"
-#include "wire/kafka_find_coordinator.h"
-#include "wire/kafka_offset_commit.h"
+#include "cli/client/cluster.h"
+#include "cli/client/conn.h"
+#include "cli/client/error.h"
+#include "lib/wire/kafka_find_coordinator.h"
+#include "lib/wire/kafka_offset_commit.h"
 
 #define BY_NAME 9 /* version 10 identifies topics only by id */
 #define WAIT_MS 100

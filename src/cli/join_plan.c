@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/text.h"
-#include "wire/nats_json.h"
+#include "lib/base/text.h"
+#include "lib/wire/nats_json.h"
 
 enum kind { TEXT, NUMBER, FLAG, LIST };
 

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/cli.h"
+#include "cli/term/cli.h"
 
 struct cli_join_setting {
     struct slice name;

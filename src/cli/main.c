@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cli/cluster.h"
+#include "cli/client/cluster.h"
 #include "cli/command.h"
 
 int main(int argc, char **argv)

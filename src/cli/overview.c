@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/overview.h"
 
-#include "cli/doc.h"
-#include "cli/topics.h"
-#include "wire/kafka_api_versions.h"
+#include "cli/client/topics.h"
+#include "cli/term/doc.h"
+#include "lib/wire/kafka_api_versions.h"
 
 static void add_brokers(struct cli *cli, struct cli_doc *record)
 {

@@ -6,10 +6,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cli/client.h"
-#include "cli/escape.h"
-#include "cli/template.h"
-#include "cli/topics.h"
+#include "cli/client/client.h"
+#include "cli/client/topics.h"
+#include "cli/term/escape.h"
+#include "cli/term/template.h"
 
 #define TXN_TIMEOUT_MS 60000
 #define QUEUE_KBYTES   "65536"

@@ -5,12 +5,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cli/doc.h"
-#include "cli/error.h"
-#include "cli/lookup.h"
-#include "cli/topics.h"
-#include "wire/kafka_alter_partition_reassignments.h"
-#include "wire/kafka_list_partition_reassignments.h"
+#include "cli/client/error.h"
+#include "cli/client/lookup.h"
+#include "cli/client/topics.h"
+#include "cli/term/doc.h"
+#include "lib/wire/kafka_alter_partition_reassignments.h"
+#include "lib/wire/kafka_list_partition_reassignments.h"
 
 #define REQUEST_PARTITIONS 1000 /* maximum number of partitions in one request */
 #define NO_BROKER          (-1)

@@ -4,12 +4,12 @@
 
 #include <inttypes.h>
 
-#include "base/text.h"
-#include "cli/doc.h"
-#include "cli/lookup.h"
-#include "cli/topics.h"
-#include "wire/kafka_describe_configs.h"
-#include "wire/kafka_describe_log_dirs.h"
+#include "cli/client/lookup.h"
+#include "cli/client/topics.h"
+#include "cli/term/doc.h"
+#include "lib/base/text.h"
+#include "lib/wire/kafka_describe_configs.h"
+#include "lib/wire/kafka_describe_log_dirs.h"
 
 #define RESOURCE_TOPIC 2
 #define STORAGE_ERROR  56

@@ -2,6 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/cli.h"
+#include "cli/term/cli.h"
 
 enum cli_exit cli_replicas_status(struct cli *cli);

@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/editor.h"
-#include "cli/escape.h"
-#include "cli/http.h"
+#include "cli/client/http.h"
 #include "cli/sql_complete.h"
-#include "cli/sql_table.h"
+#include "cli/term/editor.h"
+#include "cli/term/escape.h"
+#include "cli/term/sql_table.h"
 
 #define QUERY_SIZE_MAX ((size_t)1 << 20)
 

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/cli.h"
+#include "cli/term/cli.h"
 
 extern const char cli_sql_details[];
 enum cli_exit cli_sql_run(struct cli *cli);

@@ -4,7 +4,7 @@
 
 #include <ctype.h>
 
-#include "wire/nats_json.h"
+#include "lib/wire/nats_json.h"
 
 /* Adds a name as a candidate, in double quotes unless it is a plain SQL identifier. */
 static void learn_name(struct cli_sql_complete *words, struct slice name)

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/editor.h"
-#include "cli/http.h"
+#include "cli/client/http.h"
+#include "cli/term/editor.h"
 
 struct cli_sql_complete {
     const struct cli_http *http;

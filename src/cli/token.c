@@ -2,15 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/token.h"
 
-#include "base/base64.h"
-#include "cli/cluster.h"
-#include "cli/doc.h"
-#include "cli/error.h"
-#include "wire/kafka_apis.h"
-#include "wire/kafka_create_delegation_token.h"
-#include "wire/kafka_describe_delegation_token.h"
-#include "wire/kafka_expire_delegation_token.h"
-#include "wire/kafka_renew_delegation_token.h"
+#include "cli/client/cluster.h"
+#include "cli/client/error.h"
+#include "cli/term/doc.h"
+#include "lib/base/base64.h"
+#include "lib/wire/kafka_apis.h"
+#include "lib/wire/kafka_create_delegation_token.h"
+#include "lib/wire/kafka_describe_delegation_token.h"
+#include "lib/wire/kafka_expire_delegation_token.h"
+#include "lib/wire/kafka_renew_delegation_token.h"
 
 static enum cli_exit send_request(struct cli *cli, int16_t key, const void *request, void *response)
 {

@@ -2,10 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/topic.h"
 
+#include "cli/client/error.h"
+#include "cli/client/topics.h"
 #include "cli/config.h"
-#include "cli/doc.h"
-#include "cli/error.h"
-#include "cli/topics.h"
+#include "cli/term/doc.h"
 
 /* Starts and ends of all partitions of all topics, in their order. */
 struct extents {

@@ -2,15 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
+#include "cli/client/error.h"
+#include "cli/client/topics.h"
 #include "cli/config.h"
-#include "cli/doc.h"
-#include "cli/error.h"
+#include "cli/term/doc.h"
 #include "cli/topic.h"
-#include "cli/topics.h"
-#include "wire/kafka_create_partitions.h"
-#include "wire/kafka_create_topics.h"
-#include "wire/kafka_delete_records.h"
-#include "wire/kafka_delete_topics.h"
+#include "lib/wire/kafka_create_partitions.h"
+#include "lib/wire/kafka_create_topics.h"
+#include "lib/wire/kafka_delete_records.h"
+#include "lib/wire/kafka_delete_topics.h"
 
 #define UNKNOWN_TOPIC  3
 #define TOPIC_EXISTS   36

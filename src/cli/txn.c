@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/txn.h"
 
-#include "cli/doc.h"
-#include "cli/error.h"
-#include "wire/kafka_describe_producers.h"
-#include "wire/kafka_describe_transactions.h"
-#include "wire/kafka_list_transactions.h"
+#include "cli/client/error.h"
+#include "cli/term/doc.h"
+#include "lib/wire/kafka_describe_producers.h"
+#include "lib/wire/kafka_describe_transactions.h"
+#include "lib/wire/kafka_list_transactions.h"
 
 static enum cli_exit list_on(struct cli *cli, int32_t node,
                              const struct kafka_list_transactions_request *request, bool quiet,

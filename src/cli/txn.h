@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/topics.h"
+#include "cli/client/topics.h"
 
 /* An open transaction on a partition. */
 struct cli_txn_open {

@@ -8,13 +8,13 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "cli/cluster.h"
-#include "cli/doc.h"
-#include "cli/error.h"
-#include "security/scram.h"
-#include "wire/kafka_alter_user_scram_credentials.h"
-#include "wire/kafka_apis.h"
-#include "wire/kafka_describe_user_scram_credentials.h"
+#include "cli/client/cluster.h"
+#include "cli/client/error.h"
+#include "cli/term/doc.h"
+#include "lib/security/scram.h"
+#include "lib/wire/kafka_alter_user_scram_credentials.h"
+#include "lib/wire/kafka_apis.h"
+#include "lib/wire/kafka_describe_user_scram_credentials.h"
 
 #define PASSWORD_SIZE_MAX 1024
 #define HASH_COUNT        2

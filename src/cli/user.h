@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/cli.h"
+#include "cli/term/cli.h"
 
 enum cli_exit cli_user_list(struct cli *cli);
 enum cli_exit cli_user_create(struct cli *cli);

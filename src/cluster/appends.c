@@ -4,7 +4,7 @@
 
 #include "cluster/routing.h"
 #include "cluster/state.h"
-#include "wire/kafka_produce.h"
+#include "lib/wire/kafka_produce.h"
 
 #define PRODUCE_MIN        13 /* the first version with topic ids */
 #define ALL_IN_SYNC        (-1)

@@ -3,8 +3,8 @@
 #include "cluster/call.h"
 
 #include "cluster/state.h"
-#include "wire/kafka_request_header.h"
-#include "wire/kafka_response_header.h"
+#include "lib/wire/kafka_request_header.h"
+#include "lib/wire/kafka_response_header.h"
 
 static void call_return(struct core *core, struct core_message *message)
 {

@@ -5,8 +5,8 @@
 // done; the response is allocated in the caller's arena.
 #pragma once
 
-#include "cluster/controller_client.h"
-#include "wire/kafka_envelope.h"
+#include "cluster/control/controller_client.h"
+#include "lib/wire/kafka_envelope.h"
 
 struct cluster;
 struct cluster_image;

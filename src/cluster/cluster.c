@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/identity.h"
+#include "cluster/control/identity.h"
 #include "cluster/state.h"
-#include "wire/kafka_describe_cluster.h"
+#include "lib/wire/kafka_describe_cluster.h"
 
 #define NS_PER_MS          UINT64_C(1000000)
 #define REQUEST_TIMEOUT_MS 2000

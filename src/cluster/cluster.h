@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/text.h"
-#include "cluster/lifecycle.h"
-#include "cluster/replicas.h"
+#include "cluster/control/lifecycle.h"
+#include "cluster/replication/replicas.h"
+#include "lib/base/text.h"
 
 struct cluster; /* lives on core 0 */
 struct cluster_image;
@@ -32,15 +32,16 @@ struct cluster_options {
     struct cluster_internal_topic offsets_topic;
     struct cluster_internal_topic transactions_topic;
     struct cluster_internal_topic shares_topic;
-    struct cluster_replicas *replicas; /* see cluster/replicas.h; outlives the cluster */
-    const char *between;               /* name of the inter-broker listener */
+    struct cluster_replicas
+        *replicas;       /* see cluster/replication/replicas.h; outlives the cluster */
+    const char *between; /* name of the inter-broker listener */
     /* Takes one reference to each, even on failure. NULL means plaintext. */
     struct security_tls *take_controller_tls;
     struct security_tls *take_between_tls;
     const struct cluster_login *controller_login; /* NULL: no SASL */
     const struct cluster_login *between_login;
-    /* Callbacks that serve the partitions this node leads; see cluster/leaders.h. If NULL, the node
-     * leads no partitions and fences itself when it is assigned replicas. */
+    /* Callbacks that serve the partitions this node leads; see cluster/replication/leaders.h. If
+     * NULL, the node leads no partitions and fences itself when it is assigned replicas. */
     const struct cluster_leaders_ops *leaders;
     void *leaders_arg;
     /* Called when the metadata is loaded and after each ACL change. If it returns false, it is

@@ -4,7 +4,7 @@
 
 #include "cluster/routing.h"
 #include "cluster/state.h"
-#include "wire/kafka_offset_commit.h"
+#include "lib/wire/kafka_offset_commit.h"
 
 #define VERSION_MIN 8
 

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/arena.h"
-#include "cluster/broker_client.h"
+#include "cluster/control/broker_client.h"
+#include "lib/base/arena.h"
 
 struct cluster;
 

@@ -4,7 +4,7 @@
 
 #include "cluster/routing.h"
 #include "cluster/state.h"
-#include "wire/kafka_add_partitions_to_txn.h"
+#include "lib/wire/kafka_add_partitions_to_txn.h"
 
 #define VERIFY_MIN 5 /* lets a leader add partitions to a transaction */
 

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/broker_batcher.h"
+#include "cluster/control/broker_batcher.h"
 
 struct cluster;
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "cluster/state.h"
-#include "wire/kafka_create_topics.h"
+#include "lib/wire/kafka_create_topics.h"
 
 #define ALREADY_EXISTS   36
 #define VERSION          7

@@ -4,13 +4,13 @@
 
 #include <stdio.h>
 
-#include "base/hash.h"
 #include "cluster/state.h"
-#include "wire/kafka_api_versions.h"
-#include "wire/kafka_apis.h"
-#include "wire/kafka_describe_cluster.h"
-#include "wire/kafka_find_coordinator.h"
-#include "wire/kafka_list_config_resources.h"
+#include "lib/base/hash.h"
+#include "lib/wire/kafka_api_versions.h"
+#include "lib/wire/kafka_apis.h"
+#include "lib/wire/kafka_describe_cluster.h"
+#include "lib/wire/kafka_find_coordinator.h"
+#include "lib/wire/kafka_list_config_resources.h"
 
 #define OFFSETS      "__consumer_offsets"
 #define TRANSACTIONS "__transaction_state"
@@ -201,7 +201,7 @@ static void api_versions(struct cluster_describe *answer)
     static const struct kafka_api_versions_response_supported_feature features[] = {
 #define CLUSTER_FEATURE(text, low, high)                                                           \
     {.name = SLICE_LITERAL(text), .min_version = low, .max_version = high},
-#include "cluster/features.def"
+#include "cluster/metadata/features.def"
 #undef CLUSTER_FEATURE
     };
     struct kafka_api_versions_response *out = answer->call->answer;

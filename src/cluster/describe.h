@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/call.h"
-#include "cluster/image.h"
+#include "cluster/metadata/image.h"
 
 /* A broker as the client sees it. */
 struct cluster_node {

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/describe.h"
 #include "cluster/state.h"
-#include "wire/kafka_describe_log_dirs.h"
+#include "lib/wire/kafka_describe_log_dirs.h"
 
 /* Returns the number of offsets by which this replica trails the leader. */
 static int64_t lag_of(const struct cluster_replica *replica)

@@ -4,8 +4,8 @@
 
 #include "cluster/describe.h"
 #include "cluster/state.h"
-#include "wire/kafka_describe_topic_partitions.h"
-#include "wire/kafka_metadata.h"
+#include "lib/wire/kafka_describe_topic_partitions.h"
+#include "lib/wire/kafka_metadata.h"
 
 #define PARTITIONS_MAX 2000 /* per page: max.request.partition.size.limit */
 

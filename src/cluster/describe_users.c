@@ -1,8 +1,8 @@
 // Serves DescribeClientQuotas and DescribeUserScramCredentials from the metadata image.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/describe.h"
-#include "wire/kafka_describe_client_quotas.h"
-#include "wire/kafka_describe_user_scram_credentials.h"
+#include "lib/wire/kafka_describe_client_quotas.h"
+#include "lib/wire/kafka_describe_user_scram_credentials.h"
 
 /* --- quotas ----------------------------------------------------------------------------------- */
 

@@ -6,14 +6,14 @@
 
 #include "cluster/routing.h"
 #include "cluster/state.h"
-#include "wire/kafka_consumer.h"
-#include "wire/kafka_consumer_group_describe.h"
-#include "wire/kafka_describe_groups.h"
-#include "wire/kafka_describe_share_group_offsets.h"
-#include "wire/kafka_list_groups.h"
-#include "wire/kafka_offset_fetch.h"
-#include "wire/kafka_share_group_describe.h"
-#include "wire/kafka_streams_group_describe.h"
+#include "lib/wire/kafka_consumer.h"
+#include "lib/wire/kafka_consumer_group_describe.h"
+#include "lib/wire/kafka_describe_groups.h"
+#include "lib/wire/kafka_describe_share_group_offsets.h"
+#include "lib/wire/kafka_list_groups.h"
+#include "lib/wire/kafka_offset_fetch.h"
+#include "lib/wire/kafka_share_group_describe.h"
+#include "lib/wire/kafka_streams_group_describe.h"
 
 #define REQUEST_ITEMS_MAX 100 /* groups in one request */
 

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/arena.h"
-#include "base/text.h"
-#include "cluster/broker_client.h"
+#include "cluster/control/broker_client.h"
+#include "lib/base/arena.h"
+#include "lib/base/text.h"
 
 struct cluster;
 

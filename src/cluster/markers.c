@@ -3,7 +3,7 @@
 #include "cluster/markers.h"
 
 #include "cluster/state.h"
-#include "wire/kafka_write_txn_markers.h"
+#include "lib/wire/kafka_write_txn_markers.h"
 
 #define MARKERS_MAX 1000 /* in one request */
 

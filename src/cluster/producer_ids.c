@@ -3,7 +3,7 @@
 #include "cluster/producer_ids.h"
 
 #include "cluster/state.h"
-#include "wire/kafka_init_producer_id.h"
+#include "lib/wire/kafka_init_producer_id.h"
 
 void cluster_producer_ids_init(struct cluster_producer_ids *ids)
 {

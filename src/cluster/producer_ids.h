@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/call.h"
-#include "wire/kafka_allocate_producer_ids.h"
+#include "lib/wire/kafka_allocate_producer_ids.h"
 
 struct cluster_producer_ids {
     int64_t next;

@@ -6,8 +6,8 @@
 
 #include "cluster/routing.h"
 #include "cluster/state.h"
-#include "wire/kafka_fetch.h"
-#include "wire/kafka_list_offsets.h"
+#include "lib/wire/kafka_fetch.h"
+#include "lib/wire/kafka_list_offsets.h"
 
 #define WAIT_MS            500 /* how long the leader waits for the first record */
 #define SIZE_MAX_FETCH     (10 << 20)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/state.h"
-#include "wire/kafka_delete_topics.h"
+#include "lib/wire/kafka_delete_topics.h"
 
 #define VERSION   6 /* the first version with topic ids */
 #define REMOVE_MS 30000

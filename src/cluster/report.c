@@ -1,6 +1,6 @@
 // Reports this node's lifecycle state and the cluster's metadata as JSON.
 // SPDX-License-Identifier: Apache-2.0
-#include "cluster/safe_stop.h"
+#include "cluster/replication/safe_stop.h"
 #include "cluster/state.h"
 
 static const char *state_name(const struct cluster *cluster)

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/routing.h"
 
-#include "base/hash.h"
 #include "cluster/state.h"
+#include "lib/base/hash.h"
 
 int32_t cluster_routing_leader(const struct cluster *cluster, const struct uuid *topic,
                                int32_t partition)

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/slice.h"
-#include "base/uuid.h"
+#include "lib/base/slice.h"
+#include "lib/base/uuid.h"
 
 struct cluster;
 

@@ -4,13 +4,13 @@
 
 #include <stdio.h>
 
-#include "base/hash.h"
 #include "cluster/state.h"
-#include "wire/kafka_delete_share_group_state.h"
-#include "wire/kafka_initialize_share_group_state.h"
-#include "wire/kafka_read_share_group_state.h"
-#include "wire/kafka_read_share_group_state_summary.h"
-#include "wire/kafka_write_share_group_state.h"
+#include "lib/base/hash.h"
+#include "lib/wire/kafka_delete_share_group_state.h"
+#include "lib/wire/kafka_initialize_share_group_state.h"
+#include "lib/wire/kafka_read_share_group_state.h"
+#include "lib/wire/kafka_read_share_group_state_summary.h"
+#include "lib/wire/kafka_write_share_group_state.h"
 
 #define SHARE_TOPIC      "__share_group_state"
 #define PARTITION_DIGITS 12

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/arena.h"
-#include "base/uuid.h"
-#include "reactor/reactor.h"
+#include "lib/base/arena.h"
+#include "lib/base/uuid.h"
+#include "lib/reactor/reactor.h"
 
 struct cluster;
 

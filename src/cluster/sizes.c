@@ -4,7 +4,7 @@
 
 #include "cluster/routing.h"
 #include "cluster/state.h"
-#include "wire/kafka_describe_log_dirs.h"
+#include "lib/wire/kafka_describe_log_dirs.h"
 
 #define REQUEST_TIMEOUT_MS 5000
 #define REQUEST_ITEMS_MAX  1000 /* in one request */

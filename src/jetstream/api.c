@@ -7,10 +7,10 @@
 
 #include <stdlib.h>
 
-#include "base/subject.h"
-#include "jetstream/stream.h"
+#include "jetstream/stream/stream.h"
 #include "jetstream/transfer.h"
-#include "wire/nats_headers.h"
+#include "lib/base/subject.h"
+#include "lib/wire/nats_headers.h"
 
 #define PREFIX         "$JS.API."
 #define ARENA_SIZE_MAX ((size_t)256 << 20)

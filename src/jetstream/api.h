@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/state.h"
+#include "jetstream/stream/state.h"
 
 /* A request handler. rest is the part of the subject after the API name. The handler must finish
  * the request with _send, _refuse or _drop, immediately or later. */

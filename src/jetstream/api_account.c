@@ -3,14 +3,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "jetstream/account.h"
-#include "jetstream/advisory.h"
 #include "jetstream/api.h"
-#include "jetstream/creator.h"
-#include "jetstream/dispatcher.h"
-#include "jetstream/drain.h"
-#include "jetstream/info.h"
-#include "jetstream/stream.h"
+#include "jetstream/stream/account.h"
+#include "jetstream/stream/advisory.h"
+#include "jetstream/stream/creator.h"
+#include "jetstream/stream/dispatcher.h"
+#include "jetstream/stream/drain.h"
+#include "jetstream/stream/info.h"
+#include "jetstream/stream/stream.h"
 
 /* --- INFO ------------------------------------------------------------------------------------- */
 

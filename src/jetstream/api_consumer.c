@@ -3,17 +3,17 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/subject.h"
-#include "jetstream/advisory.h"
 #include "jetstream/api.h"
-#include "jetstream/info.h"
-#include "jetstream/json.h"
-#include "jetstream/limits.h"
-#include "jetstream/overlap.h"
-#include "jetstream/request.h"
-#include "jetstream/retention_scan.h"
-#include "jetstream/state_store.h"
-#include "jetstream/stream.h"
+#include "jetstream/config/overlap.h"
+#include "jetstream/config/request.h"
+#include "jetstream/gocompat/json.h"
+#include "jetstream/stream/advisory.h"
+#include "jetstream/stream/info.h"
+#include "jetstream/stream/limits.h"
+#include "jetstream/stream/retention_scan.h"
+#include "jetstream/stream/state_store.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/subject.h"
 
 #define NAMES_MAX 1024
 #define LIST_MAX  256

@@ -4,14 +4,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/subject.h"
 #include "jetstream/api.h"
-#include "jetstream/find.h"
-#include "jetstream/json.h"
-#include "jetstream/republish.h"
-#include "jetstream/source.h"
-#include "jetstream/stream.h"
-#include "jetstream/time.h"
+#include "jetstream/gocompat/json.h"
+#include "jetstream/gocompat/time.h"
+#include "jetstream/stream/find.h"
+#include "jetstream/stream/republish.h"
+#include "jetstream/stream/source.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/subject.h"
 
 #define LASTS_MAX 1024
 

@@ -3,15 +3,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/base64.h"
 #include "jetstream/api.h"
-#include "jetstream/find.h"
-#include "jetstream/json.h"
-#include "jetstream/limits.h"
-#include "jetstream/read.h"
-#include "jetstream/request.h"
-#include "jetstream/stream.h"
-#include "jetstream/time.h"
+#include "jetstream/config/request.h"
+#include "jetstream/gocompat/json.h"
+#include "jetstream/gocompat/time.h"
+#include "jetstream/stream/find.h"
+#include "jetstream/stream/limits.h"
+#include "jetstream/stream/read.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/base64.h"
 
 /* --- STREAM.MSG.GET --------------------------------------------------------------------------- */
 

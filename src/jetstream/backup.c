@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "base/endian.h"
-#include "base/varint.h"
+#include "lib/base/endian.h"
+#include "lib/base/varint.h"
 
 #define ARCHIVE_HEAD  "NATSARC1"
 #define CONSUMERS     "consumers/"

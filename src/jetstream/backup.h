@@ -6,7 +6,7 @@
 // per consumer.
 #pragma once
 
-#include "record/codec.h"
+#include "lib/record/codec.h"
 
 enum jetstream_backup_kind {
     JETSTREAM_BACKUP_MESSAGE,

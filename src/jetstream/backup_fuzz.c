@@ -1,8 +1,8 @@
 // Fuzz target for decompressed backups and the consumer states in them.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/backup.h"
-#include "jetstream/consumer_import.h"
-#include "jetstream/json_read.h"
+#include "jetstream/consumer/consumer_import.h"
+#include "jetstream/gocompat/json_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,17 +4,17 @@
 
 #include <stdlib.h>
 
-#include "jetstream/account.h"
 #include "jetstream/api.h"
-#include "jetstream/checkpoint.h"
-#include "jetstream/dispatcher.h"
-#include "jetstream/read.h"
 #include "jetstream/restore.h"
 #include "jetstream/snapshot.h"
-#include "jetstream/source_position.h"
-#include "jetstream/state_store.h"
-#include "jetstream/stream.h"
-#include "jetstream/zones.h"
+#include "jetstream/stream/account.h"
+#include "jetstream/stream/checkpoint.h"
+#include "jetstream/stream/dispatcher.h"
+#include "jetstream/stream/read.h"
+#include "jetstream/stream/source_position.h"
+#include "jetstream/stream/state_store.h"
+#include "jetstream/stream/stream.h"
+#include "jetstream/stream/zones.h"
 
 #define LOAD_RETRY_NS UINT64_C(1000000000)
 

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/options.h"
+#include "jetstream/stream/options.h"
 
 struct jetstream;
 

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "jetstream/json.h"
+#include "jetstream/gocompat/json.h"
 
 #define CLOCK_CHECK_EVERY 256 /* subjects between clock checks */
 

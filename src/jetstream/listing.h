@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/request.h"
-#include "jetstream/state.h"
+#include "jetstream/config/request.h"
+#include "jetstream/stream/state.h"
 
 #define JETSTREAM_LISTING_MAX 100000 /* subjects per response, as in nats-server */
 

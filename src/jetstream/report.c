@@ -4,12 +4,12 @@
 
 #include <inttypes.h>
 
-#include "base/exposition.h"
-#include "jetstream/account.h"
-#include "jetstream/info.h"
-#include "jetstream/json.h"
-#include "jetstream/source.h"
-#include "jetstream/stream.h"
+#include "jetstream/gocompat/json.h"
+#include "jetstream/stream/account.h"
+#include "jetstream/stream/info.h"
+#include "jetstream/stream/source.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/exposition.h"
 
 /* --- /jsz ------------------------------------------------------------------------------------- */
 

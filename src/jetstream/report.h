@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/text.h"
 #include "jetstream/jetstream.h"
+#include "lib/base/text.h"
 
 struct jetstream;
 

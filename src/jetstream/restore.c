@@ -5,16 +5,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "jetstream/account.h"
-#include "jetstream/advisory.h"
 #include "jetstream/api.h"
-#include "jetstream/drain.h"
-#include "jetstream/json.h"
-#include "jetstream/json_read.h"
+#include "jetstream/gocompat/json.h"
+#include "jetstream/gocompat/json_read.h"
 #include "jetstream/restore_state.h"
-#include "jetstream/retention_scan.h"
-#include "jetstream/state_store.h"
-#include "jetstream/stream.h"
+#include "jetstream/stream/account.h"
+#include "jetstream/stream/advisory.h"
+#include "jetstream/stream/drain.h"
+#include "jetstream/stream/retention_scan.h"
+#include "jetstream/stream/state_store.h"
+#include "jetstream/stream/stream.h"
 
 #define BATCH_MAX   ((size_t)80 << 20)
 #define TIMEOUT_NS  UINT64_C(30000000000)

@@ -6,7 +6,7 @@
 // deletes it if the restore was interrupted.
 #pragma once
 
-#include "jetstream/state.h"
+#include "jetstream/stream/state.h"
 
 /* Name of the record that marks a stream during its restore. It is not a valid consumer name. */
 #define JETSTREAM_RESTORE_MARK ".restoring"

@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "jetstream/consumer_import.h"
-#include "jetstream/creator.h"
-#include "jetstream/json.h"
-#include "jetstream/json_read.h"
+#include "jetstream/consumer/consumer_import.h"
+#include "jetstream/gocompat/json.h"
+#include "jetstream/gocompat/json_read.h"
 #include "jetstream/restore_state.h"
-#include "jetstream/state_store.h"
+#include "jetstream/stream/creator.h"
+#include "jetstream/stream/state_store.h"
 
 #define BATCH_SIZE ((size_t)1 << 20)
 #define FILL_MAX   64 /* largest sequence gap within a record batch */

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "jetstream/backup.h"
-#include "jetstream/gap_batch.h"
-#include "jetstream/s2.h"
-#include "jetstream/state.h"
+#include "jetstream/gocompat/s2.h"
+#include "jetstream/stream/gap_batch.h"
+#include "jetstream/stream/state.h"
 #include "jetstream/transfer.h"
 
 struct restore_consumer {

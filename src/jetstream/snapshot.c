@@ -4,18 +4,18 @@
 
 #include <stdlib.h>
 
-#include "base/subject.h"
 #include "jetstream/api.h"
 #include "jetstream/backup.h"
-#include "jetstream/consumer_import.h"
-#include "jetstream/dispatcher.h"
-#include "jetstream/info.h"
-#include "jetstream/json.h"
-#include "jetstream/read.h"
-#include "jetstream/request.h"
-#include "jetstream/s2.h"
-#include "jetstream/stream.h"
+#include "jetstream/config/request.h"
+#include "jetstream/consumer/consumer_import.h"
+#include "jetstream/gocompat/json.h"
+#include "jetstream/gocompat/s2.h"
+#include "jetstream/stream/dispatcher.h"
+#include "jetstream/stream/info.h"
+#include "jetstream/stream/read.h"
+#include "jetstream/stream/stream.h"
 #include "jetstream/transfer.h"
+#include "lib/base/subject.h"
 
 /* As in nats-server. */
 #define CHUNK_DEFAULT  ((int64_t)128 << 10)

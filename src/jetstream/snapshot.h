@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/state.h"
+#include "jetstream/stream/state.h"
 
 /* Cancels all snapshots in progress. */
 void jetstream_snapshot_close(struct jetstream *js);

@@ -5,8 +5,8 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-#include "jetstream/advisory.h"
-#include "jetstream/json.h"
+#include "jetstream/gocompat/json.h"
+#include "jetstream/stream/advisory.h"
 
 #define TYPES "io.nats.jetstream.advisory.v1."
 

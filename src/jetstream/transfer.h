@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "jetstream/state.h"
+#include "jetstream/stream/state.h"
 
 /* A backup or restore in progress. */
 struct jetstream_transfer {

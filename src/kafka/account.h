@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Names are converted to stored names when a request is decoded, and back when its response is
-// encoded, using the codecs' tables (wire/kafka_names.h). Handlers see only stored names.
+// encoded, using the codecs' tables (lib/wire/kafka_names.h). Handlers see only stored names.
 #pragma once
 
 #include "broker/account.h"
 #include "kafka/request.h"
-#include "security/acl.h"
+#include "lib/security/acl.h"
 
 /* Call before the handler for a client of such an account. Returns false if the request was
  * rejected. */

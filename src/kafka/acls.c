@@ -7,9 +7,9 @@
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "wire/kafka_create_acls.h"
-#include "wire/kafka_delete_acls.h"
-#include "wire/kafka_describe_acls.h"
+#include "lib/wire/kafka_create_acls.h"
+#include "lib/wire/kafka_delete_acls.h"
+#include "lib/wire/kafka_describe_acls.h"
 
 #define NO_AUTHORIZER SLICE_LITERAL("No Authorizer is configured.")
 

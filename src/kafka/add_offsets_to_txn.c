@@ -3,8 +3,8 @@
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "transaction/transaction.h"
-#include "wire/kafka_add_offsets_to_txn.h"
+#include "lib/wire/kafka_add_offsets_to_txn.h"
+#include "state/transaction/transaction.h"
 
 struct offsets_state {
     struct transaction_add add;

@@ -6,8 +6,8 @@
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "transaction/transaction.h"
-#include "wire/kafka_add_partitions_to_txn.h"
+#include "lib/wire/kafka_add_partitions_to_txn.h"
+#include "state/transaction/transaction.h"
 
 /* Requests carry several transactions from this version on. */
 #define ADD_MANY_VERSION 4

@@ -1,10 +1,8 @@
 // AlterConfigs and IncrementalAlterConfigs: settings of topics, of this broker, of groups.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_alter_configs.h"
-#include "wire/kafka_incremental_alter_configs.h"
+#include "lib/wire/kafka_alter_configs.h"
+#include "lib/wire/kafka_incremental_alter_configs.h"
 
-#include "base/map.h"
-#include "group/settings.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
@@ -13,7 +11,9 @@
 #include "kafka/loggers.h"
 #include "kafka/state.h"
 #include "kafka/topic.h"
-#include "telemetry/telemetry.h"
+#include "lib/base/map.h"
+#include "state/group/settings.h"
+#include "state/telemetry/telemetry.h"
 
 /* One resource, whichever of the two requests names it. */
 struct alter_one {

@@ -5,7 +5,7 @@
 #include "kafka/handlers.h"
 #include "kafka/state.h"
 #include "kafka/topic.h"
-#include "wire/kafka_alter_replica_log_dirs.h"
+#include "lib/wire/kafka_alter_replica_log_dirs.h"
 
 static int16_t dir_validate(const struct kafka_request *request, struct slice path,
                             struct slice topic, int32_t index)

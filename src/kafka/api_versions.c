@@ -1,11 +1,11 @@
 // ApiVersions: what is answered here, and in which versions. KIP-35, KIP-511, KIP-584.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_api_versions.h"
+#include "lib/wire/kafka_api_versions.h"
 
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/routing.h"
-#include "telemetry/telemetry.h"
+#include "state/telemetry/telemetry.h"
 
 /* Letters, digits, '-' and '.', beginning and ending with a letter or digit, as Kafka demands. */
 static bool software_text_ok(struct slice text)

@@ -1,12 +1,12 @@
 // DescribeClientQuotas and AlterClientQuotas. KIP-546.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_alter_client_quotas.h"
-#include "wire/kafka_describe_client_quotas.h"
+#include "lib/wire/kafka_alter_client_quotas.h"
+#include "lib/wire/kafka_describe_client_quotas.h"
 
 #include "kafka/account.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "quota/quota.h"
+#include "state/quota/quota.h"
 
 /* --- DescribeClientQuotas --------------------------------------------------------------------- */
 

@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
-#include "base/text.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
 #include "kafka/conn.h"
 #include "kafka/endpoint.h"
 #include "kafka/state.h"
+#include "lib/base/text.h"
 
 enum static_setting { BROKER_ID, LISTENERS, ADVERTISED, PROTOCOLS, LOG_DIRS, STATIC_COUNT };
 

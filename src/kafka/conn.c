@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
@@ -13,7 +12,8 @@
 #include "kafka/routing.h"
 #include "kafka/share.h"
 #include "kafka/state.h"
-#include "security/certificate.h"
+#include "lib/base/endian.h"
+#include "lib/security/certificate.h"
 
 /* key, version, correlation id: less cannot be a request */
 #define KAFKA_FRAME_SIZE_MIN 8

@@ -4,9 +4,9 @@
 
 #include "kafka/request.h"
 #include "kafka/usage.h"
-#include "quota/quota.h"
-#include "reactor/conn.h"
-#include "security/principal.h"
+#include "lib/reactor/conn.h"
+#include "lib/security/principal.h"
+#include "state/quota/quota.h"
 
 struct kafka_listener;
 

@@ -3,8 +3,8 @@
 #include "kafka/kafka_fixture.h"
 
 #include "broker/state.h"
-#include "wire/kafka_api_versions.h"
-#include "wire/kafka_metadata.h"
+#include "lib/wire/kafka_api_versions.h"
+#include "lib/wire/kafka_metadata.h"
 
 static void api_versions_lists_what_is_answered(void **state)
 {

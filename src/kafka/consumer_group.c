@@ -1,14 +1,14 @@
 // ConsumerGroupHeartbeat and ConsumerGroupDescribe. KIP-848.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "wire/kafka_consumer_group_describe.h"
-#include "wire/kafka_consumer_group_heartbeat.h"
+#include "lib/wire/kafka_consumer_group_describe.h"
+#include "lib/wire/kafka_consumer_group_heartbeat.h"
+#include "state/group/group.h"
 
 #define MEMBER_TYPE_CLASSIC  0
 #define MEMBER_TYPE_CONSUMER 1

@@ -8,7 +8,7 @@
 // An assignment is version i16, partitions in the same format as the owned ones, and user data.
 #include "kafka/consumer_protocol.h"
 
-#include "base/endian.h"
+#include "lib/base/endian.h"
 
 struct rewriting {
     const struct broker_account *account;

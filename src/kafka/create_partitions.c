@@ -5,7 +5,7 @@
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
 #include "kafka/topic.h"
-#include "wire/kafka_create_partitions.h"
+#include "lib/wire/kafka_create_partitions.h"
 
 /* Clients know THROTTLING_QUOTA_EXCEEDED from this version on (KIP-599). */
 #define CREATE_STRICT_VERSION 3

@@ -1,6 +1,5 @@
 // CreateTopics: makes topics, or says why they cannot be made.
 // SPDX-License-Identifier: Apache-2.0
-#include "base/map.h"
 #include "broker/topic_config.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
@@ -8,7 +7,8 @@
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
 #include "kafka/topic.h"
-#include "wire/kafka_create_topics.h"
+#include "lib/base/map.h"
+#include "lib/wire/kafka_create_topics.h"
 
 /* Clients know THROTTLING_QUOTA_EXCEEDED from this version on (KIP-599). */
 #define CREATE_STRICT_VERSION 6

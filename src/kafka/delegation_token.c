@@ -1,17 +1,17 @@
 // The delegation token APIs and their authorization. A token authenticates as its owner. KIP-48.
 // SPDX-License-Identifier: Apache-2.0
-#include "base/map.h"
-#include "base/text.h"
 #include "broker/account.h"
 #include "kafka/authorizer.h"
 #include "kafka/conn.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "users/token.h"
-#include "wire/kafka_create_delegation_token.h"
-#include "wire/kafka_describe_delegation_token.h"
-#include "wire/kafka_expire_delegation_token.h"
-#include "wire/kafka_renew_delegation_token.h"
+#include "lib/base/map.h"
+#include "lib/base/text.h"
+#include "lib/wire/kafka_create_delegation_token.h"
+#include "lib/wire/kafka_describe_delegation_token.h"
+#include "lib/wire/kafka_expire_delegation_token.h"
+#include "lib/wire/kafka_renew_delegation_token.h"
+#include "state/users/token.h"
 
 #define USER "User"
 

@@ -1,10 +1,10 @@
 // DeleteGroups: deletes empty groups with their offsets.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_delete_groups.h"
+#include "lib/wire/kafka_delete_groups.h"
+#include "state/group/group.h"
 
 struct delete_part {
     struct group_delete call;

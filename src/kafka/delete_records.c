@@ -1,6 +1,6 @@
 // DeleteRecords: moves the start of logs. KIP-107.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_delete_records.h"
+#include "lib/wire/kafka_delete_records.h"
 
 #include "broker/topic_config.h"
 #include "kafka/authorizer.h"

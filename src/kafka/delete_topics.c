@@ -1,13 +1,13 @@
 // DeleteTopics, by name or by id.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_delete_topics.h"
+#include "lib/wire/kafka_delete_topics.h"
 
-#include "base/map.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
 #include "kafka/topic.h"
+#include "lib/base/map.h"
 
 /* From this version on clients know THROTTLING_QUOTA_EXCEEDED (KIP-599). */
 #define DELETE_STRICT_VERSION 5

@@ -4,7 +4,7 @@
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_describe_cluster.h"
+#include "lib/wire/kafka_describe_cluster.h"
 
 enum endpoint_type { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };
 

@@ -1,16 +1,16 @@
 // DescribeConfigs: the values, sources and documentation of settings.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_describe_configs.h"
+#include "lib/wire/kafka_describe_configs.h"
 
 #include "broker/topic_config.h"
-#include "group/settings.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/loggers.h"
 #include "kafka/topic.h"
-#include "telemetry/telemetry.h"
+#include "state/group/settings.h"
+#include "state/telemetry/telemetry.h"
 
 struct describe {
     struct kafka_request *request;

@@ -1,11 +1,11 @@
 // DescribeGroups: state and members of classic groups.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_describe_groups.h"
+#include "lib/wire/kafka_describe_groups.h"
+#include "state/group/group.h"
 
 struct describe_part {
     struct kafka_fanout_part base;

@@ -5,7 +5,7 @@
 #include "kafka/handlers.h"
 #include "kafka/state.h"
 #include "kafka/topic.h"
-#include "wire/kafka_describe_log_dirs.h"
+#include "lib/wire/kafka_describe_log_dirs.h"
 
 struct dirs_part {
     struct broker_partition_state call;

@@ -1,6 +1,6 @@
 // DescribeProducers: the producers that a partition knows, and where their transactions began.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_describe_producers.h"
+#include "lib/wire/kafka_describe_producers.h"
 
 #include "kafka/authorizer.h"
 #include "kafka/error.h"

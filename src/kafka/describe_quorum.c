@@ -3,7 +3,7 @@
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_describe_quorum.h"
+#include "lib/wire/kafka_describe_quorum.h"
 
 #define QUORUM_TOPIC "__cluster_metadata"
 

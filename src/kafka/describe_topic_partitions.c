@@ -1,6 +1,6 @@
 // DescribeTopicPartitions: metadata of topics page by page. KIP-966.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_describe_topic_partitions.h"
+#include "lib/wire/kafka_describe_topic_partitions.h"
 
 #include <stdlib.h>
 

@@ -6,8 +6,8 @@
 #include "kafka/error.h"
 #include "kafka/fanout.h"
 #include "kafka/handlers.h"
-#include "transaction/transaction.h"
-#include "wire/kafka_describe_transactions.h"
+#include "lib/wire/kafka_describe_transactions.h"
+#include "state/transaction/transaction.h"
 
 struct describe_part {
     struct kafka_fanout_part base;

@@ -3,7 +3,7 @@
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "wire/kafka_elect_leaders.h"
+#include "lib/wire/kafka_elect_leaders.h"
 
 enum election { ELECTION_PREFERRED, ELECTION_UNCLEAN, ELECTION_COUNT };
 

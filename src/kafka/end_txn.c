@@ -3,8 +3,8 @@
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "transaction/transaction.h"
-#include "wire/kafka_end_txn.h"
+#include "lib/wire/kafka_end_txn.h"
+#include "state/transaction/transaction.h"
 
 /* The producer's epoch grows with each transaction from this version on. */
 #define END_BUMP_VERSION 5

@@ -8,7 +8,7 @@
 
 #include "kafka/conn.h"
 #include "kafka/state.h"
-#include "security/certificate.h"
+#include "lib/security/certificate.h"
 
 /* The host at which the client has reached this address. */
 static bool text_of(struct kafka_request *request, int family, const void *address,

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/err.h"
+#include "lib/base/err.h"
 
 enum kafka_error {
 #define KAFKA_ERROR(name, code) KAFKA_##name = (code),

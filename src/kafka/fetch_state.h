@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "wire/kafka_fetch.h"
+#include "lib/wire/kafka_fetch.h"
 
 #include "kafka/request.h"
 #include "kafka/session.h"

@@ -2,10 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/kafka_fixture.h"
 
-#include "wire/kafka_delete_topics.h"
-#include "wire/kafka_fetch.h"
-#include "wire/kafka_list_offsets.h"
-#include "wire/kafka_metadata.h"
+#include "lib/wire/kafka_delete_topics.h"
+#include "lib/wire/kafka_fetch.h"
+#include "lib/wire/kafka_list_offsets.h"
+#include "lib/wire/kafka_metadata.h"
 
 #define PARTS_MAX 8
 

@@ -4,7 +4,7 @@
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_find_coordinator.h"
+#include "lib/wire/kafka_find_coordinator.h"
 
 enum coordinator_type { COORDINATOR_GROUP, COORDINATOR_TRANSACTION, COORDINATOR_SHARE };
 

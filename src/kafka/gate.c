@@ -4,10 +4,10 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
 #include "cluster/coordinators.h"
 #include "kafka/error.h"
 #include "kafka/state.h"
+#include "lib/base/endian.h"
 
 #define GATE_KEY_SIZE (8 + sizeof(struct broker_partition *))
 

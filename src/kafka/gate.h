@@ -7,7 +7,7 @@
 #pragma once
 
 #include "kafka/request.h"
-#include "transaction/transaction.h"
+#include "state/transaction/transaction.h"
 
 /* An append of a transactional batch. All but append is the gate's after kafka_gate_append; slices
  * stay valid until done. */

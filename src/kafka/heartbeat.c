@@ -1,10 +1,10 @@
 // Heartbeat: extends the session of a member of a classic group.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_heartbeat.h"
+#include "lib/wire/kafka_heartbeat.h"
+#include "state/group/group.h"
 
 struct heartbeat_state {
     struct group_heartbeat heartbeat;

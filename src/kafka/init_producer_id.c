@@ -1,11 +1,11 @@
 // InitProducerId: ids for idempotent producers, and the claim of a transactional id.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_init_producer_id.h"
+#include "lib/wire/kafka_init_producer_id.h"
 
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "transaction/transaction.h"
+#include "state/transaction/transaction.h"
 
 /* PRODUCER_FENCED is known from this version on. */
 #define FENCE_KNOWN_VERSION 4

@@ -1,11 +1,11 @@
 // JoinGroup: adds a member to a classic group and returns the new generation.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_join_group.h"
+#include "lib/wire/kafka_join_group.h"
+#include "state/group/group.h"
 
 struct join_state {
     struct group_join join;

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "reactor/reactor.h"
-#include "security/bearer.h"
-#include "security/tls.h"
+#include "lib/reactor/reactor.h"
+#include "lib/security/bearer.h"
+#include "lib/security/tls.h"
 
 enum kafka_jwks_limit {
     KAFKA_JWKS_HOLD_MS = 5000,   /* longest time that a login waits for keys */

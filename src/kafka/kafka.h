@@ -4,8 +4,8 @@
 
 #include "broker/broker.h"
 #include "broker/topic_config.h"
-#include "reactor/conn.h"
-#include "security/tls.h"
+#include "lib/reactor/conn.h"
+#include "lib/security/tls.h"
 
 struct cluster;
 struct kafka;

@@ -14,21 +14,21 @@
 #include <cmocka.h>
 
 #include "broker/store_fixture.h"
-#include "group/group.h"
 #include "kafka/conn.h"
 #include "kafka/error.h"
 #include "kafka/kafka.h"
 #include "kafka/state.h"
-#include "queue/share.h"
-#include "quota/quota.h"
-#include "record/build.h"
-#include "telemetry/telemetry.h"
-#include "transaction/transaction.h"
-#include "users/scram.h"
-#include "users/token.h"
-#include "wire/kafka_create_topics.h"
-#include "wire/kafka_frame.h"
-#include "wire/kafka_produce.h"
+#include "lib/record/build.h"
+#include "lib/wire/kafka_create_topics.h"
+#include "lib/wire/kafka_frame.h"
+#include "lib/wire/kafka_produce.h"
+#include "state/group/group.h"
+#include "state/quota/quota.h"
+#include "state/share/share.h"
+#include "state/telemetry/telemetry.h"
+#include "state/transaction/transaction.h"
+#include "state/users/scram.h"
+#include "state/users/token.h"
 
 #define PEER_TURNS_MAX 20000
 

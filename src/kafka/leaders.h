@@ -4,7 +4,7 @@
 
 #include "cluster/call.h"
 #include "kafka/request.h"
-#include "wire/kafka_metadata.h"
+#include "lib/wire/kafka_metadata.h"
 
 struct kafka_leaders_partition {
     struct uuid topic_id; /* zero if the topic is identified by name */

@@ -1,10 +1,10 @@
 // LeaveGroup: removes members from a classic group.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_leave_group.h"
+#include "lib/wire/kafka_leave_group.h"
+#include "state/group/group.h"
 
 struct leave_state {
     struct group_leave leave;

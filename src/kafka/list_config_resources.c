@@ -1,15 +1,15 @@
 // ListConfigResources: what there is that has settings. KIP-714, KIP-1142.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_list_config_resources.h"
+#include "lib/wire/kafka_list_config_resources.h"
 
 #include <stdio.h>
 
-#include "group/settings.h"
 #include "kafka/account.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "telemetry/telemetry.h"
+#include "state/group/settings.h"
+#include "state/telemetry/telemetry.h"
 
 #define NODE_TEXT_SIZE 12
 

@@ -1,11 +1,11 @@
 // ListGroups: lists groups, optionally filtered by type and state.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_list_groups.h"
+#include "lib/wire/kafka_list_groups.h"
+#include "state/group/group.h"
 
 /* Cache size for state and type names: twice the number that exist. */
 #define FILTER_KNOWN_MAX 32

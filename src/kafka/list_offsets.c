@@ -1,12 +1,12 @@
 // ListOffsets: offsets by time or by their special names.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_list_offsets.h"
+#include "lib/wire/kafka_list_offsets.h"
 
-#include "base/map.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
+#include "lib/base/map.h"
 
 /* From this version on clients know of offsets that are not available yet (KIP-207). */
 #define OFFSETS_LATE_VERSION 5

@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/regex.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "transaction/transaction.h"
-#include "wire/kafka_list_transactions.h"
+#include "lib/base/regex.h"
+#include "lib/wire/kafka_list_transactions.h"
+#include "state/transaction/transaction.h"
 
 /* Steps that a pattern may take to be matched with all ids: some, and more for each byte of them.
  */

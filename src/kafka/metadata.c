@@ -1,13 +1,13 @@
 // Metadata: nodes, topics, partitions; makes topics that are asked for when that is allowed.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_metadata.h"
+#include "lib/wire/kafka_metadata.h"
 
-#include "base/map.h"
 #include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
+#include "lib/base/map.h"
 
 /* A request for more of them takes long. */
 #define METADATA_TOPICS_AT_ONCE 256

@@ -1,11 +1,11 @@
 // OffsetCommit: a group commits offsets.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "wire/kafka_offset_commit.h"
+#include "lib/wire/kafka_offset_commit.h"
+#include "state/group/group.h"
 
 struct commit_state {
     struct group_offset_commit commit;

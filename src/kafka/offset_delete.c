@@ -1,11 +1,11 @@
 // OffsetDelete: deletes committed offsets of a group.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "wire/kafka_offset_delete.h"
+#include "lib/wire/kafka_offset_delete.h"
+#include "state/group/group.h"
 
 struct deletion_state {
     struct group_forget deletion;

@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "wire/kafka_offset_fetch.h"
+#include "lib/wire/kafka_offset_fetch.h"
+#include "state/group/group.h"
 
 struct fetch_part {
     struct kafka_fanout_part base;

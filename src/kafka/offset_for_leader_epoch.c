@@ -1,6 +1,6 @@
 // OffsetForLeaderEpoch: where a leader's time ended. KIP-101, KIP-279.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_offset_for_leader_epoch.h"
+#include "lib/wire/kafka_offset_for_leader_epoch.h"
 
 #include "kafka/authorizer.h"
 #include "kafka/error.h"

@@ -3,8 +3,8 @@
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "wire/kafka_alter_partition_reassignments.h"
-#include "wire/kafka_list_partition_reassignments.h"
+#include "lib/wire/kafka_alter_partition_reassignments.h"
+#include "lib/wire/kafka_list_partition_reassignments.h"
 
 static void
 reassign_validate(struct kafka_request *request, struct slice topic,

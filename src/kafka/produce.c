@@ -1,6 +1,6 @@
 // Produce: checks what a request may hold, appends each batch, answers when all are durable.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_produce.h"
+#include "lib/wire/kafka_produce.h"
 
 #include <stdlib.h>
 

@@ -9,7 +9,7 @@
 #include "kafka/conn.h"
 #include "kafka/fetch_state.h"
 #include "kafka/state.h"
-#include "quota/quota.h"
+#include "state/quota/quota.h"
 
 /* NULL: there are no rules, or the connection has gone. */
 static struct quota_client *quota_client(struct kafka_request *request)

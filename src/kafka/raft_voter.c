@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_add_raft_voter.h"
-#include "wire/kafka_remove_raft_voter.h"
+#include "lib/wire/kafka_add_raft_voter.h"
+#include "lib/wire/kafka_remove_raft_voter.h"
 
 /* A request with another cluster's id gets INCONSISTENT_CLUSTER_ID. */
 static int16_t voters_refuse(struct kafka_request *request, struct slice cluster_id,

@@ -4,10 +4,10 @@
 
 #include <inttypes.h>
 
-#include "base/exposition.h"
 #include "kafka/handlers.h"
 #include "kafka/state.h"
-#include "wire/kafka_apis.h"
+#include "lib/base/exposition.h"
+#include "lib/wire/kafka_apis.h"
 
 #define NS_PER_S 1e9
 

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/metrics.h"
-#include "base/text.h"
 #include "kafka/kafka.h"
+#include "lib/base/metrics.h"
+#include "lib/base/text.h"
 
 enum kafka_report_time { KAFKA_REPORT_PRODUCE, KAFKA_REPORT_FETCH, KAFKA_REPORT_TIMES };
 

@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/arena.h"
 #include "broker/authorizer.h"
 #include "broker/broker.h"
-#include "reactor/conn.h"
-#include "wire/kafka_codec.h"
-#include "wire/kafka_frame.h"
+#include "lib/base/arena.h"
+#include "lib/reactor/conn.h"
+#include "lib/wire/kafka_codec.h"
+#include "lib/wire/kafka_frame.h"
 
 /* A result of the broker that lies in an arena of its own. */
 #define KAFKA_RESULT_SIZE_MAX ((size_t)256 << 20)

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "kafka/handlers.h"
-#include "wire/kafka_api_versions.h"
+#include "lib/wire/kafka_api_versions.h"
 
 /* Returns the handler for the request: the route from routing.def in a cluster, otherwise handler
  * itself. */

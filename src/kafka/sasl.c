@@ -5,17 +5,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/base64.h"
 #include "broker/account.h"
 #include "kafka/audit.h"
 #include "kafka/conn.h"
 #include "kafka/endpoint.h"
 #include "kafka/handlers.h"
 #include "kafka/state.h"
-#include "users/scram.h"
-#include "users/token.h"
-#include "wire/kafka_sasl_authenticate.h"
-#include "wire/kafka_sasl_handshake.h"
+#include "lib/base/base64.h"
+#include "lib/wire/kafka_sasl_authenticate.h"
+#include "lib/wire/kafka_sasl_handshake.h"
+#include "state/users/scram.h"
+#include "state/users/token.h"
 
 enum stage {
     STAGE_BEGIN,     /* expects ApiVersions or SaslHandshake */

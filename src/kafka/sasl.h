@@ -2,10 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/map.h"
 #include "kafka/jwks.h"
 #include "kafka/request.h"
-#include "security/sasl.h"
+#include "lib/base/map.h"
+#include "lib/security/sasl.h"
 
 enum kafka_sasl_limit {
     KAFKA_SASL_OPEN_MAX = 1024,      /* logins in progress per core; a new one evicts the oldest */

@@ -3,12 +3,12 @@
 #include "kafka/kafka_fixture.h"
 
 #include "kafka/sasl.h"
-#include "security/bearer_sample.h"
-#include "security/scram_fixture.h"
-#include "wire/kafka_api_versions.h"
-#include "wire/kafka_metadata.h"
-#include "wire/kafka_sasl_authenticate.h"
-#include "wire/kafka_sasl_handshake.h"
+#include "lib/security/bearer_sample.h"
+#include "lib/security/scram_fixture.h"
+#include "lib/wire/kafka_api_versions.h"
+#include "lib/wire/kafka_metadata.h"
+#include "lib/wire/kafka_sasl_authenticate.h"
+#include "lib/wire/kafka_sasl_handshake.h"
 
 #define BCRYPT_OF_UU "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW" /* U*U */
 

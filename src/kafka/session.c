@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
+#include "lib/base/endian.h"
 
 /* --- resting partitions ----------------------------------------------------------------------- */
 

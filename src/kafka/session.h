@@ -5,12 +5,12 @@
 // it out until a watch reports a change. A fetch therefore costs nothing for idle partitions.
 #pragma once
 
-#include "base/budget.h"
-#include "base/list.h"
-#include "base/map.h"
-#include "base/uuid.h"
 #include "broker/broker.h"
-#include "security/principal.h"
+#include "lib/base/budget.h"
+#include "lib/base/list.h"
+#include "lib/base/map.h"
+#include "lib/base/uuid.h"
+#include "lib/security/principal.h"
 
 /* KIP-227. */
 #define KAFKA_SESSION_EPOCH_INITIAL 0

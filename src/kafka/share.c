@@ -10,9 +10,9 @@
 #include "kafka/quota.h"
 #include "kafka/topic.h"
 #include "kafka/users.h"
-#include "queue/share.h"
-#include "wire/kafka_share_acknowledge.h"
-#include "wire/kafka_share_fetch.h"
+#include "lib/wire/kafka_share_acknowledge.h"
+#include "lib/wire/kafka_share_fetch.h"
+#include "state/share/share.h"
 
 /* What the answer of one request may take of memory beside the records. */
 #define SHARE_ARENA_SIZE_MAX ((size_t)64 << 20)

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "kafka/conn.h"
-#include "queue/share.h"
+#include "state/share/share.h"
 
 /* Ends the sessions of a client; the memory is freed. */
 void kafka_share_gone(struct core *core, struct share_gone *take_gone);

@@ -6,9 +6,9 @@
 #include "kafka/fanout.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "queue/share.h"
-#include "wire/kafka_share_group_describe.h"
-#include "wire/kafka_share_group_heartbeat.h"
+#include "lib/wire/kafka_share_group_describe.h"
+#include "lib/wire/kafka_share_group_heartbeat.h"
+#include "state/share/share.h"
 
 static size_t topic_end(const struct group_parts *parts, size_t first)
 {

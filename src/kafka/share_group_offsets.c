@@ -5,10 +5,10 @@
 #include "kafka/fanout.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "queue/share.h"
-#include "wire/kafka_alter_share_group_offsets.h"
-#include "wire/kafka_delete_share_group_offsets.h"
-#include "wire/kafka_describe_share_group_offsets.h"
+#include "lib/wire/kafka_alter_share_group_offsets.h"
+#include "lib/wire/kafka_delete_share_group_offsets.h"
+#include "lib/wire/kafka_describe_share_group_offsets.h"
+#include "state/share/share.h"
 
 #define NO_TOPIC_WORDS  SLICE_LITERAL("This server does not host this topic-partition.")
 #define NO_OFFSET_WORDS SLICE_LITERAL("There is no offset information to delete.")

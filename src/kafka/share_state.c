@@ -4,12 +4,12 @@
 #include "kafka/error.h"
 #include "kafka/fanout.h"
 #include "kafka/handlers.h"
-#include "queue/share.h"
-#include "wire/kafka_delete_share_group_state.h"
-#include "wire/kafka_initialize_share_group_state.h"
-#include "wire/kafka_read_share_group_state.h"
-#include "wire/kafka_read_share_group_state_summary.h"
-#include "wire/kafka_write_share_group_state.h"
+#include "lib/wire/kafka_delete_share_group_state.h"
+#include "lib/wire/kafka_initialize_share_group_state.h"
+#include "lib/wire/kafka_read_share_group_state.h"
+#include "lib/wire/kafka_read_share_group_state_summary.h"
+#include "lib/wire/kafka_write_share_group_state.h"
+#include "state/share/share.h"
 
 struct state_part {
     struct kafka_fanout_part base;

@@ -1,13 +1,13 @@
 // StreamsGroupHeartbeat and StreamsGroupDescribe. KIP-1071.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/streams.h"
 #include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_streams_group_describe.h"
-#include "wire/kafka_streams_group_heartbeat.h"
+#include "lib/wire/kafka_streams_group_describe.h"
+#include "lib/wire/kafka_streams_group_heartbeat.h"
+#include "state/group/streams.h"
 
 /* --- StreamsGroupHeartbeat --- */
 

@@ -1,10 +1,10 @@
 // SyncGroup: distributes the assignments to the members of a classic group.
 // SPDX-License-Identifier: Apache-2.0
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_sync_group.h"
+#include "lib/wire/kafka_sync_group.h"
+#include "state/group/group.h"
 
 struct sync_state {
     struct group_sync sync;

@@ -1,7 +1,7 @@
 // GetTelemetrySubscriptions and PushTelemetry: metrics that clients push. KIP-714.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_get_telemetry_subscriptions.h"
-#include "wire/kafka_push_telemetry.h"
+#include "lib/wire/kafka_get_telemetry_subscriptions.h"
+#include "lib/wire/kafka_push_telemetry.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -9,14 +9,14 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
-#include "base/crc32c.h"
-#include "base/exposition.h"
 #include "kafka/conn.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "record/codec.h"
-#include "telemetry/telemetry.h"
-#include "wire/otlp.h"
+#include "lib/base/crc32c.h"
+#include "lib/base/exposition.h"
+#include "lib/record/codec.h"
+#include "lib/wire/otlp.h"
+#include "state/telemetry/telemetry.h"
 
 #define METRIC_PREFIX       "leat_client_"
 #define DECOMPRESSED_FACTOR 8 /* of telemetry.max.bytes */

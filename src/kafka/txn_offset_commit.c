@@ -1,14 +1,14 @@
 // TxnOffsetCommit: offsets of a group that count when a transaction commits. KIP-98, 447, 890.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/coordinators.h"
-#include "group/group.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/state.h"
 #include "kafka/topic.h"
-#include "transaction/transaction.h"
-#include "wire/kafka_txn_offset_commit.h"
+#include "lib/wire/kafka_txn_offset_commit.h"
+#include "state/group/group.h"
+#include "state/transaction/transaction.h"
 
 /* From these versions on: TRANSACTION_ABORTABLE is known; the group is added to the transaction
  * with its first offsets. */

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/error.h"
 #include "kafka/handlers.h"
-#include "wire/kafka_unregister_broker.h"
+#include "lib/wire/kafka_unregister_broker.h"
 
 void kafka_unregister_broker_handle(struct kafka_request *request)
 {

@@ -1,6 +1,6 @@
 // UpdateFeatures: levels come with the program. KIP-584, KIP-1022.
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_update_features.h"
+#include "lib/wire/kafka_update_features.h"
 
 #include "kafka/error.h"
 #include "kafka/handlers.h"

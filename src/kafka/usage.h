@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/list.h"
-#include "base/text.h"
 #include "kafka/kafka.h"
+#include "lib/base/list.h"
+#include "lib/base/text.h"
 
 struct kafka_conn;
 struct kafka_request;

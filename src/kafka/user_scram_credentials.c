@@ -1,14 +1,14 @@
 // DescribeUserScramCredentials and AlterUserScramCredentials: manage SCRAM users. KIP-554.
 // SPDX-License-Identifier: Apache-2.0
-#include "base/map.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/sasl.h"
-#include "users/scram.h"
-#include "wire/kafka_alter_user_scram_credentials.h"
-#include "wire/kafka_describe_user_scram_credentials.h"
+#include "lib/base/map.h"
+#include "lib/wire/kafka_alter_user_scram_credentials.h"
+#include "lib/wire/kafka_describe_user_scram_credentials.h"
+#include "state/users/scram.h"
 
 #define TAKEN "This username is taken: usernames must be unique on the server"
 

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/arena.h"
 #include "kafka/sasl.h"
+#include "lib/base/arena.h"
 
 struct kafka;
 struct kafka_listener;

@@ -1,11 +1,11 @@
 // WriteTxnMarkers: ends transactions in partitions, for a coordinator or an administrator (KIP-98).
 // SPDX-License-Identifier: Apache-2.0
-#include "wire/kafka_write_txn_markers.h"
+#include "lib/wire/kafka_write_txn_markers.h"
 
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
-#include "transaction/transaction.h"
+#include "state/transaction/transaction.h"
 
 struct markers_part {
     struct broker_marker marker;

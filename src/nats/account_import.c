@@ -14,7 +14,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/subject.h"
+#include "lib/base/subject.h"
+#include "lib/wire/nats_headers.h"
 #include "nats/account_interest.h"
 #include "nats/account_state.h"
 #include "nats/authorizer.h"
@@ -23,7 +24,6 @@
 #include "nats/mapping.h"
 #include "nats/reply.h"
 #include "nats/trace.h"
-#include "wire/nats_headers.h"
 
 #define REPLY_PREFIX  "_R_."
 #define REPLY_SIZE    17 /* "_R_.xxxxxx.yyyyyy" */

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/nats_fixture.h"
 
-#include "nats/account.h"
+#include "lib/reactor/balance.h"
 #include "nats/account_interest.h"
-#include "reactor/balance.h"
+#include "nats/auth/account.h"
 
 #define PULL "$JS.API.CONSUMER.MSG.NEXT.S.c"
 

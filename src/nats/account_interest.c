@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/account_interest.h"
 
-#include "base/subject.h"
+#include "lib/base/subject.h"
 #include "nats/account_import.h"
 #include "nats/account_state.h"
 #include "nats/mapping.h"

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/audit.h"
 
-#include "audit/audit.h"
-#include "base/subject.h"
+#include "lib/base/subject.h"
 #include "nats/closed.h"
+#include "state/audit/audit.h"
 
 #define API_PREFIX "$JS.API."
 

@@ -4,15 +4,15 @@
 
 #include <strings.h>
 
-#include "base/subject.h"
 #include "broker/account.h"
 #include "broker/run_as.h"
 #include "broker/tenant.h"
+#include "lib/base/subject.h"
+#include "lib/wire/nats_json.h"
 #include "nats/bound.h"
 #include "nats/mapping.h"
 #include "nats/state.h"
 #include "nats/streams.h"
-#include "wire/nats_json.h"
 
 #define STORED_SIZE_MAX                                                                            \
     (sizeof(BROKER_TOPIC_NAME_HIDDEN) + BROKER_ACCOUNT_PREFIX_SIZE_MAX +                           \

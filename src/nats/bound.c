@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/subject.h"
+#include "lib/base/subject.h"
 #include "nats/view_live.h"
 
 /* What is published is matched against the filters once, then remembered with the match of its

@@ -4,7 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/subject.h"
+#include "lib/base/subject.h"
+#include "lib/wire/nats_headers.h"
 #include "nats/account_import.h"
 #include "nats/account_interest.h"
 #include "nats/account_state.h"
@@ -14,7 +15,6 @@
 #include "nats/reply.h"
 #include "nats/trace.h"
 #include "nats/view.h"
-#include "wire/nats_headers.h"
 
 static struct nats_bus *bus_of(struct bus *bus)
 {

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "interest/bus.h"
+#include "lib/bus/bus.h"
 #include "nats/conn.h"
 
 struct nats_bus {

@@ -9,9 +9,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/security/xkey.h"
 #include "nats/account_state.h"
 #include "nats/resolver.h"
-#include "security/xkey.h"
 
 #define NS_PER_MS   UINT64_C(1000000)
 #define INBOX       "$SYS._INBOX." /* as in nats-server, so service permissions carry over */

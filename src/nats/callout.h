@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "nats/callout_policy.h"
+#include "nats/auth/callout_policy.h"
+#include "nats/auth/operator.h"
 #include "nats/conn.h"
-#include "nats/operator.h"
 
 /* Sends an authorization request for the client and pauses its input. callout belongs to the
  * connection's configuration. name is the user name, if known. is_silent means that the client has

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 
+#include "lib/security/xkey.h"
 #include "nats/callout.h"
-#include "security/xkey.h"
 
 #define AUDIENCE "nats-authorization-request"
 

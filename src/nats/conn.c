@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/subject.h"
+#include "lib/base/subject.h"
 #include "nats/account_state.h"
 #include "nats/audit.h"
 #include "nats/closed.h"

@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/map.h"
-#include "nats/login.h"
+#include "lib/base/map.h"
+#include "lib/security/principal.h"
+#include "lib/wire/nats_json.h"
+#include "lib/wire/nats_parser.h"
+#include "nats/auth/login.h"
 #include "nats/sids.h"
 #include "nats/state.h"
-#include "security/principal.h"
-#include "wire/nats_json.h"
-#include "wire/nats_parser.h"
 
 struct nats_fence;
 struct nats_replies;

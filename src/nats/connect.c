@@ -3,12 +3,12 @@
 #include <stdlib.h>
 
 #include "nats/account_state.h"
+#include "nats/auth/login.h"
+#include "nats/auth/operator.h"
 #include "nats/callout.h"
 #include "nats/conn.h"
 #include "nats/creator.h"
 #include "nats/events.h"
-#include "nats/login.h"
-#include "nats/operator.h"
 #include "nats/resolver.h"
 #include "nats/websocket.h"
 

@@ -6,11 +6,11 @@
 // written once and shared.
 #include <stdlib.h>
 
+#include "lib/wire/nats_line.h"
 #include "nats/authorizer.h"
 #include "nats/bus.h"
 #include "nats/move.h"
 #include "nats/trace.h"
-#include "wire/nats_line.h"
 
 /* One message being delivered, and the text that the last subscriber got. */
 struct delivery {

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "interest/bus.h"
+#include "lib/bus/bus.h"
 #include "nats/state.h"
 
 /* Implement lane_find, lane_open and lane_close of bus_ops for subjects in $G. */

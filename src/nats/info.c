@@ -3,11 +3,11 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-#include "base/base64.h"
+#include "lib/base/base64.h"
+#include "lib/security/xkey.h"
+#include "lib/websocket/websocket.h"
 #include "nats/conn.h"
 #include "nats/websocket.h"
-#include "security/xkey.h"
-#include "websocket/websocket.h"
 
 enum err nats_info_make_keys(struct nats *nats, struct os *os)
 {

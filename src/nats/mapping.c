@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/mapping.h"
 
-#include "base/subject.h"
+#include "lib/base/subject.h"
 #include "nats/trace.h"
 
 /* Removes a prefix from *text. Returns false if it does not match or nothing follows it. */

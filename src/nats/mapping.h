@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "nats/auth/mapping_table.h"
 #include "nats/conn.h"
-#include "nats/mapping_table.h"
 
 /* Like nats_mapping_table_apply(), but includes the mapping that a JetStream domain adds to every
  * account: "$JS.<domain>.API.x" becomes "$JS.API.x", or "x" for KV and object store subjects. */

@@ -6,10 +6,10 @@
 
 #include <cmocka.h>
 
+#include "lib/reactor/balance.h"
 #include "nats/move.h"
 #include "nats/nats_fixture.h"
 #include "nats/view.h"
-#include "reactor/balance.h"
 
 enum { GIVER, TAKER, THIRD, FOURTH, CORE_COUNT };
 

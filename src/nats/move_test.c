@@ -9,9 +9,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
+#include "lib/reactor/balance.h"
 #include "nats/nats.h"
-#include "reactor/balance.h"
 
 #define CORES        3
 #define PEERS        4

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "nats/config.h"
-#include "reactor/conn.h"
-#include "security/tls.h"
+#include "lib/reactor/conn.h"
+#include "lib/security/tls.h"
+#include "nats/auth/config.h"
 
 struct nats;
 struct bus;
@@ -44,7 +44,7 @@ NODISCARD enum err nats_reload(struct nats *nats, struct nats_config *config);
 /* Core 0, after the listeners are closed: asks clients to reconnect elsewhere and closes
  * connections gradually after the grace period. done is called on core 0 when none is left. */
 void nats_lame_duck(struct nats *nats, void (*done)(void *arg), void *arg);
-/* For services of the server that subscribe and publish: interest/bus.h. Lives until
+/* For services of the server that subscribe and publish: lib/bus/bus.h. Lives until
  * nats_close(). */
 struct bus *nats_bus(struct nats *nats);
 const char *nats_id(const struct nats *nats);

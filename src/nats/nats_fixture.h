@@ -14,9 +14,9 @@
 
 #include <cmocka.h>
 
-#include "base/text.h"
 #include "broker/broker.h"
 #include "broker/store_fixture.h"
+#include "lib/base/text.h"
 #include "nats/conn.h"
 
 #define PEER_TURNS_MAX 20000

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/conn.h"
 
-#include "base/subject.h"
+#include "lib/base/subject.h"
+#include "lib/wire/nats_headers.h"
 #include "nats/account_import.h"
 #include "nats/account_state.h"
 #include "nats/audit.h"
@@ -14,7 +15,6 @@
 #include "nats/sys_requests.h"
 #include "nats/trace.h"
 #include "nats/view.h"
-#include "wire/nats_headers.h"
 
 #define PUBLISH_VIOLATION "Permissions Violation for Publish to"
 #define REPLY_VIOLATION   "Permissions Violation for Publish with Reply of"

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "nats/account_state.h"
+#include "nats/auth/login.h"
 #include "nats/authorizer.h"
 #include "nats/bus.h"
 #include "nats/conn.h"
-#include "nats/login.h"
 #include "nats/resolver.h"
 #include "nats/websocket.h"
 

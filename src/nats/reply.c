@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/reply.h"
 
-#include "base/digits.h"
+#include "lib/base/digits.h"
 #include "nats/account_import.h"
 
 #define BUFFER_SIZE 16384

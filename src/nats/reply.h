@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/text.h"
-#include "interest/bus.h"
+#include "lib/base/text.h"
+#include "lib/bus/bus.h"
 #include "nats/state.h"
 
 /* Sends replies through one shared buffer. Initialize as {.home = ...}. */

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/exposition.h"
-#include "base/subject.h"
+#include "lib/base/exposition.h"
+#include "lib/base/subject.h"
 #include "nats/account_state.h"
 #include "nats/closed.h"
 #include "nats/sys_requests.h"

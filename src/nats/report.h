@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/text.h"
+#include "lib/base/text.h"
 #include "nats/nats.h"
 
 /* Sort orders; descending, except the first two. */

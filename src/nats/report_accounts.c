@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "nats/account.h"
 #include "nats/account_state.h"
 #include "nats/account_stats.h"
+#include "nats/auth/account.h"
 #include "nats/events.h"
 #include "nats/reply.h"
 #include "nats/report.h"

@@ -7,10 +7,10 @@
 
 #include <stdlib.h>
 
-#include "http/http.h"
-#include "http/url.h"
+#include "lib/http/http.h"
+#include "lib/http/url.h"
+#include "nats/auth/operator.h"
 #include "nats/conn.h"
-#include "nats/operator.h"
 
 #define NS_PER_MS UINT64_C(1000000)
 #define CHAIN_MAX 8 /* longest import chain that is followed */

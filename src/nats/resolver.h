@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/security/nkey.h"
 #include "nats/nats.h"
-#include "security/nkey.h"
 
 struct nats_resolver; /* on core 0 */
 

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 #include "nats/conn.h"
 
 #define BUCKETS_MIN 8

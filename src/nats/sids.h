@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/slice.h"
+#include "lib/base/slice.h"
 
 struct nats_sub;
 

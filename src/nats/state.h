@@ -4,12 +4,12 @@
 
 #include <netinet/in.h>
 
-#include "base/map.h"
-#include "base/metrics.h"
 #include "broker/broker.h"
 #include "broker/subject.h"
-#include "interest/interest.h"
-#include "nats/error.h"
+#include "lib/base/map.h"
+#include "lib/base/metrics.h"
+#include "lib/interest/interest.h"
+#include "nats/auth/error.h"
 #include "nats/nats.h"
 
 enum nats_limit {

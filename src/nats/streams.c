@@ -7,8 +7,8 @@
 #include "broker/binding.h"
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
+#include "lib/wire/nats_json.h"
 #include "nats/state.h"
-#include "wire/nats_json.h"
 
 #define CACHE_ENTRIES 64
 #define GLOBAL_KEY    "_24G." /* "$G", escaped as in the names of hidden topics */

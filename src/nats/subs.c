@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/subject.h"
+#include "lib/base/subject.h"
 #include "nats/bound.h"
 #include "nats/move.h"
 #include "nats/view_live.h"

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "lib/wire/nats_json.h"
 #include "nats/account_stats.h"
 #include "nats/reply.h"
 #include "nats/report.h"
-#include "wire/nats_json.h"
 
 #define PREFIX          "$SYS.REQ."
 #define NS_PER_MS       1000000

@@ -9,13 +9,13 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/subject.h"
-#include "interest/bus.h"
+#include "lib/base/subject.h"
+#include "lib/bus/bus.h"
+#include "lib/wire/nats_headers.h"
 #include "nats/authorizer.h"
 #include "nats/reply.h"
 #include "nats/report.h"
 #include "nats/sys_requests.h"
-#include "wire/nats_headers.h"
 
 #define DISABLED "trace disabled"
 

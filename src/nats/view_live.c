@@ -9,10 +9,10 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "base/subject.h"
 #include "broker/cluster.h"
 #include "broker/routed.h"
+#include "lib/base/endian.h"
+#include "lib/base/subject.h"
 #include "nats/bound.h"
 
 /* After a partition that is new, or newly bound, could not be watched. */

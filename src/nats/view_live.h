@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/uuid.h"
+#include "lib/base/uuid.h"
+#include "lib/record/codec.h"
 #include "nats/view.h"
-#include "record/codec.h"
 
 /* All readers; core 0. */
 struct nats_live;

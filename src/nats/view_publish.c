@@ -6,16 +6,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/hash.h"
 #include "broker/authorizer.h"
 #include "broker/binding.h"
 #include "broker/cluster.h"
 #include "broker/routed.h"
+#include "lib/base/hash.h"
+#include "lib/wire/nats_record.h"
 #include "nats/authorizer.h"
 #include "nats/move.h"
 #include "nats/reply.h"
 #include "nats/view.h"
-#include "wire/nats_record.h"
 
 #define READ_ARENA_SIZE_MAX ((size_t)256 << 20) /* a payload's headers, decoded and as an array */
 #define VIOLATION           "Permissions Violation for Publish to"

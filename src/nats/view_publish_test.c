@@ -1,9 +1,9 @@
 // Tests of what is done with messages that are published to topics: where they go, what is refused.
 // SPDX-License-Identifier: Apache-2.0
-#include "base/hash.h"
 #include "broker/state.h"
+#include "lib/base/hash.h"
+#include "lib/record/batch.h"
 #include "nats/nats_fixture.h"
-#include "record/batch.h"
 
 static void come_in(struct peer *p)
 {

@@ -1,9 +1,9 @@
 // Tests of readers that cannot read: what is lost is told, what is not lost comes later.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/state.h"
+#include "lib/reactor/balance.h"
 #include "nats/nats_fixture.h"
 #include "nats/view_live.h"
-#include "reactor/balance.h"
 
 /* Watches the only partition of topic t, and nothing is read yet. */
 static struct peer *watching(void)

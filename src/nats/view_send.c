@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 
+#include "lib/wire/nats_record.h"
 #include "nats/bound.h"
 #include "nats/view_live.h"
-#include "wire/nats_record.h"
 
 enum {
     SEND_DECODED_MAX = 64 << 20, /* a batch that gets larger than this is left out, and logged */

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "websocket/websocket.h"
+#include "lib/websocket/websocket.h"
 
 /* --- configuration view ----------------------------------------------------------------------- */
 

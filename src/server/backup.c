@@ -23,7 +23,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 
 #define NAME            "leatd.socket"
 #define LINE_SIZE_MAX   64

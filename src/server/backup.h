@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "reactor/conn.h"
+#include "lib/reactor/conn.h"
 #include "store/store.h"
 
 struct server_backup {

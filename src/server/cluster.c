@@ -4,13 +4,13 @@
 
 #include <errno.h>
 
-#include "base/data_format.h"
 #include "broker/authorizer.h"
 #include "broker/cluster.h"
 #include "broker/leader.h"
 #include "kafka/kafka.h"
+#include "lib/base/data_format.h"
 #include "server/cluster_quotas.h"
-#include "server/settings_cluster.h"
+#include "server/settings/settings_cluster.h"
 
 /* Kafka's defaults. */
 #define REPLICAS    3

@@ -4,8 +4,8 @@
 
 #include <arpa/inet.h>
 
-#include "cluster/image.h"
-#include "quota/quota.h"
+#include "cluster/metadata/image.h"
+#include "state/quota/quota.h"
 
 /* Java writes IPv6 addresses without "::", but rules are keyed by the compressed form. */
 static struct slice address_shorten(struct slice name, struct arena *arena)

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/http.h"
 
-#include "query/tables.h"
-#include "server/address.h"
-#include "server/sasl.h"
+#include "server/settings/address.h"
+#include "server/settings/sasl.h"
+#include "service/query/tables.h"
 
 /* Uses the same delay as the Kafka listeners. */
 static uint32_t failure_delay_ms(const struct server_settings *settings)
@@ -135,24 +135,24 @@ static enum err add_console(struct server_http *http, struct reactor *reactor,
     return err;
 }
 
-static enum err open_query(struct server_http *http, const struct server_pages_options *pages,
+static enum err open_query(struct server_http *http, const struct monitor_pages_options *pages,
                            const struct server_settings *settings)
 {
-    http->tables = (struct server_tables){.jetstream = pages->jetstream,
-                                          .nats = pages->nats,
-                                          .kafka = pages->kafka,
-                                          .pages = &http->pages.set,
-                                          .recent = pages->recent,
-                                          .authorizer = settings->authorizer};
-    server_tables_init(&http->tables);
-    const struct server_history_options history = {
+    http->tables = (struct monitor_tables){.jetstream = pages->jetstream,
+                                           .nats = pages->nats,
+                                           .kafka = pages->kafka,
+                                           .pages = &http->pages.set,
+                                           .recent = pages->recent,
+                                           .authorizer = settings->authorizer};
+    monitor_tables_init(&http->tables);
+    const struct monitor_history_options history = {
         .reactor = pages->reactor,
         .store = pages->store,
         .topics = &query_tables[QUERY_TABLES_TOPICS],
         .lagging = &http->tables.lagging,
-        .connections = &http->tables.tables[SERVER_TABLES_CONNECTIONS],
+        .connections = &http->tables.tables[MONITOR_TABLES_CONNECTIONS],
     };
-    enum err err = server_history_open(&history, &http->tables.history);
+    enum err err = monitor_history_open(&history, &http->tables.history);
     const struct query_options options = {
         .reactor = pages->reactor,
         .data_dir = pages->data_dir,
@@ -172,7 +172,7 @@ static enum err open_query(struct server_http *http, const struct server_pages_o
 }
 
 /* Runs even without HTTP, because an earlier join may have to be completed. */
-static enum err open_join(struct server_http *http, const struct server_pages_options *pages,
+static enum err open_join(struct server_http *http, const struct monitor_pages_options *pages,
                           struct diag *diag)
 {
     const struct join_options options = {
@@ -185,7 +185,7 @@ static enum err open_join(struct server_http *http, const struct server_pages_op
     return err;
 }
 
-enum err server_http_listen(struct server_http *http, struct server_pages_options *pages,
+enum err server_http_listen(struct server_http *http, struct monitor_pages_options *pages,
                             const struct server_places *places,
                             const struct server_settings *settings, struct diag *diag)
 {
@@ -197,7 +197,7 @@ enum err server_http_listen(struct server_http *http, struct server_pages_option
     pages->schemas = http->registry.schemas;
     pages->registry_metrics = &http->registry.metrics;
     pages->asks_login = settings->monitoring_asks_login;
-    server_pages_init(&http->pages, pages);
+    monitor_pages_init(&http->pages, pages);
     err = server_schemas_http_listen(&http->registry, http->admin, settings, diag);
     if (!err)
         warn_of_exposure(http, settings, core_logger(core));
@@ -246,7 +246,7 @@ void server_http_stop(struct server_http *http)
         listener_close(http->listener);
     http->listener = NULL;
     join_stop(http->join);
-    server_history_stop(http->tables.history);
+    monitor_history_stop(http->tables.history);
     if (http->query)
         query_refuse(http->query);
 }
@@ -259,7 +259,7 @@ bool server_http_close(struct server_http *http)
     if (http->admin)
         admin_close(http->admin);
     query_close(http->query);
-    server_history_close(http->tables.history);
+    monitor_history_close(http->tables.history);
     console_close(http->console);
     join_close(http->join);
     return true;

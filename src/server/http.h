@@ -2,16 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "admin/sql.h"
-#include "console/console.h"
-#include "join/join.h"
 #include "server/disconnect.h"
 #include "server/login.h"
-#include "server/pages.h"
 #include "server/ready.h"
 #include "server/schemas_http.h"
-#include "server/settings.h"
-#include "server/tables.h"
+#include "server/settings/settings.h"
+#include "service/admin/sql.h"
+#include "service/console/console.h"
+#include "service/join/join.h"
+#include "service/monitor/pages.h"
+#include "service/monitor/tables.h"
 
 struct server_http {
     struct admin *admin;       /* NULL without HTTP */
@@ -20,13 +20,13 @@ struct server_http {
     struct core_message review;
     bool is_reviewing;   /* the review message is in flight */
     struct query *query; /* NULL without HTTP */
-    struct server_tables tables;
+    struct monitor_tables tables;
     struct admin_sql sql;
     struct console *console; /* may be NULL */
     struct join *join;       /* NULL unless the node holds cluster partitions */
     struct server_disconnect disconnect;
     struct server_schemas_http registry;
-    struct server_pages pages; /* also exists without HTTP, for requests over NATS */
+    struct monitor_pages pages; /* also exists without HTTP, for requests over NATS */
 };
 
 /* Creates the HTTP server, if the settings enable it. */
@@ -34,7 +34,7 @@ NODISCARD enum err server_http_open(struct server_http *http, struct reactor *re
                                     struct nats *nats, const struct server_settings *settings,
                                     struct diag *diag);
 /* Registers the endpoints and starts listening. Sets pages->http_port. */
-NODISCARD enum err server_http_listen(struct server_http *http, struct server_pages_options *pages,
+NODISCARD enum err server_http_listen(struct server_http *http, struct monitor_pages_options *pages,
                                       const struct server_places *places,
                                       const struct server_settings *settings, struct diag *diag);
 /* Enables TLS for new connections, including those to the schema registry's port. */

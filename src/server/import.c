@@ -11,12 +11,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/text.h"
 #include "broker/broker.h"
-#include "import/copy.h"
-#include "import/log_dirs.h"
+#include "lib/base/text.h"
 #include "server/import_access.h"
 #include "store/format.h"
+#include "store/import/copy.h"
+#include "store/import/log_dirs.h"
 #include "store/store.h"
 
 #define PATH_SIZE   4096

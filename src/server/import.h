@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/log.h"
-#include "os/os.h"
+#include "lib/base/log.h"
+#include "lib/os/os.h"
 
 struct server_import_options {
     struct os *os;

@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/import_access.h"
 
-#include "base/text.h"
 #include "broker/authorizer.h"
-#include "cluster/record.h"
+#include "cluster/metadata/record.h"
+#include "lib/base/text.h"
+#include "state/users/scram.h"
 #include "store/rebuild.h"
-#include "users/scram.h"
 
 static void line_print(const struct server_import_options *options, struct text *line)
 {

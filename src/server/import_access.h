@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "import/log_dirs.h"
 #include "server/import.h"
+#include "store/import/log_dirs.h"
 
 struct store;
 

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "audit/audit.h"
-#include "base/base64.h"
-#include "nats/login.h"
-#include "security/sasl.h"
+#include "lib/base/base64.h"
+#include "lib/security/sasl.h"
+#include "nats/auth/login.h"
+#include "state/audit/audit.h"
 
 #define CREDENTIALS_SIZE_MAX 4096
 

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "admin/admin.h"
 #include "kafka/kafka.h"
 #include "nats/nats.h"
+#include "service/admin/admin.h"
 
 /* Lives as long as the HTTP port. */
 struct server_login {

@@ -6,20 +6,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "lib/conf/conf_file.h"
+#include "lib/os/exit.h"
 #include "nats/nats.h"
-#include "os/exit.h"
+#include "server/certs/tls_reload.h"
 #include "server/cluster.h"
-#include "server/conf_file.h"
-#include "server/cpus.h"
 #include "server/import.h"
-#include "server/log_ring.h"
 #include "server/nats.h"
 #include "server/private_folder.h"
 #include "server/server.h"
-#include "server/settings_changes.h"
-#include "server/settings_print.h"
+#include "server/settings/cpus.h"
+#include "server/settings/settings_changes.h"
+#include "server/settings/settings_print.h"
 #include "server/signal.h"
-#include "server/tls_reload.h"
+#include "service/monitor/log_ring.h"
 
 #define PATH_SIZE_MAX 4096
 /* Descriptors that are asked for; fewer do. */
@@ -28,8 +28,8 @@
 struct program {
     struct os *os;
     struct logger logger;
-    struct server_log_ring *recent; /* NULL: out of memory */
-    struct server_conf_file source;
+    struct monitor_log_ring *recent; /* NULL: out of memory */
+    struct conf_file source;
     struct server_settings_input input;
     struct server *server;                  /* NULL: not open yet */
     const char *log_file;                   /* NULL: stderr it is */
@@ -42,7 +42,7 @@ static void log_write(struct logger *logger, struct slice line)
     struct program *program = CONTAINER_OF(logger, struct program, logger);
     char form[LOG_LINE_SIZE_MAX + SERVER_NATS_LINE_MORE];
     if (program->recent)
-        server_log_ring_add(program->recent, line);
+        monitor_log_ring_add(program->recent, line);
     if (program->settings && program->settings->is_nats_server)
         line = slice_make(form, server_nats_line(program->pid, line, form));
     fwrite(line.data, 1, line.size, stderr);
@@ -77,7 +77,7 @@ static void reopen(void *arg)
 
 static bool load_again(struct program *program, struct server_settings *settings)
 {
-    struct server_conf_source source = server_conf_file_source(&program->source);
+    struct conf_source source = conf_file_source(&program->source);
     struct server_settings_input input = program->input;
     struct diag diag = {""};
     input.source = &source;
@@ -447,7 +447,7 @@ int main(int argc, char **argv)
     program.logger = (struct logger){LOG_INFO, log_write, log_now_ms};
     if (argc > 1 && strcmp(argv[1], "import") == 0)
         return import(&program, argc - 2, argv + 2);
-    program.source = (struct server_conf_file){
+    program.source = (struct conf_file){
         .os = program.os,
         .env = environment,
         .variables = (const char *const *)environ,
@@ -456,7 +456,7 @@ int main(int argc, char **argv)
         .argument_count = argc,
         .arguments = (const char *const *)argv,
     };
-    struct server_conf_source source = server_conf_file_source(&program.source);
+    struct conf_source source = conf_file_source(&program.source);
     program.input.source = &source;
     int status;
     enum err err = server_settings_load(&settings, &program.input, &diag);

@@ -2,16 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/modules.h"
 
-#include "audit/audit.h"
-#include "group/group.h"
 #include "nats/creator.h"
-#include "queue/share.h"
-#include "quota/quota.h"
-#include "server/keystore.h"
-#include "telemetry/telemetry.h"
-#include "transaction/transaction.h"
-#include "users/scram.h"
-#include "users/token.h"
+#include "server/certs/keystore.h"
+#include "state/audit/audit.h"
+#include "state/group/group.h"
+#include "state/quota/quota.h"
+#include "state/share/share.h"
+#include "state/telemetry/telemetry.h"
+#include "state/transaction/transaction.h"
+#include "state/users/scram.h"
+#include "state/users/token.h"
 
 const struct broker_module *const server_modules[] = {
     &quota_module,

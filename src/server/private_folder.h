@@ -4,8 +4,8 @@
 
 #include <stddef.h>
 
-#include "base/err.h"
-#include "os/os.h"
+#include "lib/base/err.h"
+#include "lib/os/os.h"
 
 /* Makes a new folder for this user alone below parent, and removes those of servers that were
  * killed. ERR_ACCESS and what else the system says; ERR_LIMIT: the path does not fit into size

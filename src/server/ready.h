@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "reactor/conn.h"
+#include "lib/reactor/conn.h"
 #include "server/server.h"
 
 /* The server's listeners; NULL if disabled. */

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "reactor/reactor.h"
+#include "lib/reactor/reactor.h"
 #include "server/server.h"
-#include "server/sources.h"
+#include "service/monitor/sources.h"
 
 /* Core 0 only. All zero when no reload is in flight. */
 struct server_reload_state {

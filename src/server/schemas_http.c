@@ -6,8 +6,8 @@
 
 #include "broker/subject.h"
 #include "broker/tenant.h"
-#include "nats/config.h"
-#include "server/address.h"
+#include "nats/auth/config.h"
+#include "server/settings/address.h"
 
 /* A request in flight. */
 struct pending {

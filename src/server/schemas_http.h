@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "admin/admin.h"
-#include "base/metrics.h"
-#include "schemas/schemas.h"
+#include "lib/base/metrics.h"
 #include "server/login.h"
-#include "server/settings.h"
-#include "server/sources.h"
+#include "server/settings/settings.h"
+#include "service/admin/admin.h"
+#include "service/monitor/sources.h"
+#include "service/schemas/schemas.h"
 
 #define SERVER_SCHEMAS_HTTP_PAGES 8
 

@@ -6,28 +6,28 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 
-#include "audit/audit.h"
-#include "base/text.h"
-#include "cluster/replicas.h"
+#include "cluster/replication/replicas.h"
 #include "jetstream/jetstream.h"
 #include "kafka/kafka.h"
+#include "lib/base/text.h"
+#include "lib/reactor/balance.h"
 #include "nats/nats.h"
-#include "reactor/balance.h"
 #include "server/backup.h"
+#include "server/certs/keystore.h"
+#include "server/certs/staple.h"
+#include "server/certs/tls_reload.h"
 #include "server/cluster.h"
 #include "server/http.h"
-#include "server/keystore.h"
 #include "server/modules.h"
 #include "server/nats.h"
 #include "server/notify.h"
 #include "server/ready.h"
 #include "server/reload.h"
-#include "server/sasl.h"
-#include "server/settings_jetstream.h"
-#include "server/staple.h"
-#include "server/system.h"
-#include "server/tls_reload.h"
+#include "server/settings/sasl.h"
+#include "server/settings/settings_jetstream.h"
 #include "server/topics.h"
+#include "service/monitor/system.h"
+#include "state/audit/audit.h"
 #include "store/loss.h"
 
 #define SERVER_DRAIN_MS 10000 /* for connections to finish what is in flight */
@@ -67,7 +67,7 @@ struct server {
     struct listener *nats_listener; /* NULL: none */
     struct listener *websocket_listener;
     struct server_http http;
-    struct server_system *system;
+    struct monitor_system *system;
     struct core_watch signals;
     struct server_topics topics;
     unsigned waits; /* for what has to be there before clients are let in */
@@ -529,7 +529,7 @@ static struct server_places places_of(const struct server *server)
 static enum err open_pages(struct server *server, struct diag *diag)
 {
     const struct server_settings *settings = server->options.settings;
-    struct server_pages_options pages = {
+    struct monitor_pages_options pages = {
         .data_dir = server->options.data_dir,
         .recent = server->options.recent,
         .reactor = server->reactor,
@@ -549,8 +549,8 @@ static enum err open_pages(struct server *server, struct diag *diag)
     struct server_places places = places_of(server);
     enum err err = server_http_listen(&server->http, &pages, &places, settings, diag);
     return err ? err
-               : server_system_open(&server->http.pages, settings->nats->system_account,
-                                    &server->system, diag);
+               : monitor_system_open(&server->http.pages, settings->nats->system_account,
+                                     &server->system, diag);
 }
 
 static void say_ready(struct server *server)
@@ -637,7 +637,7 @@ void server_reload(struct server *server, struct server_settings *take_settings)
         log_error(server->options.logger, "server", "NATS configuration not reloaded: %s",
                   err_text(ERR_NO_MEMORY));
     server_http_reload(&server->http);
-    server_system_reload(server->system);
+    monitor_system_reload(server->system);
     server_tls_reload_change(&server->secure, take_settings);
     server_topics_reload(&server->topics, reactor_core(server->reactor, 0), take_settings);
 }
@@ -694,7 +694,7 @@ bool server_close(struct server *server)
     if (!server_http_close(&server->http))
         return false;
     cluster_close(server->cluster);
-    server_system_close(server->system);
+    monitor_system_close(server->system);
     if (server->jetstream)
         jetstream_close(server->jetstream);
     if (server->nats)

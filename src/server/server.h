@@ -2,17 +2,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/log.h"
-#include "os/os.h"
-#include "server/settings.h"
+#include "lib/base/log.h"
+#include "lib/os/os.h"
+#include "server/settings/settings.h"
 
 struct server;
 
 struct server_options {
     struct os *os;
     struct logger *logger;
-    const struct server_log_ring
-        *recent; /* server/log_ring.h: what it has written; NULL: not kept */
+    const struct monitor_log_ring
+        *recent; /* service/monitor/log_ring.h: what it has written; NULL: not kept */
     const struct server_settings *settings; /* lives as long as the server */
     const char *data_dir;                   /* absolute */
     unsigned core_count;

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 
 #define PATH_SIZE_MAX     4096
 #define COMMAND_SIZE_MAX  4096

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "os/os.h"
+#include "lib/os/os.h"
 
 /* command: "ldm", "quit", "reload", "reopen", "stop" or "term", then perhaps "=" and the number of
  * a process or the path of a file that holds it. A number that ends in "*" stands for all servers

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "server/settings_topics.h"
+#include "server/settings/settings_topics.h"
 
 static void topics_begin(struct server_topics *topics, struct core *core);
 

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "reactor/reactor.h"
-#include "server/settings.h"
+#include "lib/reactor/reactor.h"
+#include "server/settings/settings.h"
 
 /* Memory of the server's, zeroed. Core 0's. */
 struct server_topics {

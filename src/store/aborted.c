@@ -9,8 +9,8 @@
 
 #include <stdlib.h>
 
-#include "base/text.h"
-#include "base/varint.h"
+#include "lib/base/text.h"
+#include "lib/base/varint.h"
 
 #define ABORTED_ENTRY_SIZE_MIN 4u
 

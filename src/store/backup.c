@@ -27,8 +27,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/data_format.h"
-#include "base/text.h"
+#include "lib/base/data_format.h"
+#include "lib/base/text.h"
 #include "store/log.h"
 
 #define CLEAR_COUNT_MAX 256 /* links removed per job */

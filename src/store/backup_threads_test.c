@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "record/build.h"
+#include "lib/record/build.h"
 #include "store/store.h"
 
 #define BACKUP_COUNT 40

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "os/fake.h"
+#include "lib/os/fake.h"
 #include "store/catalogue_state.h"
 #include "store/fuzz_fixture.h"
 

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/endian.h"
+#include "lib/base/endian.h"
 #include "store/catalogue_state.h"
 
 struct numbers {

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/crc32c.h"
-#include "base/endian.h"
+#include "lib/base/crc32c.h"
+#include "lib/base/endian.h"
 #include "store/catalogue_state.h"
 
 static void slice_submit(struct catalogue *catalogue);

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/map.h"
-#include "base/text.h"
+#include "lib/base/map.h"
+#include "lib/base/text.h"
 #include "store/catalogue.h"
 #include "store/catalogue_pair.h"
 

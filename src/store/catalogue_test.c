@@ -11,10 +11,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "base/poison.h"
-#include "os/fake.h"
-#include "os/fake_random.h"
+#include "lib/base/endian.h"
+#include "lib/base/poison.h"
+#include "lib/os/fake.h"
+#include "lib/os/fake_random.h"
 #include "store/catalogue_state.h"
 
 #define KEY_COUNT   40

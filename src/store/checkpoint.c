@@ -11,8 +11,8 @@
 // written yet. When it fails all their logs are offline, as after any failed sync.
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "base/text.h"
+#include "lib/base/endian.h"
+#include "lib/base/text.h"
 #include "store/format.h"
 #include "store/tail_write.h"
 

@@ -17,7 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 #include "store/read.h"
 #include "store/segment_job.h"
 

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // LEAT_SEED=<n> runs that one seed, LEAT_SEEDS=<n> so many from it.
-#include "base/poison.h"
+#include "lib/base/poison.h"
 #include "store/compact_run.h"
 #include "store/log_fixture.h"
 #include "store/tail_write.h"

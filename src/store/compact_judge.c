@@ -8,7 +8,7 @@
 // markers of transactions when nothing needs them (compact_transactions.c).
 #include <stdlib.h>
 
-#include "record/build.h"
+#include "lib/record/build.h"
 #include "store/compact_run.h"
 
 /* Plain records of one batch; what has more stays as it is. */

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/hash.h"
+#include "lib/base/hash.h"
 
 struct compact_slot {
     uint64_t high;

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/budget.h"
-#include "base/slice.h"
+#include "lib/base/budget.h"
+#include "lib/base/slice.h"
 
 /* A key is known by 128 bits of a keyed hash, and never looked at again. Two halves of SipHash-2-4
  * under four random words that are drawn anew for each cleaning: nobody can choose keys that meet,

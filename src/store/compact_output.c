@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/text.h"
-#include "record/build.h"
+#include "lib/base/text.h"
+#include "lib/record/build.h"
 #include "store/compact_run.h"
 #include "store/write_all.h"
 

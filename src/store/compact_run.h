@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "record/codec.h"
+#include "lib/record/codec.h"
 #include "store/compact_keys.h"
 #include "store/log.h"
 #include "store/read_file.h"

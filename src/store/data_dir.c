@@ -15,7 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 #include "store/catalogue_state.h"
 #include "store/format.h"
 #include "store/log.h"

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/map.h"
+#include "lib/base/map.h"
 #include "store/store.h"
 
 /* Collected from names alone: no file under logs/ is examined. */

@@ -1,6 +1,6 @@
 // Tests of starts from incomplete data directories, and of power cuts during deletions.
 // SPDX-License-Identifier: Apache-2.0
-#include "base/data_format.h"
+#include "lib/base/data_format.h"
 #include "store/catalogue.h"
 #include "store/format.h"
 #include "store/log.h"

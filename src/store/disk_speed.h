@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/check.h"
+#include "lib/base/check.h"
 
 #include <stdint.h>
 

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "base/text.h"
+#include "lib/base/endian.h"
+#include "lib/base/text.h"
 
 /* epoch i32, start offset i64, little-endian, back to back. */
 #define EPOCHS_ENTRY_SIZE 12

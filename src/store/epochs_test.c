@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 
 static struct epochs epochs_sample(void)
 {

@@ -3,7 +3,7 @@
 //
 // Format 3 only adds to format 2, so each step of the upgrade is valid without the others, and the
 // releases that wrote formats 1 and 2 can still use the directory. They do not read the file
-// `format` (base/data_format.h). The sentinel shows that one of them has run: it is a catalogue
+// `format` (lib/base/data_format.h). The sentinel shows that one of them has run: it is a catalogue
 // entry with an empty value and the checkpoint key of a log that cannot exist. An earlier release
 // treats it as the remnant of a deleted log and deletes it when it starts.
 #include "store/format.h"
@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/data_format.h"
+#include "lib/base/data_format.h"
 #include "store/catalogue.h"
 #include "store/log.h"
 #include "store/write_all.h"

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/crc32c.h"
-#include "base/endian.h"
-#include "os/os.h"
+#include "lib/base/crc32c.h"
+#include "lib/base/endian.h"
+#include "lib/os/os.h"
 #include "store/journal_state.h"
 
 static inline void fuzz_file_write(struct os *os, const char *path, struct slice bytes)

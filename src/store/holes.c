@@ -6,8 +6,8 @@
 
 #include <roaring/roaring.h>
 
-#include "base/endian.h"
-#include "base/text.h"
+#include "lib/base/endian.h"
+#include "lib/base/text.h"
 
 #define HOLES_RANGE_BITS 31
 /* Encoded range: number u64, size u32, portable bitmap; little-endian. */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 
 /* Offsets around the border of two ranges. */
 #define BORDER (INT64_C(1) << 31)

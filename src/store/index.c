@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "base/text.h"
+#include "lib/base/endian.h"
+#include "lib/base/text.h"
 
 /* Big-endian. .index: offset delta i32, position i32. .timeindex: timestamp i64, offset delta i32,
  * an entry only where the timestamp has grown. */

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/endian.h"
+#include "lib/base/endian.h"
 #include "store/write_all.h"
 
 static const char OFFSETS[] = ".index";

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/text.h"
+#include "lib/base/text.h"
 #include "store/log.h"
 
 /* So that a reader of an old segment need not walk it. They grow with each checkpoint of the log

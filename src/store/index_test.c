@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 
 #define BASE       INT64_C(5000000000)
 #define BATCH_SIZE 100

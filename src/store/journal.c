@@ -21,7 +21,7 @@
 
 #include <stdlib.h>
 
-#include "base/map.h"
+#include "lib/base/map.h"
 #include "store/journal_state.h"
 
 static void commit_done(struct core *core, struct core_work *work);

@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/poison.h"
+#include "lib/base/poison.h"
 
 /* Appends, waits, checkpoints by the seed, until the rounds are over or the journal is offline. */
 static void work(struct fixture *f, struct os_fake_random *random, unsigned rounds)

@@ -1,7 +1,7 @@
 // An entry's bytes in a group: its head, and the checksum that lets it be judged alone.
 // SPDX-License-Identifier: Apache-2.0
-#include "base/crc32c.h"
-#include "base/endian.h"
+#include "lib/base/crc32c.h"
+#include "lib/base/endian.h"
 #include "store/journal_state.h"
 
 #define KNOWN_SIZE_MIN  512 /* smaller ranges are read as quickly */

@@ -11,8 +11,8 @@
 // clang-format on
 #include <stdlib.h>
 
-#include "os/fake.h"
-#include "os/fake_random.h"
+#include "lib/os/fake.h"
+#include "lib/os/fake_random.h"
 #include "store/journal.h"
 
 #define FIXTURE_LOG_COUNT 3

@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/crc32c.h"
-#include "base/endian.h"
+#include "lib/base/crc32c.h"
+#include "lib/base/endian.h"
 
 #define SCAN_BUFFER_SIZE (1u << 20)
 

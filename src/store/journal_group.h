@@ -17,7 +17,7 @@
 //   60 head_crc u32     CRC-32C of bytes 0 to 60
 #pragma once
 
-#include "os/os.h"
+#include "lib/os/os.h"
 #include "store/uncached.h"
 
 #define JOURNAL_HEAD_SIZE      64

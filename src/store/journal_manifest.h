@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/err.h"
-#include "os/os.h"
+#include "lib/base/err.h"
+#include "lib/os/os.h"
 
 #define MANIFEST_SLOT_SIZE 64
 

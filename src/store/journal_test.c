@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/crc32c.h"
-#include "base/endian.h"
+#include "lib/base/crc32c.h"
+#include "lib/base/endian.h"
 #include "store/journal_state.h"
 
 static struct fixture *opened(uint64_t seed)

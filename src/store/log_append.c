@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "record/build.h"
+#include "lib/base/endian.h"
+#include "lib/record/build.h"
 #include "store/log.h"
 
 static enum err admit(const struct store_log *log, const struct store_append *append)

@@ -6,7 +6,7 @@
 // numbers.
 #include <stdlib.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 #include "store/log.h"
 
 #define LSN_SHIFT 32 /* more entries than any log has */

@@ -13,7 +13,7 @@
 // write-behind may have the block in the page cache: the partial block goes there, too.
 #include <stdlib.h>
 
-#include "base/endian.h"
+#include "lib/base/endian.h"
 #include "store/log.h"
 #include "store/tail_write.h"
 

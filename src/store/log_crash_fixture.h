@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 #include "store/log.h"
 #include "store/log_fixture.h"
 

@@ -5,7 +5,7 @@
 // must; then the batches in memory. The greatest timestamp is found first, then its first record.
 #include <stdlib.h>
 
-#include "record/codec.h"
+#include "lib/record/codec.h"
 #include "store/read.h"
 
 #define FIND_RECORDS_MAX (256u << 20)

@@ -12,10 +12,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "os/fake.h"
-#include "os/fake_random.h"
-#include "record/build.h"
+#include "lib/base/endian.h"
+#include "lib/os/fake.h"
+#include "lib/os/fake_random.h"
+#include "lib/record/build.h"
 #include "store/store.h"
 
 #define FIXTURE_LOG_COUNT 3

@@ -30,8 +30,8 @@
 // is being deleted.
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "base/text.h"
+#include "lib/base/endian.h"
+#include "lib/base/text.h"
 #include "store/log.h"
 
 #define CHECKPOINT_VERSION   1u

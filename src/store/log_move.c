@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 #include "store/log.h"
 
 /* The end of a log that nobody has any more: the note in the catalogue, the folder, the note. */

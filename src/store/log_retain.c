@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/endian.h"
+#include "lib/base/endian.h"
 #include "store/log.h"
 
 /* --- old files --- */

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 
-#include "record/batch.h"
+#include "lib/record/batch.h"
 #include "store/log.h"
 #include "store/log_fixture.h"
 #include "store/tail_write.h"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "record/segment_name.h"
+#include "lib/record/segment_name.h"
 #include "store/compact.h"
 #include "store/segment_job.h"
 #include "store/write_all.h"

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "base/text.h"
+#include "lib/base/endian.h"
+#include "lib/base/text.h"
 #include "store/transactions.h"
 
 /* Snapshot, little-endian: entry = producer_id i64, last_use_ms i64, epoch i16, batch_count u8,

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/budget.h"
-#include "base/map.h"
+#include "lib/base/budget.h"
+#include "lib/base/map.h"
 #include "store/store.h"
 
 #define PRODUCERS_BATCH_COUNT 5

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 #include "store/transactions.h"
 
 static struct batch_header header_of(int64_t id, int16_t epoch, int32_t sequence, int32_t count,

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "record/build.h"
+#include "lib/base/endian.h"
+#include "lib/record/build.h"
 #include "store/read.h"
 #include "store/read_span.h"
 

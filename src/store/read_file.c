@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/endian.h"
+#include "lib/base/endian.h"
 #include "store/index_file.h"
 
 #define INDEX_GAP_MAX (16u << 20) /* between two entries; what is missing there is worth a walk */

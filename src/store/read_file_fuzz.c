@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/crc32c.h"
-#include "base/endian.h"
-#include "os/fake.h"
+#include "lib/base/crc32c.h"
+#include "lib/base/endian.h"
+#include "lib/os/fake.h"
 #include "store/fuzz_fixture.h"
 #include "store/read_file.h"
 

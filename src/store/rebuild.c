@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/text.h"
-#include "record/segment_name.h"
+#include "lib/base/text.h"
+#include "lib/record/segment_name.h"
 #include "store/catalogue.h"
 #include "store/compact.h"
 #include "store/read_file.h"

@@ -7,7 +7,7 @@
 // journal's pieces until the log wakes (log_wake.c).
 #include <stdlib.h>
 
-#include "base/endian.h"
+#include "lib/base/endian.h"
 #include "store/format.h"
 #include "store/log.h"
 

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/uuid.h"
-#include "reactor/conn.h"
-#include "record/batch.h"
+#include "lib/base/uuid.h"
+#include "lib/reactor/conn.h"
+#include "lib/record/batch.h"
 
 struct store;     /* all of it: data folder, catalogue, journals */
 struct store_log; /* one partition's log; used only on its home core */

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/buf.h"
-#include "base/list.h"
+#include "lib/base/buf.h"
+#include "lib/base/list.h"
 
 struct store_log;
 struct log_core;

@@ -14,8 +14,8 @@
 
 #include <stdlib.h>
 
-#include "base/endian.h"
-#include "base/text.h"
+#include "lib/base/endian.h"
+#include "lib/base/text.h"
 #include "store/producers.h"
 
 /* Snapshot, little-endian: open_count u32, then producer_id i64, first_offset i64, start_ms i64,

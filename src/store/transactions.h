@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "base/budget.h"
-#include "base/map.h"
-#include "record/batch.h"
+#include "lib/base/budget.h"
+#include "lib/base/map.h"
+#include "lib/record/batch.h"
 #include "store/aborted.h"
 #include "store/store.h"
 

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "base/text.h"
+#include "lib/base/text.h"
 #include "store/transactions.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "base/text.h"
-#include "os/fake_random.h"
-#include "record/build.h"
+#include "lib/base/text.h"
+#include "lib/os/fake_random.h"
+#include "lib/record/build.h"
 
 static struct batch_header header_of(int64_t producer_id, int16_t epoch, int64_t offset)
 {

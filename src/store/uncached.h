@@ -4,8 +4,8 @@
 
 #include <sys/uio.h>
 
-#include "base/buf.h"
-#include "os/os.h"
+#include "lib/base/buf.h"
+#include "lib/os/os.h"
 #include "store/disk_speed.h"
 
 #define UNCACHED_BUFFER_SIZE (1u << 20)   /* what is written at a time */

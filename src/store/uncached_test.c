@@ -1,6 +1,6 @@
 // Tests of writes past the page cache, on the fake disk, which wants whole blocks for them.
 // SPDX-License-Identifier: Apache-2.0
-#include "os/fake_fixture.h"
+#include "lib/os/fake_fixture.h"
 #include "store/uncached.h"
 
 #define FILE_PATH  "/file"

@@ -4,7 +4,7 @@
 
 #include <sys/uio.h>
 
-#include "os/os.h"
+#include "lib/os/os.h"
 
 /* Runs on a worker thread. Modifies parts. */
 NODISCARD enum err write_all(struct os *os, int fd, struct iovec *parts, int count,

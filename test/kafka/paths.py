@@ -115,14 +115,14 @@ class PathsTest(case.ServerCase):
             self.assertNotIn("secret", text if "secret" not in path else "", text)
 
     def test_monitoring(self):
-        for path in found("server/pages.c", r'^ {8}\{"(/[^"]*)", '):
+        for path in found("service/monitor/pages.c", r'^ {8}\{"(/[^"]*)", '):
             for user in ("eve", "ann"):
                 self.refuses(user, "GET", path, statuses=(200,) if path in OPEN else (403,))
 
     def test_console(self):
         if self.ask("admin", "GET", ABOUT)[0] == 404:
             self.skipTest("built without the console")
-        paths = found("console/console.c", r'^ {8}\{"(/api/[^"]*)", \w+, \{(NULL)?')
+        paths = found("service/console/console.c", r'^ {8}\{"(/api/[^"]*)", \w+, \{(NULL)?')
         self.assertEqual({path for path, _ in paths}, {*CONSOLE, ABOUT}, "CONSOLE has them all")
         for path, is_read in paths:
             if path == ABOUT:
@@ -139,7 +139,7 @@ class PathsTest(case.ServerCase):
             self.assertEqual(there[1].replace("secret", "absent"), missing[1], path)
 
     def test_registry(self):
-        for method, path in found("schemas/routes.c", r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
+        for method, path in found("service/schemas/routes.c", r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
             path = path.replace("*", "1")
             if path in OPEN:  # the monitoring has this one
                 continue
@@ -148,8 +148,8 @@ class PathsTest(case.ServerCase):
                 self.refuses(user, method, path, body)
 
     def test_sql(self):
-        tables = found("server/tables.c", r'^ {8}\{?"(\w+)",') + found(
-            "query/tables.c", r'^ {4}\{"(\w+)",')
+        tables = found("service/monitor/tables.c", r'^ {8}\{?"(\w+)",') + found(
+            "service/query/tables.c", r'^ {4}\{"(\w+)",')
         for table in tables:
             for user in ("eve", "ann"):
                 self.refuses(user, "POST", "/api/v1/sql", {"sql": f"SELECT * FROM sys.{table}"},
@@ -214,7 +214,7 @@ class PathsTest(case.ServerCase):
         """Who is not of the system account hears nothing of others."""
         ann = jetstream.Client(self.nats_port, user="ann", **{"pass": "n"})
         self.addCleanup(ann.close)
-        pages = found("server/system.c", r'\{"(\w*)", "[^"]*", KIND_\w+\}')
+        pages = found("service/monitor/system.c", r'\{"(\w*)", "[^"]*", KIND_\w+\}')
         places = ("SERVER.PING", f"SERVER.{self.admin.info['server_id']}", "ACCOUNT.$G",
                   "ACCOUNT.SYS", "ACCOUNT.PING")
         for place in places:

@@ -109,10 +109,10 @@ def routes(source, server):
     def found(path, pattern):
         return re.findall(pattern, (source / path).read_text(), re.MULTILINE)
 
-    asked = [("GET", path) for path in found("server/pages.c", r'^ {8}\{"(/[^"]*)", ')]
+    asked = [("GET", path) for path in found("service/monitor/pages.c", r'^ {8}\{"(/[^"]*)", ')]
     asked += [("GET" if is_read else "POST", path) for path, is_read in
-              found("console/console.c", r'^ {8}\{"(/api/[^"]*)", \w+, \{(NULL)?')]
-    for method, path in found("schemas/routes.c", r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
+              found("service/console/console.c", r'^ {8}\{"(/api/[^"]*)", \w+, \{(NULL)?')]
+    for method, path in found("service/schemas/routes.c", r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
         subject = "orders-value" if method == "GET" else "absent"
         path = re.sub(r"^(/subjects|/config|/mode|/compatibility/subjects)/\*", rf"\1/{subject}",
                       path)
@@ -128,7 +128,7 @@ def columns_of(server, table):
 
 
 def tables(source, server):
-    names = {name for path in ("server/tables.c", "query/tables.c")
+    names = {name for path in ("service/monitor/tables.c", "service/query/tables.c")
              for name in re.findall(r'^ +\{?"(\w+)",', (source / path).read_text(), re.MULTILINE)}
     found = {table: columns_of(server, table)
              for table in ("orders", *(f"sys.{name}" for name in sorted(names)))}

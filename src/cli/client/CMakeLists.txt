@@ -1,0 +1,5 @@
+if(NOT TARGET leat_cli_term)
+  return()
+endif()
+pkg_check_modules(LEAT_RDKAFKA QUIET IMPORTED_TARGET GLOBAL rdkafka>=2.0)
+leat_room(cli LIBS PkgConfig::LEAT_RDKAFKA ssl crypto)

@@ -1,0 +1,246 @@
+// An HTTP/1.1 client for leatd, with optional TLS and Basic authentication.
+// SPDX-License-Identifier: Apache-2.0
+#include "cli/client/http.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "cli/client/property.h"
+#include "cli/client/tls.h"
+#include "lib/base/base64.h"
+#include "lib/wire/nats_json.h"
+
+#define LINE_SIZE_MAX  ((size_t)8 << 10)
+#define CHUNK_SIZE_MAX ((uint64_t)1 << 30)
+
+/* --- address ---------------------------------------------------------------------------------- */
+
+static bool take_scheme(struct slice *text, const char *scheme)
+{
+    size_t size = strlen(scheme);
+    if (text->size < size || memcmp(text->data, scheme, size) != 0)
+        return false;
+    *text = slice_make(text->data + size, text->size - size);
+    return true;
+}
+
+static const char *basic(struct cli *cli, struct slice authorization)
+{
+    uint8_t *text = cli_alloc(cli, base64_size(authorization.size) + 1, 1);
+    (void)base64_write(authorization, BASE64_PADDED, text);
+    return cli_words(cli, "Basic %s", (const char *)text);
+}
+
+enum cli_exit cli_http_init(struct cli *cli, struct cli_http *out)
+{
+    const char *given = cli_flags_text(&cli->flags, CLI_FLAG_HTTP, getenv("LEAT_HTTP"));
+    const char *protocol = cli_property_get(cli, "security.protocol", "plaintext");
+    const char *name = cli_property_get(cli, "sasl.username", "");
+    struct cli_ask_address address;
+    struct slice text = slice_text(given && *given ? given : cli->bootstrap);
+    const uint8_t *comma = memchr(text.data, ',', text.size);
+    if (comma)
+        text.size = (size_t)(comma - text.data);
+    *out = (struct cli_http){.cli = cli, .conn.fd = -1};
+    out->use_tls = strcasestr(protocol, "ssl") != NULL;
+    if (take_scheme(&text, "http://"))
+        out->use_tls = false;
+    else if (take_scheme(&text, "https://"))
+        out->use_tls = true;
+    while (text.size > 0 && text.data[text.size - 1] == '/')
+        text.size--;
+    const uint8_t *at = text.size > 0 ? memrchr(text.data, '@', text.size) : NULL;
+    if (at) {
+        out->authorization = basic(cli, slice_make(text.data, (size_t)(at - text.data)));
+        text = slice_make(at + 1, (size_t)(text.data + text.size - at - 1));
+    } else if (*name) {
+        const char *password = cli_property_get(cli, "sasl.password", "");
+        out->authorization = basic(cli, slice_text(cli_words(cli, "%s:%s", name, password)));
+    }
+    if (!cli_ask_parse_address(text, "8222", &cli->arena, &address))
+        return cli_fail(cli, CLI_USAGE, "use the form HOST:PORT or https://USER:PASSWORD@HOST:PORT",
+                        "'%s' is not an HTTP address", given ? given : cli->bootstrap);
+    out->host = address.host;
+    out->port = given && *given ? address.port : "8222";
+    return CLI_OK;
+}
+
+/* --- request ---------------------------------------------------------------------------------- */
+
+static enum cli_exit unreachable(const struct cli_http *http, const char *why)
+{
+    return cli_fail(http->cli, CLI_UNREACHABLE,
+                    "leatd's http setting opens this port; specify another address with --http "
+                    "HOST:PORT or LEAT_HTTP",
+                    "request to http%s://%s:%s failed: %s", http->use_tls ? "s" : "", http->host,
+                    http->port, why);
+}
+
+static enum cli_exit fail_io(const struct cli_http *http, enum err err)
+{
+    return unreachable(http, err == ERR_TIMEOUT  ? "no response"
+                             : err == ERR_CLOSED ? "the connection was closed"
+                                                 : err_text(err));
+}
+
+static enum cli_exit open_connection(struct cli_http *http)
+{
+    struct cli *cli = http->cli;
+    struct diag diag = {""};
+    struct cli_tls *tls = NULL;
+    struct cli_ask_address address = {.host = http->host, .port = http->port};
+    if (cli_conn_connect(&address, cli->timeout_ms, &http->conn, &diag))
+        return unreachable(http, diag.text);
+    if (!http->use_tls)
+        return CLI_OK;
+    enum cli_exit result = cli_tls_open(cli, &tls);
+    if (!result && !tls)
+        result = cli_fail(cli, CLI_USAGE, "add -X security.protocol=ssl -X ssl.ca.location=FILE",
+                          "HTTPS requires TLS settings, but none are given");
+    address.tls = tls;
+    if (!result && cli_conn_start_tls(&http->conn, &address, cli->timeout_ms, &diag))
+        result = cli_fail(cli, CLI_UNREACHABLE,
+                          cli_words(cli,
+                                    "leatd's https setting enables TLS on this port; if the port "
+                                    "has no TLS, add --http http://HOST:%s",
+                                    http->port),
+                          "request to https://%s:%s failed: %s", http->host, http->port, diag.text);
+    cli_tls_close(tls);
+    return result;
+}
+
+static enum cli_exit send_all(struct cli_http *http, const char *path, struct slice body)
+{
+    struct text text;
+    bool is_v6 = strchr(http->host, ':') != NULL;
+    text_init(&text);
+    text_add_format(&text, "POST %s HTTP/1.1\r\nHost: %s%s%s:%s\r\n", path, is_v6 ? "[" : "",
+                    http->host, is_v6 ? "]" : "", http->port);
+    if (http->authorization)
+        text_add_format(&text, "Authorization: %s\r\n", http->authorization);
+    text_add_format(
+        &text,
+        "User-Agent: leat/" LEAT_VERSION "\r\nContent-Type: application/json\r\n"
+        "Content-Length: %zu\r\nTE: trailers\r\nConnection: TE\r\nConnection: close\r\n\r\n",
+        body.size);
+    text_add(&text, body);
+    enum err err = text.failed ? ERR_NO_MEMORY
+                               : cli_conn_send(&http->conn, text_slice(&text),
+                                               cli_conn_now_ms() + http->cli->timeout_ms);
+    text_deinit(&text);
+    return err ? fail_io(http, err) : CLI_OK;
+}
+
+static enum cli_exit read_head(struct cli_http *http)
+{
+    char *line = cli_alloc(http->cli, LINE_SIZE_MAX, 1);
+    enum err err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX);
+    http->status = !err && strncmp(line, "HTTP/1.1 ", 9) == 0 ? (int)strtol(line + 9, NULL, 10) : 0;
+    if (err || http->status < 100)
+        return err ? fail_io(http, err) : unreachable(http, "the response is not HTTP");
+    while (!(err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX)) &&
+           *line)
+        if (strncasecmp(line, "Content-Length:", 15) == 0)
+            http->left = strtoull(line + 15, NULL, 10);
+        else if (strncasecmp(line, "Transfer-Encoding:", 18) == 0)
+            http->is_chunked = strcasestr(line, "chunked") != NULL;
+    return err ? fail_io(http, err) : CLI_OK;
+}
+
+enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slice body)
+{
+    http->status = 0;
+    http->left = 0;
+    http->is_chunked = false;
+    http->error = SLICE_NULL;
+    enum cli_exit result = open_connection(http);
+    if (!result)
+        result = send_all(http, path, body);
+    /* A query may take a long time, so only an explicit --timeout applies. */
+    http->deadline_ms = cli_flags_has(&http->cli->flags, CLI_FLAG_TIMEOUT)
+                            ? cli_conn_now_ms() + http->cli->timeout_ms
+                            : INT64_MAX;
+    return result ? result : read_head(http);
+}
+
+/* --- response --------------------------------------------------------------------------------- */
+
+static enum cli_exit read_bytes(struct cli_http *http, uint64_t size, struct text *out)
+{
+    uint8_t part[16384];
+    while (size > 0) {
+        size_t count = (size_t)MIN(size, sizeof(part));
+        enum err err = cli_conn_receive(&http->conn, part, count, http->deadline_ms);
+        if (err)
+            return fail_io(http, err);
+        text_add(out, slice_make(part, count));
+        size -= count;
+    }
+    if (out->failed)
+        cli_out_of_memory();
+    return CLI_OK;
+}
+
+static enum cli_exit read_trailer(struct cli_http *http)
+{
+    static const char name[] = "Leat-Error:";
+    char *line = cli_alloc(http->cli, LINE_SIZE_MAX, 1);
+    enum err err;
+    while (!(err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX)) &&
+           *line)
+        if (strncasecmp(line, name, strlen(name)) == 0) {
+            const char *object = cli_words(http->cli, "{\"error\":%s}", line + strlen(name));
+            http->error = cli_http_json_member(http->cli, slice_text(object), "error");
+        }
+    return err ? fail_io(http, err) : CLI_OK;
+}
+
+enum cli_exit cli_http_read(struct cli_http *http, struct text *out, bool *out_is_eof)
+{
+    char line[64];
+    char *end;
+    if (!http->is_chunked) {
+        uint64_t size = http->left;
+        *out_is_eof = size == 0;
+        http->left = 0;
+        return size > CHUNK_SIZE_MAX ? unreachable(http, "the response is too long")
+                                     : read_bytes(http, size, out);
+    }
+    enum err err = cli_conn_read_line(&http->conn, http->deadline_ms, line, sizeof(line));
+    if (err)
+        return fail_io(http, err);
+    uint64_t size = strtoull(line, &end, 16);
+    if (end == line || size > CHUNK_SIZE_MAX)
+        return unreachable(http, "the response is not HTTP");
+    *out_is_eof = size == 0;
+    if (size == 0)
+        return read_trailer(http);
+    enum cli_exit result = read_bytes(http, size, out);
+    if (!result)
+        err = cli_conn_read_line(&http->conn, http->deadline_ms, line, sizeof(line));
+    return err ? fail_io(http, err) : result;
+}
+
+void cli_http_close(struct cli_http *http)
+{
+    cli_conn_close(&http->conn);
+}
+
+struct slice cli_http_json_member(struct cli *cli, struct slice json_text, const char *name)
+{
+    struct wire_nats_json json;
+    struct wire_nats_json_token token;
+    struct slice text;
+    bool is_it = false;
+    wire_nats_json_init(&json, json_text);
+    while (wire_nats_json_next(&json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
+        if (is_it && token.kind == WIRE_NATS_JSON_STRING &&
+            wire_nats_json_unescape(&token, &cli->arena, &text) == ERR_OK)
+            return text;
+        if (is_it)
+            return token.raw;
+        is_it = token.is_key && slice_equal_text(token.raw, name);
+    }
+    return SLICE_NULL;
+}

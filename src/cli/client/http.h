@@ -1,0 +1,31 @@
+// A minimal HTTP client: sends a request to the server and streams the response.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cli/client/conn.h"
+#include "cli/term/cli.h"
+
+/* A client for the HTTP address from --http, LEAT_HTTP or the bootstrap host. */
+struct cli_http {
+    struct cli *cli;
+    const char *host;
+    const char *port;
+    const char *authorization; /* value of the Authorization header, or NULL */
+    bool use_tls;
+    /* the current response */
+    struct cli_conn conn;
+    int64_t deadline_ms;
+    int status;
+    bool is_chunked;
+    struct slice error; /* error from the trailer of a chunked response that ended early, or null */
+    uint64_t left;      /* unread bytes of a body that is not chunked */
+};
+
+enum cli_exit cli_http_init(struct cli *cli, struct cli_http *out);
+/* Connects and sends the JSON body. Returns after the response head, with the status set. */
+enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slice body);
+/* Appends the next part of the response body to out. Sets *out_is_eof at the end of the body. */
+enum cli_exit cli_http_read(struct cli_http *http, struct text *out, bool *out_is_eof);
+void cli_http_close(struct cli_http *http);
+/* Returns the value of the first member with this name at any depth, or null if it is absent. */
+struct slice cli_http_json_member(struct cli *cli, struct slice json_text, const char *name);

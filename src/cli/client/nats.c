@@ -1,0 +1,202 @@
+// Connects to a NATS server, authenticates and sends one request.
+// SPDX-License-Identifier: Apache-2.0
+#include "cli/client/nats.h"
+
+#include <stdlib.h>
+
+#include "cli/client/cluster.h"
+#include "cli/client/conn.h"
+#include "cli/client/tls.h"
+#include "lib/wire/nats_json.h"
+
+#define LINE_SIZE_MAX  ((size_t)64 << 10)
+#define REPLY_SIZE_MAX ((uint64_t)64 << 20)
+
+/* --- address ---------------------------------------------------------------------------------- */
+
+/* Strips "nats://" or "tls://", and extracts the credentials before '@'. */
+static struct slice parse_credentials(struct cli *cli, struct slice text,
+                                      struct cli_nats_address *out)
+{
+    static const char *const schemes[] = {"nats://", "tls://"};
+    for (size_t i = 0; i < COUNT_OF(schemes); i++) {
+        size_t size = strlen(schemes[i]);
+        if (text.size >= size && memcmp(text.data, schemes[i], size) == 0)
+            text = slice_make(text.data + size, text.size - size);
+    }
+    const uint8_t *at = text.size > 0 ? memrchr(text.data, '@', text.size) : NULL;
+    if (!at)
+        return text;
+    struct slice login = slice_make(text.data, (size_t)(at - text.data));
+    const uint8_t *colon = login.size > 0 ? memchr(login.data, ':', login.size) : NULL;
+    if (colon) {
+        out->user = slice_make(login.data, (size_t)(colon - login.data));
+        out->password = slice_make(colon + 1, (size_t)(at - colon - 1));
+    } else {
+        out->token = login;
+    }
+    return slice_make(at + 1, (size_t)(text.data + text.size - at - 1));
+}
+
+bool cli_nats_address_parse(struct cli *cli, struct cli_nats_address *out)
+{
+    const char *given = cli_flags_text(&cli->flags, CLI_FLAG_NATS, getenv("NATS_URL"));
+    struct cli_ask_address address = {.port = "4222"};
+    *out = (struct cli_nats_address){.given = given && *given ? given : NULL};
+    struct slice first = slice_text(out->given ? out->given : cli->bootstrap);
+    const uint8_t *comma = memchr(first.data, ',', first.size);
+    if (comma)
+        first.size = (size_t)(comma - first.data);
+    if (!cli_ask_parse_address(parse_credentials(cli, first, out), "4222", &cli->arena, &address))
+        return false;
+    out->host = address.host;
+    out->port = out->given ? address.port : "4222";
+    return true;
+}
+
+/* --- protocol --------------------------------------------------------------------------------- */
+
+struct session {
+    struct cli *cli;
+    struct cli_nats_address target;
+    struct cli_conn conn;
+    int64_t deadline_ms;
+    char *line;
+};
+
+static enum cli_exit unreachable(const struct session *session, const char *why)
+{
+    const char *fix =
+        session->target.given ? NULL : "specify another address with --nats HOST:PORT or NATS_URL";
+    return cli_fail(session->cli, CLI_UNREACHABLE, fix,
+                    "request to the NATS server at %s:%s failed: %s", session->target.host,
+                    session->target.port, why);
+}
+
+/* Returns true if the named boolean field of the server's INFO is true. */
+static bool info_has_flag(struct slice info, const char *name)
+{
+    struct wire_nats_json json;
+    struct wire_nats_json_token token;
+    bool is_it = false;
+    wire_nats_json_init(&json, info);
+    while (wire_nats_json_next(&json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
+        if (is_it)
+            return token.kind == WIRE_NATS_JSON_TRUE;
+        is_it = token.is_key && token.depth == 1 && slice_equal_text(token.raw, name);
+    }
+    return false;
+}
+
+static void add_option(struct text *out, const char *name, struct slice value)
+{
+    if (!value.data)
+        return;
+    text_add_format(out, ",\"%s\":", name);
+    text_add_json(out, value);
+}
+
+static enum cli_exit open_connection(struct session *session)
+{
+    struct cli *cli = session->cli;
+    struct diag diag = {""};
+    struct cli_tls *tls = NULL;
+    struct cli_ask_address address = {.host = session->target.host, .port = session->target.port};
+    if (cli_conn_connect(&address, cli->timeout_ms, &session->conn, &diag))
+        return unreachable(session, diag.text);
+    session->deadline_ms = cli_conn_now_ms() + cli->timeout_ms;
+    enum err err =
+        cli_conn_read_line(&session->conn, session->deadline_ms, session->line, LINE_SIZE_MAX);
+    if (err || strncmp(session->line, "INFO ", 5) != 0)
+        return unreachable(session, err == ERR_TIMEOUT ? "no response"
+                                                       : "the response is not from a NATS server");
+    if (!info_has_flag(slice_text(session->line + 5), "tls_required"))
+        return CLI_OK;
+    enum cli_exit result = cli_tls_open(cli, &tls);
+    if (!result && !tls)
+        result = cli_fail(cli, CLI_USAGE, "add -X security.protocol=ssl -X ssl.ca.location=FILE",
+                          "the NATS server requires TLS");
+    address.tls = tls;
+    if (!result && cli_conn_start_tls(&session->conn, &address, cli->timeout_ms, &diag))
+        result = unreachable(session, diag.text);
+    cli_tls_close(tls);
+    return result;
+}
+
+static enum cli_exit send_request(struct session *session, const char *subject, struct slice body)
+{
+    struct text text;
+    text_init(&text);
+    text_add_text(&text, "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true,"
+                         "\"protocol\":1,\"name\":\"leat\",\"lang\":\"c\",\"version\":\"" //
+                  LEAT_VERSION "\"");
+    add_option(&text, "user", session->target.user);
+    add_option(&text, "pass", session->target.password);
+    add_option(&text, "auth_token", session->target.token);
+    text_add_format(&text, "}\r\nSUB _INBOX.leat.%lld 1\r\nPUB %s _INBOX.leat.%lld %zu\r\n",
+                    (long long)session->deadline_ms, subject, (long long)session->deadline_ms,
+                    body.size);
+    text_add(&text, body);
+    text_add_text(&text, "\r\n");
+    enum err err = text.failed
+                       ? ERR_NO_MEMORY
+                       : cli_conn_send(&session->conn, text_slice(&text), session->deadline_ms);
+    text_deinit(&text);
+    return err ? unreachable(session, err_text(err)) : CLI_OK;
+}
+
+/* Reads the reply after its line "MSG subject sid size" or "HMSG subject sid headers size". */
+static enum cli_exit read_reply(struct session *session, struct slice *out)
+{
+    bool has_header = session->line[0] == 'H';
+    struct slice size_text = slice_text(strrchr(session->line, ' ') + 1);
+    uint64_t size;
+    if (!text_parse_u64(size_text, &size) || size > REPLY_SIZE_MAX)
+        return unreachable(session, "the response is not from a NATS server");
+    uint8_t *data = cli_alloc(session->cli, size + 2, 1);
+    enum err err = cli_conn_receive(&session->conn, data, size + 2, session->deadline_ms);
+    if (err)
+        return unreachable(session, err_text(err));
+    if (has_header) /* a status reply (no responders), without a payload */
+        return unreachable(session,
+                           "JetStream is not enabled on the server, or not for this account");
+    *out = slice_make(data, size);
+    return CLI_OK;
+}
+
+static enum cli_exit await_reply(struct session *session, struct slice *out)
+{
+    for (;;) {
+        enum err err =
+            cli_conn_read_line(&session->conn, session->deadline_ms, session->line, LINE_SIZE_MAX);
+        if (err)
+            return unreachable(session, err == ERR_TIMEOUT ? "no response" : err_text(err));
+        if (strncmp(session->line, "MSG ", 4) == 0 || strncmp(session->line, "HMSG ", 5) == 0)
+            return read_reply(session, out);
+        if (strncmp(session->line, "-ERR ", 5) == 0)
+            return cli_fail(
+                session->cli, CLI_DENIED,
+                "give credentials with --nats nats://USER:PASSWORD@HOST:PORT, or in NATS_URL",
+                "the NATS server reported an error: %s", session->line + 5);
+        if (strcmp(session->line, "PING") == 0 &&
+            cli_conn_send(&session->conn, SLICE_LITERAL("PONG\r\n"), session->deadline_ms))
+            return unreachable(session, "the connection was lost");
+    }
+}
+
+enum cli_exit cli_nats_request(struct cli *cli, const char *subject, struct slice body,
+                               struct slice *out)
+{
+    struct session session = {
+        .cli = cli, .conn = {.fd = -1}, .line = cli_alloc(cli, LINE_SIZE_MAX, 1)};
+    if (!cli_nats_address_parse(cli, &session.target))
+        return cli_fail(cli, CLI_USAGE, "use the form HOST:PORT or nats://USER:PASSWORD@HOST:PORT",
+                        "'%s' is not a NATS address", session.target.given);
+    enum cli_exit result = open_connection(&session);
+    if (!result)
+        result = send_request(&session, subject, body);
+    if (!result)
+        result = await_reply(&session, out);
+    cli_conn_close(&session.conn);
+    return result;
+}

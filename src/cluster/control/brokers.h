@@ -1,0 +1,19 @@
+// Looks up other brokers: their inter-broker addresses, partition leaders and coordinators.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cluster/control/observer.h"
+
+struct cluster_inter_broker {
+    const struct cluster_observer *observer;
+    const char *listener; /* name of the inter-broker listener */
+    struct cluster_security secure;
+};
+
+/* Returns false if the metadata has no address for the broker with a matching security protocol. */
+NODISCARD bool cluster_brokers_find(const struct cluster_inter_broker *between, int32_t id,
+                                    struct cluster_address *out);
+/* Aborts the channel's pending request if the broker has restarted since it was sent. A broker that
+ * lost power neither responds nor closes the connection. Returns true if it aborted. */
+bool cluster_brokers_renew(const struct cluster_inter_broker *between, int32_t id,
+                           struct cluster_channel *channel);

@@ -1,0 +1,470 @@
+// Sends BrokerRegistration and BrokerHeartbeat, one request at a time.
+// SPDX-License-Identifier: Apache-2.0
+//
+// With is_cordoned, every heartbeat cordons this node's log directory. The controller then places
+// no replica here automatically, whether or not the node is fenced.
+//
+// After an unclean shutdown a broker is removed from the eligible leader replicas, unless it
+// registers with its previous broker epoch (KIP-966). This node always does, because every record
+// that it has acknowledged is on its disk. Each epoch is stored before the broker unfences with it.
+#include "cluster/control/lifecycle.h"
+
+#include <stdlib.h>
+
+#include "lib/wire/kafka_broker_heartbeat.h"
+#include "lib/wire/kafka_broker_registration.h"
+
+#define NS_PER_MS          UINT64_C(1000000)
+#define REQUEST_TIMEOUT_MS 4500 /* half a session */
+#define RETRY_MS           100  /* retry interval until the active controller is known */
+#define RETRY_REFUSED_MS   2000
+#define HEARTBEAT_MS       2000 /* default of broker.heartbeat.interval.ms */
+#define START_MS           50   /* heartbeat interval until the metadata is complete */
+#define LEAVE_MS           5000
+#define CORDON_SINCE       2 /* version of BrokerHeartbeat; Kafka 4.3 */
+#define REGISTRATION_MIN   3
+
+struct cluster_lifecycle {
+    struct cluster_lifecycle_options options;
+    struct slice cluster_id;
+    struct cluster_channel *channel;
+    struct uuid incarnation; /* identifies this process */
+    enum cluster_state state;
+    int64_t epoch;    /* broker epoch; -1 if not registered */
+    int16_t refusal;  /* the last registration error that was logged */
+    uint64_t sent_ns; /* send time of the last heartbeat */
+    struct cluster_lease lease;
+    bool is_caught_up;
+    bool must_fence;
+    struct core_timer timer;
+    struct core_timer leave_timer;
+    void (*left)(void *arg);
+    void *left_arg;
+    struct arena arena; /* for the request in flight */
+    union {
+        struct kafka_broker_registration_request registration;
+        struct kafka_broker_heartbeat_request heartbeat;
+    } request;
+    struct diag why;
+};
+
+static struct logger *logger_of(const struct cluster_lifecycle *lifecycle)
+{
+    return core_logger(lifecycle->options.core);
+}
+
+static void send_in(struct cluster_lifecycle *lifecycle, unsigned wait_ms)
+{
+    struct core *core = lifecycle->options.core;
+    core_timer_set(core, &lifecycle->timer, core_now_ns(core) + wait_ms * NS_PER_MS);
+}
+
+static void state_set(struct cluster_lifecycle *lifecycle, enum cluster_state state)
+{
+    static const char *const descriptions[] = {
+        [CLUSTER_STATE_SEEKING] = "is looking for the active controller",
+        [CLUSTER_STATE_REFUSED] = "was rejected",
+        [CLUSTER_STATE_STARTING] = "is registered and loading the metadata",
+        [CLUSTER_STATE_FENCED] = "is registered, fenced",
+        [CLUSTER_STATE_RUNNING] = "is registered, live",
+        [CLUSTER_STATE_LEAVING] = "is leaving",
+        [CLUSTER_STATE_LEFT] = "has left",
+    };
+    if (lifecycle->state == state)
+        return;
+    lifecycle->state = state;
+    log_info(logger_of(lifecycle), "cluster", "broker %d %s epoch=%lld", lifecycle->options.node_id,
+             descriptions[state], (long long)lifecycle->epoch);
+}
+
+static void left(struct cluster_lifecycle *lifecycle)
+{
+    void (*done)(void *arg) = lifecycle->left;
+    core_timer_cancel(lifecycle->options.core, &lifecycle->timer);
+    core_timer_cancel(lifecycle->options.core, &lifecycle->leave_timer);
+    lifecycle->left = NULL;
+    state_set(lifecycle, CLUSTER_STATE_LEFT);
+    if (done)
+        done(lifecycle->left_arg);
+}
+
+/* --- registration ----------------------------------------------------------------------------- */
+
+/* Returns a feature whose finalized level this node does not support. Returns NULL if there is none
+ * or the metadata is not loaded. */
+static const char *feature_missing(const struct cluster_lifecycle *lifecycle)
+{
+    static const struct {
+        const char *name;
+        int16_t min, max;
+    } features[] = {
+#define CLUSTER_FEATURE(text, low, high) {text, low, high},
+#include "cluster/metadata/features.def"
+#undef CLUSTER_FEATURE
+    };
+    const struct cluster_image *image = cluster_observer_image(lifecycle->options.observer);
+    for (size_t i = 0; image && i < COUNT_OF(features); i++) {
+        int16_t level = cluster_image_feature(image, features[i].name);
+        if (level > features[i].max || (level > 0 && level < features[i].min))
+            return features[i].name;
+    }
+    return NULL;
+}
+
+static void refusal_explain(struct cluster_lifecycle *lifecycle, int16_t code)
+{
+    struct diag *why = &lifecycle->why;
+    const char *feature = feature_missing(lifecycle);
+    switch (code) {
+    case CLUSTER_CODE_DUPLICATE_REGISTRATION:
+        diag_set(
+            why,
+            "another process is registered as broker %d. If it has exited, its session expires "
+            "after broker.session.timeout.ms; if it is running, choose another node.id",
+            lifecycle->options.node_id);
+        break;
+    case CLUSTER_CODE_UNSUPPORTED_VERSION:
+        diag_set(why, "the cluster uses a level of %s that this node does not support",
+                 feature ? feature : "a feature");
+        break;
+    case CLUSTER_CODE_INCONSISTENT_CLUSTER_ID:
+        diag_set(why, "the controllers belong to a cluster other than %.*s",
+                 (int)lifecycle->cluster_id.size, (const char *)lifecycle->cluster_id.data);
+        break;
+    case CLUSTER_CODE_AUTHORIZATION_FAILED:
+        diag_set(why, "this node needs ClusterAction on the cluster");
+        break;
+    case CLUSTER_CODE_INVALID_REGISTRATION:
+        diag_set(
+            why,
+            "the controller rejected the registration as invalid; see its log. If the data "
+            "directory is a copy, it has the id of the original: remove its cluster.properties");
+        break;
+    default:
+        diag_set(why, "the controller returned error %d", code);
+    }
+}
+
+static void refused(struct cluster_lifecycle *lifecycle, int16_t code)
+{
+    if (code == CLUSTER_CODE_NOT_CONTROLLER) {
+        send_in(lifecycle, RETRY_MS);
+        return;
+    }
+    refusal_explain(lifecycle, code);
+    if (lifecycle->refusal != code)
+        log_warn(logger_of(lifecycle), "cluster", "broker %d is not registered yet: %s",
+                 lifecycle->options.node_id, lifecycle->why.text);
+    lifecycle->refusal = code;
+    lifecycle->state = CLUSTER_STATE_REFUSED;
+    send_in(lifecycle, RETRY_REFUSED_MS);
+}
+
+static void registered(void *arg, const void *message, const char *why)
+{
+    struct cluster_lifecycle *lifecycle = arg;
+    const struct kafka_broker_registration_response *response = message;
+    if (!response) {
+        diag_set(&lifecycle->why, "the controller does not respond: %s", why);
+        send_in(lifecycle, RETRY_MS);
+    } else if (response->error_code != CLUSTER_CODE_NONE) {
+        refused(lifecycle, response->error_code);
+    } else {
+        lifecycle->epoch = response->broker_epoch;
+        lifecycle->refusal = CLUSTER_CODE_NONE;
+        lifecycle->why.text[0] = 0;
+        if (lifecycle->options.epoch_ops)
+            (void)lifecycle->options.epoch_ops->store(lifecycle->options.epoch_arg,
+                                                      lifecycle->epoch);
+        state_set(lifecycle, CLUSTER_STATE_STARTING);
+        send_in(lifecycle, 0);
+    }
+}
+
+static bool endpoints_fill(struct cluster_lifecycle *lifecycle,
+                           struct kafka_broker_registration_request *request)
+{
+    const struct cluster_lifecycle_options *options = &lifecycle->options;
+    request->listeners =
+        arena_alloc_array(&lifecycle->arena, options->endpoint_count, sizeof(*request->listeners));
+    if (!request->listeners)
+        return false;
+    for (size_t i = 0; i < options->endpoint_count; i++)
+        request->listeners[i] = (struct kafka_broker_registration_request_listener){
+            .name = slice_text(options->endpoints[i].name),
+            .host = slice_text(options->endpoints[i].host),
+            .port = options->endpoints[i].port,
+            .security_protocol = options->endpoints[i].protocol,
+        };
+    request->listeners_count = options->endpoint_count;
+    return true;
+}
+
+static const struct cluster_request registration_request = {
+    .request = &kafka_broker_registration_request_codec,
+    .response = &kafka_broker_registration_response_codec,
+    .version_min = REGISTRATION_MIN,
+    .timeout_ms = REQUEST_TIMEOUT_MS,
+    .done = registered,
+};
+
+static void request_send(struct cluster_lifecycle *lifecycle, struct cluster_request what,
+                         const void *message)
+{
+    what.message = message;
+    what.arg = lifecycle;
+    cluster_channel_send(lifecycle->channel, cluster_quorum_target(lifecycle->options.quorum),
+                         &what);
+}
+
+static void registration_send(struct cluster_lifecycle *lifecycle)
+{
+    struct kafka_broker_registration_request_feature features[] = {
+#define CLUSTER_FEATURE(text, low, high) {SLICE_LITERAL(text), low, high},
+#include "cluster/metadata/features.def"
+#undef CLUSTER_FEATURE
+    };
+    struct kafka_broker_registration_request *request = &lifecycle->request.registration;
+    kafka_broker_registration_request_init(request);
+    request->features = arena_alloc(&lifecycle->arena, sizeof(features));
+    if (!request->features || !endpoints_fill(lifecycle, request)) {
+        send_in(lifecycle, RETRY_REFUSED_MS);
+        return;
+    }
+    request->broker_id = lifecycle->options.node_id;
+    request->cluster_id = lifecycle->cluster_id;
+    request->incarnation_id = lifecycle->incarnation;
+    memcpy(request->features, features, sizeof(features));
+    request->features_count = COUNT_OF(features);
+    request->rack = slice_text(lifecycle->options.rack);
+    request->log_dirs = &lifecycle->options.directory_id;
+    request->log_dirs_count = 1;
+    if (lifecycle->options.epoch_ops)
+        request->previous_broker_epoch =
+            lifecycle->options.epoch_ops->load(lifecycle->options.epoch_arg);
+    request_send(lifecycle, registration_request, request);
+}
+
+/* --- heartbeats ------------------------------------------------------------------------------- */
+
+/* Handles a stale broker epoch: the registration was removed, or another process replaced it. */
+static void epoch_lost(struct cluster_lifecycle *lifecycle)
+{
+    const struct cluster_image *image = cluster_observer_image(lifecycle->options.observer);
+    struct kafka_register_broker_record broker;
+    bool is_taken =
+        image &&
+        cluster_image_broker(image, lifecycle->options.node_id, &lifecycle->arena, &broker) &&
+        !uuid_equal(&broker.incarnation_id, &lifecycle->incarnation);
+    log_warn(logger_of(lifecycle), "cluster", "broker %d %s: registering again",
+             lifecycle->options.node_id,
+             is_taken ? "was registered by another process" : "is no longer registered");
+    lifecycle->epoch = -1;
+    lifecycle->is_caught_up = false;
+    state_set(lifecycle, CLUSTER_STATE_SEEKING);
+    send_in(lifecycle, is_taken ? RETRY_REFUSED_MS : RETRY_MS);
+}
+
+/* Whether the current broker epoch is not yet durable. */
+static bool is_epoch_unsaved(const struct cluster_lifecycle *lifecycle)
+{
+    const struct cluster_lifecycle_epoch_ops *ops = lifecycle->options.epoch_ops;
+    return ops && ops->load(lifecycle->options.epoch_arg) != lifecycle->epoch;
+}
+
+static bool wants_fence(const struct cluster_lifecycle *lifecycle)
+{
+    return is_epoch_unsaved(lifecycle) || lifecycle->options.stays_fenced ||
+           lifecycle->must_fence || !lifecycle->is_caught_up ||
+           !cluster_observer_image(lifecycle->options.observer);
+}
+
+static void heartbeat_take(struct cluster_lifecycle *lifecycle,
+                           const struct kafka_broker_heartbeat_response *response)
+{
+    lifecycle->is_caught_up |= response->is_caught_up;
+    if (!response->is_fenced)
+        cluster_lease_renew(&lifecycle->lease, lifecycle->sent_ns,
+                            core_now_ns(lifecycle->options.core));
+    if (lifecycle->left) {
+        if (response->should_shut_down)
+            left(lifecycle);
+        else
+            send_in(lifecycle, START_MS);
+        return;
+    }
+    if (lifecycle->is_caught_up)
+        state_set(lifecycle, response->is_fenced ? CLUSTER_STATE_FENCED : CLUSTER_STATE_RUNNING);
+    bool is_keeping =
+        is_epoch_unsaved(lifecycle) &&
+        lifecycle->options.epoch_ops->store(lifecycle->options.epoch_arg, lifecycle->epoch);
+    bool is_changing =
+        !lifecycle->is_caught_up || is_keeping || (response->is_fenced && !wants_fence(lifecycle));
+    send_in(lifecycle, is_changing ? START_MS : lifecycle->options.heartbeat_ms);
+}
+
+static void heartbeat_done(void *arg, const void *message, const char *why)
+{
+    struct cluster_lifecycle *lifecycle = arg;
+    const struct kafka_broker_heartbeat_response *response = message;
+    if (!response) {
+        log_debug(logger_of(lifecycle), "cluster", "no response to a heartbeat: %s", why);
+        send_in(lifecycle, RETRY_MS);
+    } else if (response->error_code == CLUSTER_CODE_NONE) {
+        heartbeat_take(lifecycle, response);
+    } else if (response->error_code == CLUSTER_CODE_STALE_BROKER_EPOCH) {
+        if (lifecycle->left)
+            left(lifecycle);
+        else
+            epoch_lost(lifecycle);
+    } else {
+        send_in(lifecycle, RETRY_MS); /* with an error, the other fields are meaningless */
+    }
+}
+
+static const struct cluster_request heartbeat_request = {
+    .request = &kafka_broker_heartbeat_request_codec,
+    .response = &kafka_broker_heartbeat_response_codec,
+    .version_min = CORDON_SINCE,
+    .timeout_ms = REQUEST_TIMEOUT_MS,
+    .done = heartbeat_done,
+};
+
+static void heartbeat_send(struct cluster_lifecycle *lifecycle)
+{
+    struct kafka_broker_heartbeat_request *request = &lifecycle->request.heartbeat;
+    const struct cluster_observer *observer = lifecycle->options.observer;
+    kafka_broker_heartbeat_request_init(request);
+    request->broker_id = lifecycle->options.node_id;
+    request->broker_epoch = lifecycle->epoch;
+    request->current_metadata_offset = cluster_observer_offset(observer) - 1;
+    request->want_fence = wants_fence(lifecycle);
+    request->want_shut_down = lifecycle->left != NULL;
+    request->cordoned_log_dirs = &lifecycle->options.directory_id;
+    request->cordoned_log_dirs_count = lifecycle->options.is_cordoned;
+    lifecycle->sent_ns = core_now_ns(lifecycle->options.core);
+    request_send(lifecycle, heartbeat_request, request);
+}
+
+/* --- the lifecycle ---------------------------------------------------------------------------- */
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct cluster_lifecycle *lifecycle = CONTAINER_OF(timer, struct cluster_lifecycle, timer);
+    if (cluster_channel_is_busy(lifecycle->channel))
+        return;
+    arena_reset(&lifecycle->arena);
+    if (lifecycle->options.quorum->leader_id < 0)
+        send_in(lifecycle, RETRY_MS);
+    else if (lifecycle->epoch < 0)
+        registration_send(lifecycle);
+    else
+        heartbeat_send(lifecycle);
+}
+
+static void leave_timer_run(struct core *core, struct core_timer *timer)
+{
+    struct cluster_lifecycle *lifecycle =
+        CONTAINER_OF(timer, struct cluster_lifecycle, leave_timer);
+    if (lifecycle->epoch >= 0)
+        log_warn(logger_of(lifecycle), "cluster",
+                 "no controller approved the shutdown of broker %d: stopping anyway",
+                 lifecycle->options.node_id);
+    left(lifecycle);
+}
+
+struct cluster_lifecycle *cluster_lifecycle_new(const struct cluster_lifecycle_options *options)
+{
+    struct cluster_lifecycle *lifecycle = calloc(1, sizeof(*lifecycle));
+    uint8_t random[sizeof(lifecycle->incarnation.bytes)];
+    struct os *os = core_os(options->core);
+    if (!lifecycle)
+        return NULL;
+    os->ops->random(os, random, sizeof(random));
+    lifecycle->options = *options;
+    if (options->heartbeat_ms == 0)
+        lifecycle->options.heartbeat_ms = HEARTBEAT_MS;
+    lifecycle->lease.session_ns = options->session_ms * NS_PER_MS;
+    lifecycle->incarnation = uuid_from_random(random);
+    lifecycle->epoch = -1;
+    arena_init(&lifecycle->arena, 0);
+    core_timer_init(&lifecycle->timer, timer_run);
+    core_timer_init(&lifecycle->leave_timer, leave_timer_run);
+    lifecycle->channel =
+        cluster_channel_new(options->core, options->client_id, options->quorum->secure);
+    if (lifecycle->channel)
+        return lifecycle;
+    free(lifecycle);
+    return NULL;
+}
+
+void cluster_lifecycle_free(struct cluster_lifecycle *lifecycle)
+{
+    if (!lifecycle)
+        return;
+    cluster_channel_free(lifecycle->channel);
+    core_timer_cancel(lifecycle->options.core, &lifecycle->timer);
+    core_timer_cancel(lifecycle->options.core, &lifecycle->leave_timer);
+    arena_deinit(&lifecycle->arena);
+    free(lifecycle);
+}
+
+void cluster_lifecycle_start(struct cluster_lifecycle *lifecycle, struct slice cluster_id)
+{
+    lifecycle->cluster_id = cluster_id;
+    send_in(lifecycle, 0);
+}
+
+void cluster_lifecycle_fence(struct cluster_lifecycle *lifecycle, bool must_fence)
+{
+    if (lifecycle->must_fence == must_fence)
+        return;
+    lifecycle->must_fence = must_fence;
+    if (lifecycle->epoch >= 0)
+        send_in(lifecycle, 0);
+}
+
+void cluster_lifecycle_leave(struct cluster_lifecycle *lifecycle, void (*done)(void *arg),
+                             void *arg)
+{
+    struct core *core = lifecycle->options.core;
+    lifecycle->left = done;
+    lifecycle->left_arg = arg;
+    state_set(lifecycle, CLUSTER_STATE_LEAVING);
+    uint64_t wait_ms = lifecycle->epoch >= 0 ? LEAVE_MS : 0;
+    core_timer_set(core, &lifecycle->leave_timer, core_now_ns(core) + wait_ms * NS_PER_MS);
+    if (lifecycle->epoch >= 0)
+        send_in(lifecycle, 0);
+}
+
+bool cluster_lifecycle_is_in_image(const struct cluster_lifecycle *lifecycle,
+                                   const struct cluster_image *image)
+{
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_in = cluster_image_broker(image, lifecycle->options.node_id, &arena, &broker) &&
+                 uuid_equal(&broker.incarnation_id, &lifecycle->incarnation);
+    arena_deinit(&arena);
+    return is_in;
+}
+
+enum cluster_state cluster_lifecycle_state(const struct cluster_lifecycle *lifecycle)
+{
+    return lifecycle->state;
+}
+
+const struct cluster_lease *cluster_lifecycle_lease(const struct cluster_lifecycle *lifecycle)
+{
+    return &lifecycle->lease;
+}
+
+int64_t cluster_lifecycle_epoch(const struct cluster_lifecycle *lifecycle)
+{
+    return lifecycle->epoch;
+}
+
+const char *cluster_lifecycle_why(const struct cluster_lifecycle *lifecycle)
+{
+    return lifecycle->why.text;
+}

@@ -1,0 +1,72 @@
+// The broker lifecycle: registration with the controller, heartbeats and controlled shutdown.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cluster/control/lease.h"
+#include "cluster/control/observer.h"
+
+struct cluster_lifecycle; /* belongs to one core */
+
+enum cluster_state {
+    CLUSTER_STATE_SEEKING,  /* not registered yet */
+    CLUSTER_STATE_REFUSED,  /* registration was rejected; see cluster_lifecycle_why() */
+    CLUSTER_STATE_STARTING, /* registered; the metadata is not complete yet */
+    CLUSTER_STATE_FENCED,   /* registered, but gets no clients and leads nothing */
+    CLUSTER_STATE_RUNNING,  /* registered and unfenced */
+    CLUSTER_STATE_LEAVING,
+    CLUSTER_STATE_LEFT,
+};
+
+/* An address at which clients or other brokers reach this node. */
+struct cluster_endpoint {
+    const char *name; /* listener name */
+    const char *host;
+    uint16_t port;
+    int16_t protocol; /* 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL */
+};
+
+/* Stores the broker epoch with the replicas on disk. A restarted broker presents it to the
+ * controller as proof that it has lost no acknowledged record. */
+struct cluster_lifecycle_epoch_ops {
+    int64_t (*load)(void *arg); /* the durable epoch; -1 if there is none */
+    /* Has the contract of cluster_replicas_epoch_store(). */
+    bool (*store)(void *arg, int64_t epoch);
+};
+
+struct cluster_lifecycle_options {
+    struct core *core;
+    const struct cluster_quorum *quorum;
+    const struct cluster_observer *observer;
+    const char *client_id;
+    int32_t node_id;
+    struct uuid directory_id;
+    const char *rack; /* may be NULL */
+    const struct cluster_endpoint *endpoints;
+    size_t endpoint_count;
+    uint64_t session_ms; /* broker.session.timeout.ms of the controllers */
+    unsigned heartbeat_ms;
+    const struct cluster_lifecycle_epoch_ops *epoch_ops; /* NULL: the epoch is not stored */
+    void *epoch_arg;
+    bool stays_fenced;
+    bool is_cordoned; /* the controllers place no replicas here automatically */
+};
+
+/* The strings and arrays in options must outlive the lifecycle. Returns NULL if out of memory. */
+struct cluster_lifecycle *cluster_lifecycle_new(const struct cluster_lifecycle_options *options);
+void cluster_lifecycle_free(struct cluster_lifecycle *lifecycle); /* accepts NULL */
+/* Registers, as soon as the active controller is known, and stays registered. */
+void cluster_lifecycle_start(struct cluster_lifecycle *lifecycle, struct slice cluster_id);
+/* Sets whether the node must fence itself, regardless of the options. */
+void cluster_lifecycle_fence(struct cluster_lifecycle *lifecycle, bool must_fence);
+/* Requests a controlled shutdown. done is called once, never synchronously, even if no controller
+ * responds in time. */
+void cluster_lifecycle_leave(struct cluster_lifecycle *lifecycle, void (*done)(void *arg),
+                             void *arg);
+
+/* Whether the image contains this process's registration, and is therefore newer than its start. */
+bool cluster_lifecycle_is_in_image(const struct cluster_lifecycle *lifecycle,
+                                   const struct cluster_image *image);
+enum cluster_state cluster_lifecycle_state(const struct cluster_lifecycle *lifecycle);
+const struct cluster_lease *cluster_lifecycle_lease(const struct cluster_lifecycle *lifecycle);
+int64_t cluster_lifecycle_epoch(const struct cluster_lifecycle *lifecycle);   /* -1 if unset */
+const char *cluster_lifecycle_why(const struct cluster_lifecycle *lifecycle); /* may be "" */

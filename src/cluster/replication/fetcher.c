@@ -1,0 +1,466 @@
+// Fetches records for this node's replicas from each leader, in an incremental fetch session.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A round is one Fetch for all replicas that one broker leads, followed by the appends and
+// truncations that its response requires. The next Fetch starts when these are durable, because its
+// offset tells the leader which records this node can no longer lose.
+//
+// A lagging replica fetches ahead while its appends are still being written. Its fetch offset then
+// overstates what is durable. This is safe because the offset is below the high watermark that the
+// leader reported in the same epoch: a leader, Kafka's included, adds a replica to the ISR only
+// once it reaches the high watermark, and a lower offset never moves the high watermark.
+//
+// In a session (KIP-227) a Fetch lists only the partitions whose position has changed, and the
+// response only those with new data. A round examines only the partitions that are due, so idle
+// partitions cost nothing. If the leader opens no session, all partitions are due in every round.
+#include "cluster/replication/fetcher.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/control/observer.h"
+#include "cluster/replication/fetcher_state.h"
+
+#define FETCH_WAIT_MS      500
+#define FETCH_SIZE_MAX     (10 << 20)
+#define PARTITION_SIZE_MAX (4 << 20) /* a lagging replica syncs once per this many bytes */
+#define AHEAD_SIZE_MAX     (8 << 20) /* fetching pauses above this many unsynced bytes */
+#define REQUEST_TIMEOUT_MS 30000
+#define EARLIEST           (-2)
+#define FETCH_MIN          13 /* the first version with topic ids */
+#define LIST_OFFSETS_MIN   4  /* the first version with the leader epoch */
+
+_Static_assert(sizeof(struct store_log_key) == 20, "keys of the map of parts have no padding");
+
+void cluster_fetcher_schedule(struct cluster_fetch_session *session, uint64_t wait_ms)
+{
+    struct core *core = session->all->options.core;
+    core_timer_set(core, &session->timer, core_now_ns(core) + wait_ms * FETCHER_NS_PER_MS);
+}
+
+bool cluster_fetcher_is_free(const struct cluster_fetch_session *session)
+{
+    return !session->is_busy && (session->in_flight == 0 ||
+                                 (session->is_ahead && session->unsynced_bytes < AHEAD_SIZE_MAX));
+}
+
+/* --- partitions ------------------------------------------------------------------------------- */
+
+bool cluster_fetcher_owns(const struct cluster_fetch_session *session,
+                          const struct cluster_replica *replica)
+{
+    return replica && replica->leader == session->leader && replica->log && replica->is_assigned &&
+           !replica->must_go;
+}
+
+static void due_add(struct cluster_fetch_session *session, struct fetch_partition *part)
+{
+    if (list_empty(&part->due_node))
+        list_push_back(&session->due, &part->due_node);
+}
+
+struct fetch_partition *cluster_fetcher_part_due(struct cluster_fetch_session *session,
+                                                 const struct store_log_key *key)
+{
+    struct fetch_partition *part = map_get(&session->parts, slice_make(key, sizeof(*key)));
+    if (part)
+        due_add(session, part);
+    return part;
+}
+
+/* Returns false if out of memory. */
+static bool part_add(struct cluster_fetch_session *session, const struct store_log_key *key)
+{
+    if (cluster_fetcher_part_due(session, key))
+        return true;
+    struct fetch_partition *part = calloc(1, sizeof(*part));
+    if (!part)
+        return false;
+    part->key = *key;
+    if (!map_put(&session->parts, slice_make(&part->key, sizeof(part->key)), part, NULL)) {
+        free(part);
+        return false;
+    }
+    list_push_back(&session->due, &part->due_node);
+    return true;
+}
+
+static void part_free(struct cluster_fetch_session *session, struct fetch_partition *part)
+{
+    (void)map_remove(&session->parts, slice_make(&part->key, sizeof(part->key)));
+    list_remove(&part->due_node);
+    free(part);
+}
+
+void cluster_fetcher_session_end(struct cluster_fetch_session *session)
+{
+    struct fetch_partition *part;
+    size_t position = 0;
+    while ((part = map_next(&session->parts, &position))) {
+        part->is_in_session = false;
+        due_add(session, part);
+    }
+    session->session_count = 0;
+    session->session_epoch = 0;
+}
+
+/* --- requests --------------------------------------------------------------------------------- */
+
+/* Builds a ListOffsets request for the leader's log start offset, instead of a Fetch. */
+static bool log_start_request(struct cluster_fetch_session *session,
+                              struct cluster_replica *replica, struct cluster_request *outgoing)
+{
+    struct kafka_list_offsets_request *request = &session->list_offsets;
+    struct kafka_list_offsets_request_topic *topic =
+        arena_alloc_array(&session->arena, 1, sizeof(*topic));
+    struct kafka_list_offsets_request_partition *partition =
+        arena_alloc_array(&session->arena, 1, sizeof(*partition));
+    const struct cluster_image *image =
+        cluster_observer_image(session->all->options.between.observer);
+    struct slice name;
+    if (!topic || !partition || !image ||
+        !cluster_image_topic_name(image, &replica->key.topic, &name))
+        return false;
+    kafka_list_offsets_request_init(request);
+    request->replica_id = session->all->options.node_id;
+    request->topics = topic;
+    request->topics_count = 1;
+    topic->name = arena_copy(&session->arena, name);
+    topic->partitions = partition;
+    topic->partitions_count = 1;
+    partition->partition_index = (int32_t)replica->key.partition;
+    partition->current_leader_epoch = replica->leader_epoch;
+    partition->timestamp = EARLIEST;
+    session->lost = replica->key;
+    outgoing->request = &kafka_list_offsets_request_codec;
+    outgoing->response = &kafka_list_offsets_response_codec;
+    outgoing->message = request;
+    outgoing->done = cluster_fetcher_listed;
+    outgoing->version_min = LIST_OFFSETS_MIN;
+    return true;
+}
+
+/* Whether the replica can be fetched now. If not, *out_retry_ns may be lowered to the retry
+ * time. */
+static bool is_ready(const struct cluster_fetch_session *session,
+                     const struct cluster_replica *replica, uint64_t *out_retry_ns)
+{
+    uint64_t now_ns = core_now_ns(session->all->options.core);
+    if (!cluster_fetcher_owns(session, replica) || replica->isr ||
+        store_log_state(replica->log) != ERR_OK)
+        return false;
+    bool is_idle = replica->in_flight == 0 || replica->ahead_epoch == replica->leader_epoch;
+    if (is_idle && replica->retry_ns <= now_ns && replica->repair.step <= CLUSTER_REPAIR_PROBE)
+        return true;
+    uint64_t retry_ns = replica->retry_ns > now_ns ? replica->retry_ns
+                                                   : now_ns + FETCHER_RETRY_MS * FETCHER_NS_PER_MS;
+    *out_retry_ns = MIN(*out_retry_ns, retry_ns);
+    return false;
+}
+
+/* Sets the partition's fetch position. Without disk space the replica fetches below its log end,
+ * only to learn the log start offset; at its log end it would count as caught up, and the leader
+ * would wait for it to replicate the next record. A probe sends no log start offset, so that the
+ * leader does not take the probe's offset as the replica's log end. */
+static void part_aim(const struct cluster_fetch_session *session, struct fetch_partition *part,
+                     const struct cluster_replica *replica)
+{
+    struct kafka_fetch_request_partition *sent = &part->sent;
+    kafka_fetch_request_partition_init(sent);
+    sent->partition = (int32_t)replica->key.partition;
+    sent->current_leader_epoch = replica->leader_epoch;
+    part->end =
+        replica->in_flight > 0 ? store_log_end(replica->log) : store_log_durable(replica->log);
+    if (replica->repair.step == CLUSTER_REPAIR_PROBE) {
+        part->purpose = FETCH_PROBE;
+        sent->fetch_offset = replica->repair.offset;
+        sent->partition_max_bytes = PARTITION_SIZE_MAX;
+        return;
+    }
+    sent->log_start_offset = store_log_start(replica->log);
+    if (session->lacks_space) {
+        part->purpose = FETCH_LOG_START;
+        sent->fetch_offset = MAX(part->end - 1, sent->log_start_offset);
+        return;
+    }
+    part->purpose = FETCH_REPLICATE;
+    bool is_inside = part->inside.epoch == replica->leader_epoch && part->inside.base == part->end;
+    sent->fetch_offset = is_inside ? part->inside.start : part->end;
+    sent->last_fetched_epoch = store_log_epoch_last(replica->log);
+    sent->partition_max_bytes = PARTITION_SIZE_MAX;
+}
+
+static bool is_same(const struct kafka_fetch_request_partition *a,
+                    const struct kafka_fetch_request_partition *b)
+{
+    return a->fetch_offset == b->fetch_offset && a->log_start_offset == b->log_start_offset &&
+           a->current_leader_epoch == b->current_leader_epoch &&
+           a->last_fetched_epoch == b->last_fetched_epoch &&
+           a->partition_max_bytes == b->partition_max_bytes;
+}
+
+static void part_request(struct cluster_fetch_session *session, struct fetch_partition *part,
+                         const struct cluster_replica *replica)
+{
+    struct kafka_fetch_request *request = &session->fetch;
+    struct kafka_fetch_request_partition before = part->sent;
+    part_aim(session, part, replica);
+    list_remove(&part->due_node);
+    if (part->is_in_session && is_same(&before, &part->sent))
+        return;
+    session->session_count += !part->is_in_session;
+    part->is_in_session = true;
+    part->is_outdated = false;
+    struct kafka_fetch_request_topic *topic = &request->topics[request->topics_count++];
+    kafka_fetch_request_topic_init(topic);
+    topic->topic_id = part->key.topic;
+    topic->partitions = &part->sent;
+    topic->partitions_count = 1;
+}
+
+/* Removes the partition from the session. It stays due because the request points to it; the next
+ * round adds it again or frees it. */
+static void part_forget(struct cluster_fetch_session *session, struct fetch_partition *part)
+{
+    struct kafka_fetch_request *request = &session->fetch;
+    struct kafka_fetch_request_forgotten_topic *topic =
+        &request->forgotten_topics_data[request->forgotten_topics_data_count++];
+    kafka_fetch_request_forgotten_topic_init(topic);
+    topic->topic_id = part->key.topic;
+    topic->partitions = &part->sent.partition;
+    topic->partitions_count = 1;
+    part->is_in_session = false;
+    session->session_count--;
+}
+
+/* Frees the due partitions that are no longer fetched here, and counts the rest. Sets *out_lost to
+ * a replica whose offset is out of range, if there is one. */
+static size_t due_count(struct cluster_fetch_session *session, struct cluster_replica **out_lost)
+{
+    size_t count = 0;
+    uint64_t retry_ns = UINT64_MAX;
+    list_for_each_safe (node, following, &session->due) {
+        struct fetch_partition *part = LIST_ENTRY(node, struct fetch_partition, due_node);
+        struct cluster_replica *replica =
+            cluster_replicas_find(session->all->options.replicas, &part->key);
+        if (!part->is_in_session && !cluster_fetcher_owns(session, replica)) {
+            part_free(session, part);
+            continue;
+        }
+        count++;
+        if (replica && replica->is_out_of_range && replica->repair.step == CLUSTER_REPAIR_NONE &&
+            is_ready(session, replica, &retry_ns))
+            *out_lost = replica;
+    }
+    return count;
+}
+
+/* Returns false if out of memory. */
+static bool fetch_fill(struct cluster_fetch_session *session, size_t count, uint64_t *out_retry_ns)
+{
+    struct kafka_fetch_request *request = &session->fetch;
+    kafka_fetch_request_init(request);
+    request->topics = arena_alloc_array(&session->arena, count + 1, sizeof(*request->topics));
+    request->forgotten_topics_data =
+        arena_alloc_array(&session->arena, count + 1, sizeof(*request->forgotten_topics_data));
+    if (!request->topics || !request->forgotten_topics_data)
+        return false;
+    list_for_each_safe (node, following, &session->due) {
+        struct fetch_partition *part = LIST_ENTRY(node, struct fetch_partition, due_node);
+        const struct cluster_replica *replica =
+            cluster_replicas_find(session->all->options.replicas, &part->key);
+        bool is_wanted = replica && is_ready(session, replica, out_retry_ns);
+        if (is_wanted && !(part->is_in_session && part->is_outdated)) {
+            part_request(session, part, replica);
+            continue;
+        }
+        if (is_wanted)
+            *out_retry_ns = core_now_ns(session->all->options.core);
+        if (part->is_in_session)
+            part_forget(session, part);
+    }
+    return true;
+}
+
+/* The leader fills its response in request order. Rotating the order keeps replicas that are far
+ * behind from starving the others. */
+static void fetch_rotate(struct cluster_fetch_session *session)
+{
+    struct kafka_fetch_request *request = &session->fetch;
+    size_t count = request->topics_count, first = session->rounds++ % count;
+    struct kafka_fetch_request_topic *topics =
+        arena_alloc_array(&session->arena, count, sizeof(*topics));
+    if (!topics)
+        return;
+    memcpy(topics, request->topics + first, (count - first) * sizeof(*topics));
+    memcpy(topics + count - first, request->topics, first * sizeof(*topics));
+    request->topics = topics;
+}
+
+/* Returns false if there is nothing to fetch now; the timer is then set for any pending retry. */
+static bool fetch_request(struct cluster_fetch_session *session, size_t count,
+                          struct cluster_request *outgoing)
+{
+    const struct cluster_fetcher_options *options = &session->all->options;
+    struct kafka_fetch_request *request = &session->fetch;
+    uint64_t retry_ns = UINT64_MAX, wait_ms = FETCH_WAIT_MS, now_ns = core_now_ns(options->core);
+    if (!fetch_fill(session, count, &retry_ns)) {
+        cluster_fetcher_schedule(session, FETCHER_RETRY_MS);
+        return false;
+    }
+    if (session->session_count == 0) {
+        session->session_epoch = 0;
+        if (retry_ns < UINT64_MAX)
+            core_timer_set(options->core, &session->timer, retry_ns);
+        return false;
+    }
+    if (session->session_epoch == 0)
+        fetch_rotate(session);
+    request->replica_state.replica_id = options->node_id;
+    request->replica_state.replica_epoch = cluster_lifecycle_epoch(options->lifecycle);
+    request->replica_id = options->node_id;
+    request->session_id = session->session_id; /* with epoch 0 it closes the old session */
+    request->session_epoch = session->session_epoch;
+    if (retry_ns < UINT64_MAX) /* return in time for another replica's retry */
+        wait_ms = MIN(wait_ms, (retry_ns - MIN(retry_ns, now_ns)) / FETCHER_NS_PER_MS + 1);
+    request->max_wait_ms = (int32_t)wait_ms;
+    request->min_bytes = 1;
+    request->max_bytes = FETCH_SIZE_MAX;
+    outgoing->request = &kafka_fetch_request_codec;
+    outgoing->response = &kafka_fetch_response_codec;
+    outgoing->message = request;
+    outgoing->done = cluster_fetcher_fetched;
+    outgoing->version_min = FETCH_MIN;
+    return true;
+}
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct cluster_fetch_session *session =
+        CONTAINER_OF(timer, struct cluster_fetch_session, timer);
+    const struct cluster_fetcher_options *options = &session->all->options;
+    struct cluster_request outgoing = {.timeout_ms = REQUEST_TIMEOUT_MS, .arg = session};
+    struct cluster_replica *lost = NULL;
+    struct cluster_address address;
+    if (!cluster_fetcher_is_free(session))
+        return;
+    arena_reset(&session->arena);
+    bool lacks_space = cluster_replicas_lack_space(options->replicas);
+    bool can_ask = cluster_brokers_find(&options->between, session->leader, &address) &&
+                   cluster_lifecycle_epoch(options->lifecycle) >= 0;
+    if (!can_ask || lacks_space != session->lacks_space)
+        cluster_fetcher_session_end(session);
+    session->lacks_space = lacks_space;
+    size_t count = due_count(session, &lost);
+    if (count == 0 && session->session_count == 0)
+        return;
+    if (!can_ask || (lost && !log_start_request(session, lost, &outgoing))) {
+        cluster_fetcher_schedule(session, FETCHER_RETRY_MS);
+        return;
+    }
+    if (!lost && !fetch_request(session, count, &outgoing))
+        return;
+    session->is_busy = true;
+    cluster_channel_send(session->channel, &address, &outgoing);
+}
+
+/* --- the set of fetchers ---------------------------------------------------------------------- */
+
+static void session_free(struct cluster_fetch_session *session)
+{
+    struct cluster_replica *replica;
+    size_t position = 0;
+    while ((replica = cluster_replicas_next(session->all->options.replicas, &position)))
+        if (replica->fetch_session == session) {
+            replica->fetch_session = NULL;
+            replica->ahead_epoch = -1;
+        }
+    core_timer_cancel(session->all->options.core, &session->timer);
+    cluster_channel_free(session->channel);
+    struct fetch_partition *part;
+    position = 0;
+    while ((part = map_next(&session->parts, &position)))
+        free(part);
+    map_deinit(&session->parts);
+    arena_deinit(&session->arena);
+    free(session);
+}
+
+/* Finds or creates the fetcher for a leader; it is kept for good. Returns NULL if out of memory. */
+static struct cluster_fetch_session *session_get(struct cluster_fetcher *fetcher, int32_t leader)
+{
+    struct cluster_fetch_session *session = fetcher->first;
+    while (session && session->leader != leader)
+        session = session->next;
+    if (session)
+        return session;
+    session = calloc(1, sizeof(*session));
+    if (!session)
+        return NULL;
+    (void)snprintf(session->name, sizeof(session->name), "broker-%d-fetcher-0",
+                   fetcher->options.node_id);
+    session->all = fetcher;
+    session->leader = leader;
+    session->channel =
+        cluster_channel_new(fetcher->options.core, session->name, fetcher->options.between.secure);
+    arena_init(&session->arena, 0);
+    map_init(&session->parts, core_random(fetcher->options.core));
+    list_init(&session->due);
+    core_timer_init(&session->timer, timer_run);
+    if (!session->channel) {
+        session_free(session);
+        return NULL;
+    }
+    session->next = fetcher->first;
+    fetcher->first = session;
+    return session;
+}
+
+void cluster_fetcher_touch(struct cluster_fetcher *fetcher, const struct cluster_replica *replica)
+{
+    if (replica->leader >= 0 && replica->leader != fetcher->options.node_id) {
+        struct cluster_fetch_session *session = session_get(fetcher, replica->leader);
+        if (!session || !part_add(session, &replica->key))
+            cluster_replicas_recheck(fetcher->options.replicas);
+    }
+    for (struct cluster_fetch_session *each = fetcher->first; each; each = each->next)
+        if (cluster_fetcher_part_due(each, &replica->key) && cluster_fetcher_is_free(each))
+            cluster_fetcher_schedule(each, 0);
+}
+
+void cluster_fetcher_update(struct cluster_fetcher *fetcher, const struct cluster_dirty *dirty)
+{
+    struct cluster_replica *replica;
+    size_t position = 0;
+    while ((replica = cluster_replicas_next_of(fetcher->options.replicas, dirty, &position)))
+        cluster_fetcher_touch(fetcher, replica);
+}
+
+void cluster_fetcher_renew(struct cluster_fetcher *fetcher)
+{
+    for (struct cluster_fetch_session *each = fetcher->first; each; each = each->next)
+        if (cluster_brokers_renew(&fetcher->options.between, each->leader, each->channel) &&
+            cluster_fetcher_is_free(each))
+            cluster_fetcher_schedule(each, 0);
+}
+
+struct cluster_fetcher *cluster_fetcher_new(const struct cluster_fetcher_options *options)
+{
+    struct cluster_fetcher *fetcher = calloc(1, sizeof(*fetcher));
+    if (!fetcher)
+        return NULL;
+    fetcher->options = *options;
+    return fetcher;
+}
+
+void cluster_fetcher_free(struct cluster_fetcher *fetcher)
+{
+    if (!fetcher)
+        return;
+    while (fetcher->first) {
+        struct cluster_fetch_session *session = fetcher->first;
+        fetcher->first = session->next;
+        session_free(session);
+    }
+    free(fetcher);
+}

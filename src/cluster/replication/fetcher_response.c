@@ -1,0 +1,481 @@
+// Applies Fetch responses: appends records unchanged, and truncates replicas that have diverged.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "cluster/control/observer.h"
+#include "cluster/replication/fetcher_state.h"
+
+#define REFUSED_MS 16    /* initial backoff; doubles with each error */
+#define TIERED_MS  30000 /* retry interval for records that are in tiered storage */
+
+static void replica_wait(struct cluster_replica *replica, struct cluster_fetch_session *session,
+                         enum err err)
+{
+    replica->err = err;
+    replica->retry_ns =
+        core_now_ns(session->all->options.core) + FETCHER_RETRY_MS * FETCHER_NS_PER_MS;
+}
+
+/* A new leader may learn of its election slightly later than this node, so the first waits are
+ * short. */
+static void replica_refused(struct cluster_replica *replica, struct cluster_fetch_session *session)
+{
+    uint64_t wait_ms = MIN(FETCHER_RETRY_MS, REFUSED_MS << MIN(replica->refusals, 6u));
+    replica->err = ERR_AGAIN;
+    replica->retry_ns = core_now_ns(session->all->options.core) + wait_ms * FETCHER_NS_PER_MS;
+    replica->refusals++;
+}
+
+/* Formats the partition's name for log messages, such as "orders-0". */
+static void name_fill(const struct cluster_fetch_session *session,
+                      const struct cluster_replica *replica, struct diag *out)
+{
+    const struct cluster_image *image =
+        cluster_observer_image(session->all->options.between.observer);
+    struct slice name = SLICE_LITERAL("a deleted topic");
+    if (image)
+        (void)!cluster_image_topic_name(image, &replica->key.topic, &name);
+    diag_set(out, "%.*s-%u", (int)name.size, (const char *)name.data, replica->key.partition);
+}
+
+/* --- appends and truncations ------------------------------------------------------------------ */
+
+static void step_begin(struct cluster_fetch_session *session, struct cluster_replica *replica)
+{
+    session->in_flight++;
+    replica->in_flight++;
+    replica->fetch_session = session;
+}
+
+/* Wakes the fetcher for the replica's new leader, which was waiting for this I/O to finish. */
+static void other_wake(struct cluster_fetch_session *session, int32_t leader)
+{
+    for (struct cluster_fetch_session *each = session->all->first; each; each = each->next)
+        if (each->leader == leader && cluster_fetcher_is_free(each))
+            cluster_fetcher_schedule(each, 0);
+}
+
+/* The fetcher may have been freed in the meantime. */
+static void step_end(struct cluster_replica *replica, enum err err)
+{
+    struct cluster_fetch_session *session = replica->fetch_session;
+    if (--replica->in_flight == 0)
+        replica->fetch_session = NULL;
+    if (err && session)
+        replica_wait(replica, session, err);
+    if (session) {
+        session->in_flight--;
+        if (cluster_fetcher_is_free(session))
+            cluster_fetcher_schedule(session, 0);
+        if (replica->in_flight == 0 && replica->leader != session->leader)
+            other_wake(session, replica->leader);
+    }
+    cluster_replicas_rest(replica);
+}
+
+struct append {
+    struct store_append append;
+    struct cluster_replica *replica;
+    uint32_t size;
+};
+
+static void append_done(struct store_append *append)
+{
+    struct append *step = CONTAINER_OF(append, struct append, append);
+    struct cluster_replica *replica = step->replica;
+    enum err err = append->result == ERR_DUPLICATE ? ERR_OK : append->result;
+    if (replica->fetch_session)
+        replica->fetch_session->unsynced_bytes -= step->size;
+    free(step);
+    step_end(replica, err);
+}
+
+static void truncate_done(void *arg, enum err err)
+{
+    cluster_marks_truncated(arg);
+    step_end(arg, err);
+}
+
+static void truncate_to(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                        int64_t offset)
+{
+    struct diag name;
+    name_fill(session, replica, &name);
+    log_info(core_logger(session->all->options.core), "cluster",
+             "truncating the replica of %s from offset %lld to %lld, where it diverges from the "
+             "leader's log",
+             name.text, (long long)store_log_end(replica->log), (long long)offset);
+    step_begin(session, replica);
+    store_log_truncate(replica->log, offset, truncate_done, replica);
+}
+
+static void restart(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                    int64_t offset)
+{
+    step_begin(session, replica);
+    store_log_restart(replica->log, offset, truncate_done, replica);
+}
+
+/* The leader's log begins inside this batch. The empty replica moves back to the batch's base
+ * offset, fetches the batch again, and then adopts the leader's log start. */
+static void restart_inside(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                           int64_t base)
+{
+    struct fetch_partition *part = cluster_fetcher_part_due(session, &replica->key);
+    part->inside.base = base;
+    part->inside.start = store_log_end(replica->log);
+    part->inside.epoch = replica->leader_epoch;
+    restart(session, replica, base);
+}
+
+/* The logs diverge after the last batch of the newest common epoch (KIP-101, KIP-595). */
+static void diverge(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                    const struct kafka_fetch_response_epoch_end_offset *leader)
+{
+    int32_t epoch;
+    int64_t end = store_log_start(replica->log);
+    if (store_log_epoch_end(replica->log, leader->epoch, &epoch, &end))
+        end = MIN(end, leader->end_offset);
+    end = MAX(end, store_log_start(replica->log));
+    if (end >= store_log_end(replica->log))
+        /* no progress: the response is inconsistent */
+        replica_wait(replica, session, ERR_CORRUPT);
+    else
+        truncate_to(session, replica, end);
+}
+
+/* Returns ERR_AGAIN if the replica must be truncated first; the batch is then fetched again. */
+static enum err batch_append(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                             struct buf_range range, const struct batch_header *header)
+{
+    int64_t end = store_log_end(replica->log);
+    if (batch_last_offset(header) < end)
+        return ERR_OK; /* already in the log */
+    if (header->base_offset < end) {
+        if (replica->in_flight > 0)
+            return ERR_AGAIN;
+        if (store_log_start(replica->log) == end)
+            restart_inside(session, replica, header->base_offset);
+        else
+            truncate_to(session, replica, header->base_offset);
+        return ERR_AGAIN;
+    }
+    struct append *step = calloc(1, sizeof(*step));
+    if (!step)
+        return ERR_NO_MEMORY;
+    step->replica = replica;
+    step->size = header->size;
+    step->append = (struct store_append){.batch = range, .header = *header, .done = append_done};
+    step_begin(session, replica);
+    enum err err = store_log_append_at(replica->log, &step->append);
+    if (err) {
+        free(step);
+        session->in_flight--;
+        if (--replica->in_flight == 0)
+            replica->fetch_session = NULL;
+        return err;
+    }
+    session->unsynced_bytes += header->size;
+    return ERR_OK;
+}
+
+/* Appends whole batches; a partial batch at the end is fetched again. */
+static enum err records_append(struct cluster_fetch_session *session,
+                               struct cluster_replica *replica, struct slice records)
+{
+    struct core *core = session->all->options.core;
+    struct buf *buf = buf_pool_get(core_buffers(core), records.size);
+    enum err err = buf ? ERR_OK : ERR_NO_MEMORY;
+    size_t at = 0;
+    if (buf)
+        memcpy(buf->data, records.data, records.size);
+    while (!err && records.size - at >= BATCH_HEADER_SIZE) {
+        struct slice rest = slice_make(buf->data + at, records.size - at);
+        struct batch_header header;
+        err = batch_header_read(rest, &header);
+        if (!err && header.size > rest.size)
+            break;
+        if (!err)
+            err = batch_check(rest, &header);
+        if (!err && header.leader_epoch > replica->leader_epoch)
+            break; /* from a leader epoch that the metadata does not have yet */
+        struct buf_range range = {buf, (uint32_t)at, header.size};
+        if (!err)
+            err = batch_append(session, replica, range, &header);
+        at += header.size;
+    }
+    buf_unref(buf);
+    return err == ERR_AGAIN ? ERR_OK : err;
+}
+
+/* --- responses -------------------------------------------------------------------------------- */
+
+static void start_moved(void *arg, enum err err)
+{
+    step_end(arg, err);
+}
+
+/* Moves the replica's log start to the leader's. */
+static void start_take(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                       int64_t start)
+{
+    if (start <= store_log_start(replica->log) || start > store_log_durable(replica->log))
+        return;
+    step_begin(session, replica);
+    store_log_start_set(replica->log, start, start_moved, replica);
+}
+
+/* Decides whether the next records can be fetched before these are durable. */
+static void ahead_update(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                         int64_t offset_before)
+{
+    int64_t end = store_log_end(replica->log);
+    if (end <= offset_before || end >= replica->leader_end)
+        return;
+    replica->ahead_epoch = replica->leader_epoch;
+    session->is_ahead = true;
+}
+
+/* Returns the reason why a retry cannot resolve the error, or NULL if it might. */
+static const char *permanent_reason(int16_t code)
+{
+    switch (code) {
+    case CLUSTER_CODE_MOVED_TO_TIERED_STORAGE:
+        return "the records that this node lacks are in tiered storage, which Leat cannot read; "
+               "reassign the replica to a broker that can";
+    case CLUSTER_CODE_TOPIC_AUTHORIZATION_FAILED:
+    case CLUSTER_CODE_AUTHORIZATION_FAILED:
+        return "this node is not authorized; allow it ClusterAction on the cluster";
+    case CLUSTER_CODE_UNSUPPORTED_VERSION:
+        return "the leader cannot send the records in this version of Fetch";
+    default:
+        return NULL;
+    }
+}
+
+static void refusal_take(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                         int16_t code)
+{
+    struct core *core = session->all->options.core;
+    const char *reason = permanent_reason(code);
+    struct diag name;
+    name_fill(session, replica, &name);
+    if (reason && code != replica->refusal)
+        log_error(core_logger(core), "cluster", "cannot replicate %s from broker %d (error %d): %s",
+                  name.text, session->leader, code, reason);
+    else if (!replica->err)
+        log_info(core_logger(core), "cluster",
+                 "replication of %s is delayed: broker %d returned error %d", name.text,
+                 session->leader, code);
+    replica->refusal = code;
+    replica_refused(replica, session);
+    if (code == CLUSTER_CODE_MOVED_TO_TIERED_STORAGE) {
+        replica->err = ERR_UNSUPPORTED;
+        replica->retry_ns = core_now_ns(core) + TIERED_MS * FETCHER_NS_PER_MS;
+    }
+}
+
+static void probe_take(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                       const struct kafka_fetch_response_partition *partition)
+{
+    int16_t code = partition->error_code;
+    struct diag name;
+    if (code == CLUSTER_CODE_NONE) {
+        replica->leader_end = partition->high_watermark;
+        if (cluster_repairs_probed(replica, partition->records.bytes, partition->high_watermark))
+            return;
+        code = CLUSTER_CODE_CORRUPT_MESSAGE;
+    }
+    bool is_damaged = code == CLUSTER_CODE_CORRUPT_MESSAGE || code == CLUSTER_CODE_STORAGE_ERROR;
+    if (!is_damaged && code != CLUSTER_CODE_OFFSET_OUT_OF_RANGE && !permanent_reason(code)) {
+        refusal_take(session, replica, code);
+        return;
+    }
+    name_fill(session, replica, &name);
+    log_warn(core_logger(session->all->options.core), "cluster",
+             "cannot repair the damaged replica of %s now: broker %d cannot supply offset %lld "
+             "(error %d)",
+             name.text, session->leader, (long long)replica->repair.offset, code);
+    cluster_repairs_give_up(replica, is_damaged);
+}
+
+static void records_take(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                         const struct fetch_partition *part,
+                         const struct kafka_fetch_response_partition *partition)
+{
+    enum err err = ERR_OK, before = replica->err;
+    struct diag name;
+    replica->err = ERR_OK;
+    if (partition->diverging_epoch.epoch >= 0) {
+        if (replica->in_flight == 0)
+            diverge(session, replica, &partition->diverging_epoch);
+        return;
+    }
+    if (partition->records.bytes.size > 0)
+        err = records_append(session, replica, partition->records.bytes);
+    cluster_marks_high_raise(replica, MIN(partition->high_watermark, store_log_end(replica->log)));
+    start_take(session, replica, partition->log_start_offset); /* even on a full disk */
+    if (!err) {
+        ahead_update(session, replica, part->end);
+        return;
+    }
+    replica_wait(replica, session, err);
+    if (err == before)
+        return;
+    name_fill(session, replica, &name);
+    log_warn(core_logger(session->all->options.core), "cluster",
+             "cannot append to the replica of %s at offset %lld: %s", name.text,
+             (long long)part->end, err_text(err));
+}
+
+/* Whether the replica is unchanged since the request was sent to the leader. */
+static bool is_current(const struct cluster_fetch_session *session,
+                       const struct fetch_partition *part, const struct cluster_replica *replica)
+{
+    if (!part->is_in_session || !cluster_fetcher_owns(session, replica) || replica->isr ||
+        part->sent.current_leader_epoch != replica->leader_epoch)
+        return false;
+    if (part->purpose == FETCH_PROBE)
+        return replica->repair.step == CLUSTER_REPAIR_PROBE &&
+               replica->repair.offset == part->sent.fetch_offset;
+    return replica->repair.step == CLUSTER_REPAIR_NONE && store_log_end(replica->log) == part->end;
+}
+
+static void partition_take(struct cluster_fetch_session *session, struct fetch_partition *part,
+                           const struct kafka_fetch_response_partition *partition)
+{
+    struct cluster_replica *replica =
+        cluster_replicas_find(session->all->options.replicas, &part->key);
+    if (replica)
+        replica->ahead_epoch = -1;
+    part->is_outdated = !replica || !is_current(session, part, replica);
+    if (part->is_outdated)
+        return;
+    if (part->purpose == FETCH_PROBE) {
+        probe_take(session, replica, partition);
+        return;
+    }
+    replica->is_out_of_range = partition->error_code == CLUSTER_CODE_OFFSET_OUT_OF_RANGE;
+    if (replica->is_out_of_range) {
+        memset(&part->inside, 0, sizeof(part->inside));
+        return;
+    }
+    if (partition->error_code != CLUSTER_CODE_NONE) {
+        refusal_take(session, replica, partition->error_code);
+        return;
+    }
+    /* Within a session the leader omits a partition for which it has nothing new. */
+    bool was_caught_up =
+        session->session_epoch > 0 && replica->leader_end >= 0 && replica->leader_end <= part->end;
+    if (was_caught_up || partition->high_watermark <= part->end)
+        replica->caught_up_ns = core_now_ns(session->all->options.core);
+    replica->refusals = 0;
+    replica->refusal = CLUSTER_CODE_NONE;
+    replica->leader_end = partition->high_watermark;
+    if (part->purpose == FETCH_LOG_START) {
+        start_take(session, replica, partition->log_start_offset);
+        replica_wait(replica, session, ERR_DISK_FULL);
+        return;
+    }
+    records_take(session, replica, part, partition);
+    part->is_outdated = partition->log_start_offset > store_log_durable(replica->log);
+}
+
+static void round_end(struct cluster_fetch_session *session, uint64_t wait_ms)
+{
+    session->is_busy = false;
+    if (cluster_fetcher_is_free(session))
+        cluster_fetcher_schedule(session, wait_ms);
+}
+
+/* The leader has lost or evicted the session, which is not a failure. */
+static bool is_session_lost(const struct cluster_fetch_session *session,
+                            const struct kafka_fetch_response *response)
+{
+    return response && session->session_epoch > 0 &&
+           (response->error_code == CLUSTER_CODE_SESSION_NOT_FOUND ||
+            response->error_code == CLUSTER_CODE_INVALID_SESSION_EPOCH ||
+            response->error_code == CLUSTER_CODE_SESSION_TOPIC_ID_ERROR);
+}
+
+void cluster_fetcher_fetched(void *arg, const void *message, const char *why)
+{
+    struct cluster_fetch_session *session = arg;
+    const struct kafka_fetch_response *response = message;
+    struct logger *logger = core_logger(session->all->options.core);
+    session->is_ahead = false;
+    if (is_session_lost(session, response)) {
+        cluster_fetcher_session_end(session);
+        round_end(session, 0);
+        return;
+    }
+    if (!response || response->error_code != CLUSTER_CODE_NONE) {
+        cluster_fetcher_session_end(session);
+        if (!session->is_failing)
+            log_warn(logger, "cluster", "cannot fetch from broker %d: %s error=%d", session->leader,
+                     response ? "it rejected the request" : why,
+                     response ? response->error_code : 0);
+        session->is_failing = true;
+        round_end(session, FETCHER_RETRY_MS);
+        return;
+    }
+    if (session->is_failing)
+        log_info(logger, "cluster", "resumed fetching from broker %d", session->leader);
+    session->is_failing = false;
+    for (size_t i = 0; i < response->responses_count; i++) {
+        const struct kafka_fetch_response_topic *topic = &response->responses[i];
+        for (size_t j = 0; j < topic->partitions_count; j++) {
+            struct store_log_key key = {topic->topic_id,
+                                        (uint32_t)topic->partitions[j].partition_index};
+            struct fetch_partition *part = cluster_fetcher_part_due(session, &key);
+            if (part)
+                partition_take(session, part, &topic->partitions[j]);
+        }
+    }
+    session->session_id = response->session_id;
+    if (response->session_id == 0)
+        cluster_fetcher_session_end(session);
+    else
+        session->session_epoch = session->session_epoch % INT32_MAX + 1;
+    round_end(session, 0);
+}
+
+/* --- offset out of range ---------------------------------------------------------------------- */
+
+/* A replica that is empty or ends before the leader's log start offset restarts there. Any other
+ * keeps its records: the leader's log is shorter, and a later Fetch reports where they diverge. */
+static void start_found(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                        int64_t start)
+{
+    struct diag name;
+    replica->is_out_of_range = false;
+    if (start <= store_log_end(replica->log) &&
+        store_log_start(replica->log) < store_log_end(replica->log)) {
+        start_take(session, replica, start);
+        replica_wait(replica, session, ERR_AGAIN);
+        return;
+    }
+    name_fill(session, replica, &name);
+    log_info(core_logger(session->all->options.core), "cluster",
+             "restarting the replica of %s at offset %lld, the start of the leader's log",
+             name.text, (long long)start);
+    restart(session, replica, start);
+}
+
+void cluster_fetcher_listed(void *arg, const void *message, const char *why)
+{
+    struct cluster_fetch_session *session = arg;
+    const struct kafka_list_offsets_response *response = message;
+    struct cluster_replica *replica =
+        cluster_replicas_find(session->all->options.replicas, &session->lost);
+    bool is_fine = response && response->topics_count == 1 &&
+                   response->topics[0].partitions_count == 1 &&
+                   response->topics[0].partitions[0].error_code == CLUSTER_CODE_NONE;
+    if (is_fine && cluster_fetcher_owns(session, replica) && !replica->isr &&
+        replica->repair.step == CLUSTER_REPAIR_NONE)
+        start_found(session, replica, response->topics[0].partitions[0].offset);
+    else if (!response)
+        log_info(core_logger(session->all->options.core), "cluster",
+                 "cannot get the log start offset from broker %d: %s", session->leader, why);
+    round_end(session, is_fine ? 0 : FETCHER_RETRY_MS);
+}

@@ -1,0 +1,217 @@
+// Kafka's rules for a leader: ISR membership and the high watermark.
+// SPDX-License-Identifier: Apache-2.0
+#include "cluster/replication/isr.h"
+
+#include <stdlib.h>
+
+struct cluster_isr *cluster_isr_new(uint64_t lag_ns)
+{
+    struct cluster_isr *isr = calloc(1, sizeof(*isr));
+    if (!isr)
+        return NULL;
+    isr->epoch = -1;
+    isr->partition_epoch = -1;
+    isr->in_sync_min = 1;
+    isr->lag_ns = lag_ns;
+    return isr;
+}
+
+void cluster_isr_free(struct cluster_isr *isr)
+{
+    if (!isr)
+        return;
+    free(isr->followers);
+    free(isr);
+}
+
+struct cluster_follower_state *cluster_isr_follower(const struct cluster_isr *isr, int32_t id)
+{
+    for (size_t i = 0; i < isr->follower_count; i++)
+        if (isr->followers[i].id == id)
+            return &isr->followers[i];
+    return NULL;
+}
+
+static bool lists(const int32_t *ids, size_t count, int32_t id)
+{
+    for (size_t i = 0; i < count; i++)
+        if (ids[i] == id)
+            return true;
+    return false;
+}
+
+/* --- metadata changes ------------------------------------------------------------------------- */
+
+/* A new leader gives each in-sync follower the full lag time to catch up. */
+static struct cluster_follower_state follower_init(int32_t id, bool is_in_sync,
+                                                   struct cluster_moment at)
+{
+    return (struct cluster_follower_state){.id = id,
+                                           .end = -1,
+                                           .start = -1,
+                                           .broker_epoch = -1,
+                                           .caught_up_ns = is_in_sync ? at.now_ns : 0,
+                                           .last_fetch_end = -1,
+                                           .is_in_sync = is_in_sync};
+}
+
+enum err cluster_isr_update(struct cluster_isr *isr, int32_t node_id,
+                            const struct kafka_partition_record *partition,
+                            struct cluster_moment at)
+{
+    bool is_new = isr->epoch != partition->leader_epoch;
+    if (!is_new && partition->partition_epoch <= isr->partition_epoch)
+        return ERR_OK; /* the controller's response arrived first */
+    struct cluster_follower_state *followers =
+        calloc(MAX(partition->replicas_count, 1), sizeof(*followers));
+    size_t count = 0;
+    if (!followers)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < partition->replicas_count; i++) {
+        int32_t id = partition->replicas[i];
+        bool is_in_sync = lists(partition->isr, partition->isr_count, id);
+        const struct cluster_follower_state *old = is_new ? NULL : cluster_isr_follower(isr, id);
+        if (id == node_id)
+            continue;
+        followers[count] = old ? *old : follower_init(id, is_in_sync, at);
+        followers[count].is_in_sync = is_in_sync;
+        followers[count].is_proposed = false;
+        count++;
+    }
+    free(isr->followers);
+    isr->followers = followers;
+    isr->follower_count = count;
+    isr->is_pending = false;
+    isr->is_sent = false;
+    isr->partition_epoch = partition->partition_epoch;
+    if (is_new)
+        isr->epoch_start = at.end;
+    isr->epoch = partition->leader_epoch;
+    return ERR_OK;
+}
+
+/* --- follower progress ------------------------------------------------------------------------ */
+
+/* An idle follower is not expected to fetch: it was caught up until the log grew. */
+static void end_take(struct cluster_isr *isr, struct cluster_moment at)
+{
+    for (size_t i = 0; i < isr->follower_count && at.end > isr->end; i++)
+        if (isr->followers[i].is_idle && isr->followers[i].end >= isr->end)
+            isr->followers[i].caught_up_ns = at.now_ns;
+    isr->end = at.end;
+}
+
+/* A follower was caught up at its previous Fetch if it now fetches from the log end of that time. A
+ * follower that moves back below the high watermark has lost records; the leader does not wait for
+ * it. */
+void cluster_isr_fetched(struct cluster_isr *isr, struct cluster_follower_state *follower,
+                         int64_t offset, struct cluster_moment at)
+{
+    end_take(isr, at);
+    if (offset >= at.end)
+        follower->caught_up_ns = at.now_ns;
+    else if (offset < MIN(follower->end, isr->high_watermark))
+        follower->caught_up_ns = 0;
+    else if (follower->last_fetch_end >= 0 && offset >= follower->last_fetch_end)
+        follower->caught_up_ns = MAX(follower->caught_up_ns, follower->last_fetch_ns);
+    follower->end = offset;
+    follower->last_fetch_end = at.end;
+    follower->last_fetch_ns = at.now_ns;
+}
+
+static bool is_caught_up(const struct cluster_isr *isr,
+                         const struct cluster_follower_state *follower, struct cluster_moment at)
+{
+    return follower->end >= at.end ||
+           (follower->caught_up_ns > 0 && at.now_ns - follower->caught_up_ns <= isr->lag_ns);
+}
+
+/* While an ISR change is pending, both the old and the new ISR count: a joining replica may already
+ * be a member, and a leaving one may still be. */
+static bool is_counted(const struct cluster_isr *isr, const struct cluster_follower_state *follower)
+{
+    return follower->is_in_sync || (isr->is_pending && follower->is_proposed);
+}
+
+bool cluster_isr_lacks_replicas(const struct cluster_isr *isr)
+{
+    int32_t wanted = MIN(isr->in_sync_min, (int32_t)isr->follower_count + 1);
+    int32_t count = 1;
+    for (size_t i = 0; i < isr->follower_count; i++)
+        count += isr->followers[i].is_in_sync;
+    return count < wanted;
+}
+
+/* A replica that is about to join also holds back the high watermark; otherwise it could never
+ * reach it under load. Below min.insync.replicas the high watermark does not advance, so that any
+ * eligible replica can lead (KIP-966). */
+bool cluster_isr_advance(struct cluster_isr *isr, struct cluster_moment at)
+{
+    int64_t high_watermark = at.end;
+    end_take(isr, at);
+    if (cluster_isr_lacks_replicas(isr))
+        return false;
+    for (size_t i = 0; i < isr->follower_count; i++) {
+        const struct cluster_follower_state *follower = &isr->followers[i];
+        bool is_near = follower->may_join && is_caught_up(isr, follower, at);
+        if (is_counted(isr, follower) || is_near)
+            high_watermark = MIN(high_watermark, follower->end);
+    }
+    if (high_watermark <= isr->high_watermark)
+        return false;
+    isr->high_watermark = high_watermark;
+    return true;
+}
+
+bool cluster_isr_is_elsewhere(const struct cluster_isr *isr, int64_t first, int64_t next)
+{
+    for (size_t i = 0; i < isr->follower_count; i++) {
+        const struct cluster_follower_state *follower = &isr->followers[i];
+        if (follower->start < 0 ||
+            (follower->end > first && follower->start < MIN(follower->end, next)))
+            return true;
+    }
+    return false;
+}
+
+/* --- ISR changes ------------------------------------------------------------------------------ */
+
+/* The follower must have every record that a consumer may have read, and be caught up to the log
+ * end; reaching a stalled high watermark is not enough. */
+static bool should_join(const struct cluster_isr *isr,
+                        const struct cluster_follower_state *follower, struct cluster_moment at)
+{
+    return follower->may_join && follower->end >= isr->high_watermark &&
+           follower->end >= isr->epoch_start && is_caught_up(isr, follower, at);
+}
+
+bool cluster_isr_propose(struct cluster_isr *isr, struct cluster_moment at)
+{
+    bool is_other = false;
+    end_take(isr, at);
+    if (isr->is_pending)
+        return false;
+    for (size_t i = 0; i < isr->follower_count; i++) {
+        struct cluster_follower_state *follower = &isr->followers[i];
+        follower->is_proposed =
+            follower->is_in_sync ? is_caught_up(isr, follower, at) : should_join(isr, follower, at);
+        is_other |= follower->is_proposed != follower->is_in_sync;
+    }
+    isr->is_pending = is_other;
+    isr->is_sent = false;
+    return is_other;
+}
+
+void cluster_isr_resolve(struct cluster_isr *isr, enum cluster_isr_outcome outcome,
+                         const int32_t *in_sync, size_t in_sync_count, int32_t partition_epoch)
+{
+    isr->is_sent = outcome == CLUSTER_ISR_OUTCOME_WAIT;
+    if (outcome == CLUSTER_ISR_OUTCOME_WAIT || outcome == CLUSTER_ISR_OUTCOME_AGAIN)
+        return;
+    isr->is_pending = false;
+    if (outcome != CLUSTER_ISR_OUTCOME_DONE || partition_epoch < isr->partition_epoch)
+        return;
+    isr->partition_epoch = partition_epoch;
+    for (size_t i = 0; i < isr->follower_count; i++)
+        isr->followers[i].is_in_sync = lists(in_sync, in_sync_count, isr->followers[i].id);
+}

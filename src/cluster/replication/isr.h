@@ -1,0 +1,76 @@
+// Leader state of one partition: follower positions, the ISR and the high watermark.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A pure state machine: the caller passes in the time and the log end offset. "End" always means
+// the durable end, since records that are not yet on this node's disk do not count.
+#pragma once
+
+#include "lib/base/err.h"
+#include "lib/wire/kafka_metadata_records.h"
+
+/* The leader's view of one follower. */
+struct cluster_follower_state {
+    int32_t id;
+    int64_t end;            /* offset of its last Fetch; -1 before the first */
+    int64_t start;          /* log start offset in that Fetch; -1 if unknown */
+    int64_t broker_epoch;   /* broker epoch in that Fetch */
+    uint64_t caught_up_ns;  /* when it last had all of the leader's records */
+    int64_t last_fetch_end; /* the leader's log end offset at its last Fetch */
+    uint64_t last_fetch_ns; /* time of its last Fetch */
+    bool is_in_sync;        /* in the ISR that the controllers have committed */
+    bool is_idle;           /* its fetch session omits the partition until the log grows */
+    bool is_proposed;       /* in the proposed ISR */
+    bool may_join;          /* its broker is live, and fetches with its current epoch */
+};
+
+struct cluster_isr {
+    int32_t epoch; /* leader epoch; -1 until leadership begins */
+    int32_t partition_epoch;
+    int64_t epoch_start;    /* log end offset when the leader epoch began */
+    int64_t high_watermark; /* all in-sync replicas have the records below it */
+    int64_t end;            /* log end offset at the last call */
+    int32_t in_sync_min;
+    uint64_t lag_ns; /* a follower that lags for longer leaves the ISR */
+    bool is_pending; /* an ISR change is pending, or its outcome is unknown */
+    bool is_sent;    /* the change has been sent to the controller */
+    struct cluster_follower_state *followers;
+    size_t follower_count;
+};
+
+NODISCARD struct cluster_isr *cluster_isr_new(uint64_t lag_ns); /* NULL if out of memory */
+void cluster_isr_free(struct cluster_isr *isr);                 /* accepts NULL */
+
+struct cluster_moment {
+    uint64_t now_ns;
+    int64_t end; /* durable log end offset */
+};
+
+/* Applies the metadata of a partition that node_id leads: a new leader epoch, replica set or ISR.
+ * On ERR_NO_MEMORY the state is unchanged. */
+NODISCARD enum err cluster_isr_update(struct cluster_isr *isr, int32_t node_id,
+                                      const struct kafka_partition_record *partition,
+                                      struct cluster_moment at);
+/* Returns NULL if the broker is not a follower of the partition. */
+struct cluster_follower_state *cluster_isr_follower(const struct cluster_isr *isr, int32_t id);
+/* Records a Fetch: the follower has all records below offset. */
+void cluster_isr_fetched(struct cluster_isr *isr, struct cluster_follower_state *follower,
+                         int64_t offset, struct cluster_moment at);
+/* Call after a Fetch or when the log has grown. Returns true if the high watermark advanced. */
+bool cluster_isr_advance(struct cluster_isr *isr, struct cluster_moment at);
+/* Whether the ISR is smaller than min.insync.replicas. */
+bool cluster_isr_lacks_replicas(const struct cluster_isr *isr);
+/* Whether another replica may have records between these offsets. Only a Fetch rules that out. */
+bool cluster_isr_is_elsewhere(const struct cluster_isr *isr, int64_t first, int64_t next);
+/* Returns true if the ISR should change. It then marks the proposed ISR in the followers' states
+ * and records the change as pending. */
+bool cluster_isr_propose(struct cluster_isr *isr, struct cluster_moment at);
+
+/* The outcome of a proposed ISR change. */
+enum cluster_isr_outcome {
+    CLUSTER_ISR_OUTCOME_DONE,    /* applied; adopt the response's ISR and partition epoch */
+    CLUSTER_ISR_OUTCOME_REFUSED, /* definitely not applied; keep the current ISR */
+    CLUSTER_ISR_OUTCOME_WAIT,    /* wait for the metadata to show the outcome */
+    CLUSTER_ISR_OUTCOME_AGAIN,   /* unknown; resend the same request */
+};
+void cluster_isr_resolve(struct cluster_isr *isr, enum cluster_isr_outcome outcome,
+                         const int32_t *in_sync, size_t in_sync_count, int32_t partition_epoch);

@@ -1,0 +1,57 @@
+// Local topics that are joining the cluster; they are not served until their records are copied.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cluster/metadata/image.h"
+#include "store/store.h"
+
+struct cluster_replicas;
+
+#define CLUSTER_JOINING_NAME_MAX 249
+
+/* A topic that is joining the cluster. */
+struct cluster_joining_topic {
+    struct list node;
+    struct uuid from;  /* id of the local topic */
+    struct uuid topic; /* id of the cluster topic; zero until it exists */
+    bool is_empty;     /* no client can have written to the cluster topic */
+    bool has_moved;    /* the cluster topic is authoritative; delete the local one */
+    uint64_t until_ns; /* deadline for the cluster topic to appear */
+    struct slice name; /* points into name_bytes */
+    uint8_t name_bytes[CLUSTER_JOINING_NAME_MAX];
+};
+
+struct cluster_joining {
+    struct core *core;
+    struct store *store;
+    struct list all; /* of cluster_joining_topic.node */
+    bool has_failed; /* an entry could not be allocated */
+};
+
+void cluster_joining_init(struct cluster_joining *joining, struct core *core, struct store *store);
+void cluster_joining_deinit(struct cluster_joining *joining);
+/* Loads a catalogue entry at startup. */
+void cluster_joining_found(struct cluster_joining *joining, struct slice key, struct slice value);
+/* Whether the cluster topic is still waiting for its records. Also links a newly created topic to
+ * the entry that expects its name. */
+bool cluster_joining_hold(struct cluster_joining *joining, const struct uuid *topic,
+                          const struct cluster_image *image);
+
+/* The remaining functions are for the join room, on core 0. */
+
+struct cluster_joining *cluster_replicas_joining(struct cluster_replicas *replicas);
+/* Returns NULL if the local topic is not joining. */
+struct cluster_joining_topic *cluster_joining_find(const struct cluster_joining *joining,
+                                                   const struct uuid *from);
+/* Expects a cluster topic of this name within a minute; image may already contain it. Returns NULL
+ * if out of memory. */
+struct cluster_joining_topic *cluster_joining_expect(struct cluster_joining *joining,
+                                                     const struct uuid *from, struct slice name,
+                                                     const struct cluster_image *image);
+/* Stores the entry in the catalogue; it is durable when done is called. */
+void cluster_joining_store(struct cluster_joining *joining,
+                           const struct cluster_joining_topic *joiner, store_done_fn done,
+                           void *arg);
+/* Removes and frees the entry. done may be called synchronously. */
+void cluster_joining_end(struct cluster_joining *joining, struct cluster_joining_topic *take_joiner,
+                         store_done_fn done, void *arg);

@@ -1,0 +1,466 @@
+// Manages leadership, and sends the ISR changes of all partitions in one AlterPartition request.
+// SPDX-License-Identifier: Apache-2.0
+#include "cluster/replication/leaders.h"
+
+#include <stdlib.h>
+
+#include "cluster/replication/joining.h"
+#include "lib/base/text.h"
+#include "lib/wire/kafka_alter_partition.h"
+
+#define NS_PER_MS UINT64_C(1000000)
+#define RETRY_MS  50
+#define ALTER_MIN 3 /* the first version with broker epochs (KIP-903) */
+
+struct cluster_leaders {
+    struct cluster_leaders_options options;
+    struct core_timer timer; /* checks for lagging followers */
+    struct core_timer send_timer;
+    struct cluster_controller_request pending;
+    struct kafka_alter_partition_request request;
+    struct arena arena; /* for the request in flight */
+    bool is_pending;
+};
+
+static struct cluster_moment moment_of(const struct cluster_leaders *leaders,
+                                       const struct cluster_replica *replica)
+{
+    return (struct cluster_moment){core_now_ns(leaders->options.core),
+                                   store_log_durable(replica->log)};
+}
+
+static void wake_in(struct cluster_leaders *leaders, struct core_timer *timer, uint64_t wait_ms)
+{
+    struct core *core = leaders->options.core;
+    core_timer_set(core, timer, core_now_ns(core) + wait_ms * NS_PER_MS);
+}
+
+static bool is_led(const struct cluster_replica *replica)
+{
+    return replica->isr && replica->holder;
+}
+
+static void moved(struct cluster_leaders *leaders, struct cluster_replica *replica)
+{
+    cluster_marks_high_raise(replica, replica->isr->high_watermark);
+    leaders->options.ops->moved(leaders->options.arg, replica->holder);
+}
+
+/* --- ISR changes ------------------------------------------------------------------------------ */
+
+static enum cluster_isr_outcome outcome_of(int16_t code)
+{
+    switch (code) {
+    case CLUSTER_CODE_NONE:
+        return CLUSTER_ISR_OUTCOME_DONE;
+    case CLUSTER_CODE_INELIGIBLE_REPLICA:
+    case CLUSTER_CODE_OPERATION_NOT_ATTEMPTED:
+        return CLUSTER_ISR_OUTCOME_REFUSED;
+    case CLUSTER_CODE_INVALID_UPDATE_VERSION:
+    case CLUSTER_CODE_FENCED_EPOCH:
+    case CLUSTER_CODE_UNKNOWN_TOPIC_ID:
+    case CLUSTER_CODE_INVALID_REQUEST:
+    case CLUSTER_CODE_NEW_LEADER_ELECTED:
+        return CLUSTER_ISR_OUTCOME_WAIT;
+    default:
+        return CLUSTER_ISR_OUTCOME_AGAIN;
+    }
+}
+
+static void response_take(struct cluster_leaders *leaders, const struct uuid *topic,
+                          const struct kafka_alter_partition_response_partition *partition)
+{
+    struct store_log_key key = {*topic, (uint32_t)partition->partition_index};
+    struct cluster_replica *replica = cluster_replicas_find(leaders->options.replicas, &key);
+    if (!replica || !is_led(replica) || !replica->isr->is_pending)
+        return;
+    enum cluster_isr_outcome outcome = outcome_of(partition->error_code);
+    if (outcome == CLUSTER_ISR_OUTCOME_DONE && partition->leader_epoch != replica->isr->epoch)
+        outcome = CLUSTER_ISR_OUTCOME_WAIT;
+    if (partition->error_code != CLUSTER_CODE_NONE)
+        log_debug(core_logger(leaders->options.core), "cluster",
+                  "an ISR change failed with error %d", partition->error_code);
+    cluster_isr_resolve(replica->isr, outcome, partition->isr, partition->isr_count,
+                        partition->partition_epoch);
+    (void)cluster_isr_advance(replica->isr, moment_of(leaders, replica));
+    moved(leaders, replica);
+}
+
+static void on_response(struct cluster_controller_request *pending, const void *message,
+                        const char *why)
+{
+    struct cluster_leaders *leaders = CONTAINER_OF(pending, struct cluster_leaders, pending);
+    const struct kafka_alter_partition_response *response = message;
+    leaders->is_pending = false;
+    if (response && response->error_code == CLUSTER_CODE_NONE)
+        for (size_t i = 0; i < response->topics_count; i++)
+            for (size_t j = 0; j < response->topics[i].partitions_count; j++)
+                response_take(leaders, &response->topics[i].topic_id,
+                              &response->topics[i].partitions[j]);
+    struct cluster_replica *replica;
+    size_t position = 0;
+    while ((replica = cluster_replicas_next(leaders->options.replicas, &position)))
+        if (replica->is_in_request && is_led(replica) && replica->isr->is_pending &&
+            (!response || response->error_code != CLUSTER_CODE_NONE))
+            cluster_isr_resolve(replica->isr, CLUSTER_ISR_OUTCOME_AGAIN, NULL, 0, 0);
+    wake_in(leaders, &leaders->send_timer, RETRY_MS);
+}
+
+static int16_t code_of(const void *response)
+{
+    return ((const struct kafka_alter_partition_response *)response)->error_code;
+}
+
+static bool waits(const struct cluster_replica *replica)
+{
+    return is_led(replica) && replica->isr->is_pending && !replica->isr->is_sent;
+}
+
+static bool partition_add(struct cluster_leaders *leaders, struct cluster_replica *replica,
+                          struct kafka_alter_partition_request_topic *topic)
+{
+    const struct cluster_isr *isr = replica->isr;
+    struct kafka_alter_partition_request_partition *partition =
+        arena_alloc_array(&leaders->arena, 1, sizeof(*partition));
+    struct kafka_alter_partition_request_broker_state *states =
+        arena_alloc_array(&leaders->arena, isr->follower_count + 1, sizeof(*states));
+    if (!partition || !states)
+        return false;
+    *topic = (struct kafka_alter_partition_request_topic){
+        .topic_id = replica->key.topic, .partitions = partition, .partitions_count = 1};
+    *partition = (struct kafka_alter_partition_request_partition){
+        .partition_index = (int32_t)replica->key.partition,
+        .leader_epoch = isr->epoch,
+        .new_isr_with_epochs = states,
+        .new_isr_with_epochs_count = 1,
+        .partition_epoch = isr->partition_epoch,
+    };
+    states[0] = (struct kafka_alter_partition_request_broker_state){
+        leaders->options.node_id, cluster_lifecycle_epoch(leaders->options.lifecycle)};
+    for (size_t i = 0; i < isr->follower_count; i++)
+        if (isr->followers[i].is_proposed)
+            states[partition->new_isr_with_epochs_count++] =
+                (struct kafka_alter_partition_request_broker_state){isr->followers[i].id,
+                                                                    isr->followers[i].broker_epoch};
+    return true;
+}
+
+/* Sends all pending changes in one request; later changes go into the next. */
+static void send_run(struct core *core, struct core_timer *timer)
+{
+    struct cluster_leaders *leaders = CONTAINER_OF(timer, struct cluster_leaders, send_timer);
+    struct kafka_alter_partition_request *request = &leaders->request;
+    struct cluster_replica *replica;
+    size_t position = 0, count = 0;
+    if (leaders->is_pending)
+        return;
+    while ((replica = cluster_replicas_next(leaders->options.replicas, &position)))
+        count += waits(replica);
+    if (count == 0)
+        return;
+    arena_reset(&leaders->arena);
+    kafka_alter_partition_request_init(request);
+    request->broker_id = leaders->options.node_id;
+    request->broker_epoch = cluster_lifecycle_epoch(leaders->options.lifecycle);
+    request->topics = arena_alloc_array(&leaders->arena, count, sizeof(*request->topics));
+    position = 0;
+    while (request->topics &&
+           (replica = cluster_replicas_next(leaders->options.replicas, &position))) {
+        replica->is_in_request =
+            waits(replica) &&
+            partition_add(leaders, replica, &request->topics[request->topics_count]);
+        request->topics_count += replica->is_in_request;
+        if (replica->is_in_request)
+            replica->isr->is_sent = true;
+    }
+    if (request->topics_count == 0) {
+        wake_in(leaders, &leaders->send_timer, RETRY_MS);
+        return;
+    }
+    leaders->is_pending = true;
+    leaders->pending = (struct cluster_controller_request){
+        .request = &kafka_alter_partition_request_codec,
+        .message = request,
+        .response = &kafka_alter_partition_response_codec,
+        .version_min = ALTER_MIN,
+        .code = code_of,
+        .done = on_response,
+    };
+    cluster_controller_client_send(leaders->options.controller, &leaders->pending);
+}
+
+static void isr_check(struct cluster_leaders *leaders, struct cluster_replica *replica)
+{
+    if (cluster_isr_propose(replica->isr, moment_of(leaders, replica)) && !leaders->is_pending)
+        wake_in(leaders, &leaders->send_timer, 0);
+}
+
+/* Runs at Kafka's interval, half the lag time. Also resends changes whose outcome has not yet
+ * appeared in the metadata. */
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct cluster_leaders *leaders = CONTAINER_OF(timer, struct cluster_leaders, timer);
+    struct cluster_replica *replica;
+    size_t position = 0;
+    while ((replica = cluster_replicas_next(leaders->options.replicas, &position))) {
+        if (!is_led(replica))
+            continue;
+        if (!leaders->is_pending)
+            replica->isr->is_sent = false;
+        isr_check(leaders, replica);
+        /* a lagging follower may no longer hold back the high watermark */
+        cluster_leaders_grown(replica);
+    }
+    if (!leaders->is_pending)
+        wake_in(leaders, &leaders->send_timer, 0);
+    wake_in(leaders, &leaders->timer, leaders->options.lag_ms / 2);
+}
+
+/* --- fetches and log growth ------------------------------------------------------------------- */
+
+/* Only a broker that the metadata shows as live may join the ISR. */
+static bool may_join(const struct cluster_image *image,
+                     const struct cluster_follower_state *follower)
+{
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_fine = cluster_image_broker(image, follower->id, &arena, &broker) && !broker.fenced &&
+                   !broker.in_controlled_shutdown && broker.broker_epoch == follower->broker_epoch;
+    arena_deinit(&arena);
+    return is_fine;
+}
+
+/* Returns the broker's epoch from the metadata, or -1 if it is not registered. */
+static int64_t broker_epoch_of(const struct cluster_image *image, int32_t id)
+{
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_known = image && cluster_image_broker(image, id, &arena, &broker);
+    int64_t epoch = is_known ? broker.broker_epoch : -1;
+    arena_deinit(&arena);
+    return epoch;
+}
+
+enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id, int64_t broker_epoch,
+                                 struct cluster_span has)
+{
+    struct cluster_leaders *leaders = replica->leaders;
+    const struct cluster_image *image = cluster_observer_image(leaders->options.observer);
+    struct cluster_follower_state *follower = cluster_isr_follower(replica->isr, id);
+    struct cluster_moment at = moment_of(leaders, replica);
+    if (!follower || !image)
+        return ERR_EPOCH_UNKNOWN;
+    if (follower->broker_epoch != broker_epoch) {
+        if (broker_epoch >= 0 && broker_epoch < broker_epoch_of(image, id))
+            return ERR_MOVED;
+        follower->broker_epoch = broker_epoch;
+        follower->may_join = false;
+    }
+    if (!follower->may_join)
+        follower->may_join = may_join(image, follower);
+    follower->start = has.first;
+    cluster_isr_fetched(replica->isr, follower, has.next, at);
+    if (cluster_isr_advance(replica->isr, at))
+        moved(leaders, replica);
+    if (!follower->is_in_sync)
+        isr_check(leaders, replica);
+    return ERR_OK;
+}
+
+static bool is_alive(const struct cluster_image *image, int32_t id)
+{
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_so = !image || (cluster_image_broker(image, id, &arena, &broker) && !broker.fenced);
+    arena_deinit(&arena);
+    return is_so;
+}
+
+int64_t cluster_leaders_low_watermark(const struct cluster_replica *replica)
+{
+    const struct cluster_image *image = cluster_observer_image(replica->leaders->options.observer);
+    int64_t low = store_log_start(replica->log);
+    for (size_t i = 0; i < replica->isr->follower_count; i++) {
+        const struct cluster_follower_state *follower = &replica->isr->followers[i];
+        if (follower->start < low && is_alive(image, follower->id))
+            low = follower->start;
+    }
+    return low;
+}
+
+bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_span damage,
+                              bool is_replica)
+{
+    if (!cluster_isr_is_elsewhere(replica->isr, damage.first, damage.next) ||
+        (!is_replica && cluster_repairs_are_hopeless(replica)))
+        return true;
+    replica->repair.is_needed = true;
+    return false;
+}
+
+bool cluster_leaders_has_lease(const struct cluster_replica *replica)
+{
+    const struct cluster_leaders_options *options = &replica->leaders->options;
+    return replica->isr->follower_count == 0 ||
+           cluster_lease_holds(cluster_lifecycle_lease(options->lifecycle),
+                               cluster_observer_fresh_ns(options->observer),
+                               core_now_ns(options->core));
+}
+
+void cluster_leaders_grown(struct cluster_replica *replica)
+{
+    struct cluster_leaders *leaders = replica->leaders;
+    if (store_log_state(replica->log) != ERR_OK)
+        leaders->options.on_offline(leaders->options.offline_arg);
+    if (cluster_isr_advance(replica->isr, moment_of(leaders, replica)))
+        moved(leaders, replica);
+}
+
+/* --- gaining and losing leadership ------------------------------------------------------------ */
+
+int32_t cluster_leaders_in_sync_min(const struct cluster_image *image, struct slice topic,
+                                    int32_t of_file)
+{
+    const struct cluster_entry *layers[] = {
+        cluster_image_default_first(image, false),
+        cluster_image_default_first(image, true),
+        cluster_image_setting_first(image, CLUSTER_RESOURCE_TOPIC, topic),
+    };
+    int64_t found = MAX(of_file, 1);
+    struct arena arena;
+    arena_init(&arena, 0);
+    for (size_t i = 0; i < COUNT_OF(layers); i++)
+        for (const struct cluster_entry *each = layers[i]; each;
+             each = cluster_image_setting_next(each)) {
+            struct cluster_record record;
+            int64_t value;
+            if (cluster_record_decode(each->value, &arena, &record, NULL) == ERR_OK &&
+                slice_equal_text(record.config.name, "min.insync.replicas") &&
+                text_parse_i64(record.config.value, &value) && value > 0 && value <= INT32_MAX)
+                found = value;
+        }
+    arena_deinit(&arena);
+    return (int32_t)found;
+}
+
+static void isr_refresh(struct cluster_leaders *leaders, struct cluster_replica *replica,
+                        const struct cluster_image *image)
+{
+    struct slice name;
+    if (cluster_image_topic_name(image, &replica->key.topic, &name))
+        replica->isr->in_sync_min =
+            cluster_leaders_in_sync_min(image, name, leaders->options.in_sync_min);
+    for (size_t i = 0; i < replica->isr->follower_count; i++)
+        replica->isr->followers[i].may_join = may_join(image, &replica->isr->followers[i]);
+    isr_check(leaders, replica);
+    (void)cluster_isr_advance(replica->isr, moment_of(leaders, replica));
+}
+
+/* The high watermark starts at the value from this replica's last Fetch, or the value stored before
+ * a restart. Fetch requests from the in-sync replicas advance it from there. */
+static bool leader_begin(struct cluster_leaders *leaders, struct cluster_replica *replica)
+{
+    int64_t end = store_log_durable(replica->log);
+    replica->isr = cluster_isr_new(leaders->options.lag_ms * NS_PER_MS);
+    replica->leaders = leaders;
+    if (!replica->isr)
+        return false;
+    replica->isr->high_watermark =
+        MIN(MAX(replica->mark.high_watermark, store_log_start(replica->log)), end);
+    return true;
+}
+
+/* Returns false if out of memory. */
+static bool leader_update(struct cluster_leaders *leaders, struct cluster_replica *replica,
+                          const struct cluster_image *image)
+{
+    struct kafka_partition_record partition;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_fine = (replica->isr || leader_begin(leaders, replica)) &&
+                   cluster_image_partition(image, &replica->key.topic,
+                                           (int32_t)replica->key.partition, &arena, &partition) &&
+                   cluster_isr_update(replica->isr, leaders->options.node_id, &partition,
+                                      moment_of(leaders, replica)) == ERR_OK;
+    arena_deinit(&arena);
+    if (is_fine)
+        isr_refresh(leaders, replica, image);
+    if (is_fine && !replica->holder)
+        replica->holder = leaders->options.ops->begin(leaders->options.arg, replica);
+    if (is_fine && replica->holder)
+        moved(leaders, replica);
+    if (!replica->holder) {
+        cluster_isr_free(replica->isr);
+        replica->isr = NULL;
+    }
+    return is_fine && replica->holder;
+}
+
+static void leader_stop(struct cluster_leaders *leaders, struct cluster_replica *replica)
+{
+    void *holder = replica->holder;
+    replica->holder = NULL;
+    leaders->options.ops->end(leaders->options.arg, holder);
+}
+
+void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluster_image *image,
+                            const struct cluster_dirty *dirty)
+{
+    struct cluster_replica *replica;
+    size_t position = 0;
+    bool is_fine = true;
+    while ((replica = cluster_replicas_next_of(leaders->options.replicas, dirty, &position))) {
+        bool is_here = replica->log && replica->is_assigned && !replica->must_go &&
+                       replica->leader == leaders->options.node_id &&
+                       !cluster_joining_hold(cluster_replicas_joining(leaders->options.replicas),
+                                             &replica->key.topic, image);
+        if (replica->isr && !replica->holder)
+            continue; /* the log must be returned first, which triggers another update */
+        replica->is_awaited |= is_here && replica->in_flight > 0;
+        if (is_here && (replica->isr || replica->in_flight == 0))
+            is_fine &= leader_update(leaders, replica, image);
+        else if (replica->isr)
+            leader_stop(leaders, replica);
+    }
+    is_fine &= leaders->options.ops->updated(leaders->options.arg, image);
+    if (!is_fine)
+        cluster_replicas_recheck(leaders->options.replicas);
+}
+
+/* --- creation and shutdown -------------------------------------------------------------------- */
+
+struct cluster_leaders *cluster_leaders_new(const struct cluster_leaders_options *options)
+{
+    struct cluster_leaders *leaders = calloc(1, sizeof(*leaders));
+    if (!leaders)
+        return NULL;
+    leaders->options = *options;
+    arena_init(&leaders->arena, 0);
+    core_timer_init(&leaders->timer, timer_run);
+    core_timer_init(&leaders->send_timer, send_run);
+    wake_in(leaders, &leaders->timer, options->lag_ms / 2);
+    return leaders;
+}
+
+void cluster_leaders_end(struct cluster_leaders *leaders)
+{
+    struct cluster_replica *replica;
+    size_t position = 0;
+    while ((replica = cluster_replicas_next(leaders->options.replicas, &position)))
+        if (is_led(replica))
+            leader_stop(leaders, replica);
+    (void)leaders->options.ops->updated(leaders->options.arg, NULL);
+}
+
+void cluster_leaders_free(struct cluster_leaders *leaders)
+{
+    if (!leaders)
+        return;
+    core_timer_cancel(leaders->options.core, &leaders->timer);
+    core_timer_cancel(leaders->options.core, &leaders->send_timer);
+    arena_deinit(&leaders->arena);
+    free(leaders);
+}

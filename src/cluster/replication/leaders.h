@@ -1,0 +1,75 @@
+// The partitions that this node leads: starts and ends leadership, and reports ISR changes.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cluster/control/controller_client.h"
+#include "cluster/control/lifecycle.h"
+#include "cluster/replication/isr.h"
+#include "cluster/replication/replicas.h"
+
+struct cluster_leaders; /* on core 0 */
+
+/* Callbacks of the module that serves the partitions to clients and followers. All run on core
+ * 0. */
+struct cluster_leaders_ops {
+    /* This node has become the leader. The callee owns the log until cluster_replicas_return().
+     * Returns NULL if out of memory; the call is then retried. */
+    void *(*begin)(void *arg, struct cluster_replica *replica);
+    /* This node is no longer the leader. */
+    void (*end)(void *arg, void *holder);
+    /* The leader epoch, the high watermark or the ISR may have changed. */
+    void (*moved)(void *arg, void *holder);
+    /* Called after each metadata change, following all begin and end calls. image is NULL if this
+     * node has left the cluster. Returns false if out of memory; the call is then retried. */
+    bool (*updated)(void *arg, const struct cluster_image *image);
+};
+
+struct cluster_leaders_options {
+    struct core *core;
+    struct cluster_replicas *replicas;
+    const struct cluster_observer *observer;
+    const struct cluster_lifecycle *lifecycle;
+    struct cluster_controller_client *controller;
+    int32_t node_id;
+    uint64_t lag_ms;     /* replica.lag.time.max.ms */
+    int32_t in_sync_min; /* min.insync.replicas from the configuration file; 0 if unset */
+    const struct cluster_leaders_ops *ops;
+    void *arg;
+    /* Called when the log of a partition that this node leads is no longer writable. */
+    void (*on_offline)(void *arg);
+    void *offline_arg;
+};
+
+/* Returns NULL if out of memory. */
+struct cluster_leaders *cluster_leaders_new(const struct cluster_leaders_options *options);
+/* Gives up leadership of all partitions. */
+void cluster_leaders_end(struct cluster_leaders *leaders);
+/* Accepts NULL. */
+void cluster_leaders_free(struct cluster_leaders *leaders);
+/* Call when the metadata has changed for these partitions, or for topics without a local
+ * replica. */
+void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluster_image *image,
+                            const struct cluster_dirty *dirty);
+/* Resolves min.insync.replicas. Precedence: the topic's setting, this broker's, the cluster-wide
+ * default, the configuration file, 1. */
+int32_t cluster_leaders_in_sync_min(const struct cluster_image *image, struct slice topic,
+                                    int32_t of_file);
+
+/* --- For the log's owner, on core 0, between begin and end --- */
+
+/* Records a Fetch from a follower that has these offsets; has.first is -1 if it sent no log start
+ * offset. Errors: ERR_EPOCH_UNKNOWN (the local metadata does not list it as a replica), ERR_MOVED
+ * (its broker epoch is stale). */
+NODISCARD enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id,
+                                           int64_t broker_epoch, struct cluster_span has);
+/* Returns the low watermark: the lowest log start offset on live brokers, or -1 if unknown. */
+int64_t cluster_leaders_low_watermark(const struct cluster_replica *replica);
+/* Whether a consumer or a replica may skip damaged records. It must not while another replica may
+ * have them; this node then hands the partition over as soon as it can. */
+bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_span damage,
+                              bool is_replica);
+/* Whether this node is certainly still the leader. If another node leads, records written here
+ * without acks=all are lost. */
+bool cluster_leaders_has_lease(const struct cluster_replica *replica);
+/* Call when the durable end of the log has advanced. */
+void cluster_leaders_grown(struct cluster_replica *replica);

@@ -1,0 +1,347 @@
+// Reports each replica's log directory to the controllers (KIP-858), or LOST if the disk is full.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A replica in the LOST directory can neither lead nor be in sync, but its broker stays live:
+// reads, deletions and retention continue, and partitions that no other replica can lead stay here.
+// The same request corrects assignments to a directory that this node had before its disk was
+// replaced. A damaged replica is reported as LOST while repairs.c works on it.
+#include "cluster/replication/log_dirs.h"
+
+#include <stdlib.h>
+
+#include "lib/wire/kafka_assign_replicas_to_dirs.h"
+#include "lib/wire/kafka_elect_leaders.h"
+
+#define NS_PER_MS UINT64_C(1000000)
+#define CHECK_MS  500
+/* space must be available this long before the disk counts as healthy */
+#define SPACE_MS       5000
+#define PARTITIONS_MAX 2000 /* per request; Kafka sends at most 2250 */
+#define RESERVED       100  /* directory ids below this value have special meanings */
+
+static const struct uuid lost = {{[15] = 2}};
+
+struct cluster_log_dirs {
+    struct cluster_log_dirs_options options;
+    struct core_timer timer;
+    struct cluster_controller_request pending;
+    struct kafka_assign_replicas_to_dirs_request request;
+    struct kafka_assign_replicas_to_dirs_request_directory directories[2]; /* LOST, then ours */
+    struct kafka_elect_leaders_request election;
+    struct arena arena;   /* for the request in flight */
+    uint64_t full_ns;     /* when the disk was last seen full; 0 if never */
+    uint64_t out_changes; /* cluster_marks.out_changes at the last check */
+    bool is_full;
+    bool is_pending;
+    bool has_moved;  /* the last check reassigned replicas; elections may still be needed */
+    bool must_check; /* the metadata or the disk state has changed */
+};
+
+static void wake_in(struct cluster_log_dirs *log_dirs, uint64_t wait_ms)
+{
+    struct core *core = log_dirs->options.core;
+    core_timer_set(core, &log_dirs->timer, core_now_ns(core) + wait_ms * NS_PER_MS);
+}
+
+/* --- choosing a replica's directory ----------------------------------------------------------- */
+
+static bool is_reserved(const struct uuid *id)
+{
+    return be64_get(id->bytes) == 0 && be64_get(id->bytes + 8) < RESERVED;
+}
+
+/* Returns the directory that the metadata lists for this node's replica, or NULL. */
+static const struct uuid *directory_of(const struct cluster_log_dirs *log_dirs,
+                                       const struct kafka_partition_record *partition)
+{
+    for (size_t i = 0; i < partition->replicas_count && i < partition->directories_count; i++)
+        if (partition->replicas[i] == log_dirs->options.node_id)
+            return &partition->directories[i];
+    return NULL;
+}
+
+bool cluster_log_dirs_is_lost(const struct kafka_partition_record *partition, int32_t broker)
+{
+    for (size_t i = 0; i < partition->replicas_count && i < partition->directories_count; i++)
+        if (partition->replicas[i] == broker)
+            return uuid_equal(&partition->directories[i], &lost);
+    return false;
+}
+
+/* Whether the partition stays available without this replica. A follower leaves only if two others
+ * are in sync, since the leader's disk may be just as full. */
+static bool can_leave(const struct cluster_log_dirs *log_dirs,
+                      const struct kafka_partition_record *partition)
+{
+    size_t others = 0;
+    bool is_in_sync = false;
+    for (size_t i = 0; i < partition->isr_count; i++) {
+        bool is_here = partition->isr[i] == log_dirs->options.node_id;
+        is_in_sync |= is_here;
+        others += !is_here && !cluster_log_dirs_is_lost(partition, partition->isr[i]);
+    }
+    if (partition->leader == log_dirs->options.node_id)
+        return others > 0;
+    return partition->leader >= 0 && is_in_sync && others > 1;
+}
+
+/* Returns the directory that the replica should move to, or NULL if it needs no change. */
+static struct kafka_assign_replicas_to_dirs_request_directory *
+directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition_record *partition)
+{
+    const struct uuid *now = directory_of(log_dirs, partition);
+    if (!now)
+        return NULL;
+    struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
+    struct cluster_replica *replica = cluster_replicas_find(log_dirs->options.replicas, &key);
+    bool is_in_repair = replica && replica->repair.is_out;
+    if (uuid_equal(now, &lost)) {
+        if (is_in_repair || (log_dirs->is_full && partition->leader >= 0))
+            return NULL;
+        if (replica)
+            replica->repair.is_returning = true;
+        return &log_dirs->directories[1];
+    }
+    if (is_in_repair || (log_dirs->is_full && can_leave(log_dirs, partition)))
+        return &log_dirs->directories[0];
+    bool is_other = !uuid_equal(now, &log_dirs->options.directory_id) && !is_reserved(now);
+    return is_other ? &log_dirs->directories[1] : NULL;
+}
+
+/* --- elections -------------------------------------------------------------------------------- */
+
+/* Whether the partition has no leader and this node is eligible. This happens when all disks were
+ * full at once, since controllers hold no election when a directory comes back. */
+static bool could_lead(const struct cluster_log_dirs *log_dirs,
+                       const struct kafka_partition_record *partition)
+{
+    const int32_t *ids =
+        partition->isr_count ? partition->isr : partition->eligible_leader_replicas;
+    size_t count =
+        partition->isr_count ? partition->isr_count : partition->eligible_leader_replicas_count;
+    if (partition->leader >= 0 || cluster_log_dirs_is_lost(partition, log_dirs->options.node_id))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (ids[i] == log_dirs->options.node_id)
+            return true;
+    return false;
+}
+
+static int16_t election_code(const void *response)
+{
+    return ((const struct kafka_elect_leaders_response *)response)->error_code;
+}
+
+static void elected(struct cluster_controller_request *pending, const void *message,
+                    const char *why)
+{
+    struct cluster_log_dirs *log_dirs = CONTAINER_OF(pending, struct cluster_log_dirs, pending);
+    log_dirs->is_pending = false;
+    log_dirs->must_check = true; /* more elections may be needed */
+}
+
+/* Requests leader elections, for one topic at a time. */
+static void elect(struct cluster_log_dirs *log_dirs, const struct cluster_image *image)
+{
+    struct cluster_image_walk walk;
+    const struct kafka_partition_record *partition;
+    struct kafka_elect_leaders_request_topic *topic =
+        arena_alloc_array(&log_dirs->arena, 1, sizeof(*topic));
+    int32_t *partitions = arena_alloc_array(&log_dirs->arena, PARTITIONS_MAX, sizeof(*partitions));
+    struct uuid id = {{0}};
+    struct slice name;
+    if (!topic || !partitions)
+        return;
+    cluster_image_walk_begin(image, &walk);
+    while ((partition = cluster_image_walk_next(&walk)))
+        if (topic->partitions_count < PARTITIONS_MAX && could_lead(log_dirs, partition) &&
+            (uuid_is_zero(&id) || uuid_equal(&id, &partition->topic_id))) {
+            id = partition->topic_id;
+            partitions[topic->partitions_count++] = partition->partition_id;
+        }
+    if (uuid_is_zero(&id) || !cluster_image_topic_name(image, &id, &name))
+        return;
+    topic->topic = arena_copy(&log_dirs->arena, name);
+    topic->partitions = partitions;
+    kafka_elect_leaders_request_init(&log_dirs->election);
+    log_dirs->election.topic_partitions = topic;
+    log_dirs->election.topic_partitions_count = 1;
+    log_dirs->is_pending = true;
+    log_dirs->pending = (struct cluster_controller_request){
+        .request = &kafka_elect_leaders_request_codec,
+        .message = &log_dirs->election,
+        .response = &kafka_elect_leaders_response_codec,
+        .code = election_code,
+        .done = elected,
+    };
+    cluster_controller_client_send(log_dirs->options.controller, &log_dirs->pending);
+}
+
+/* --- AssignReplicasToDirs --------------------------------------------------------------------- */
+
+static bool directory_add(struct cluster_log_dirs *log_dirs,
+                          struct kafka_assign_replicas_to_dirs_request_directory *directory,
+                          const struct kafka_partition_record *partition)
+{
+    struct kafka_assign_replicas_to_dirs_request_partition *one =
+        arena_alloc_array(&log_dirs->arena, 1, sizeof(*one));
+    if (!directory->topics)
+        directory->topics =
+            arena_alloc_array(&log_dirs->arena, PARTITIONS_MAX, sizeof(*directory->topics));
+    if (!one || !directory->topics || directory->topics_count == PARTITIONS_MAX)
+        return false;
+    one->partition_index = partition->partition_id;
+    directory->topics[directory->topics_count++] =
+        (struct kafka_assign_replicas_to_dirs_request_topic){
+            .topic_id = partition->topic_id, .partitions = one, .partitions_count = 1};
+    return true;
+}
+
+/* Partitions that do not fit are sent in the next request. */
+static void directories_fill(struct cluster_log_dirs *log_dirs, const struct cluster_image *image)
+{
+    struct cluster_image_walk walk;
+    const struct kafka_partition_record *partition;
+    bool has_room = true;
+    log_dirs->directories[0] = (struct kafka_assign_replicas_to_dirs_request_directory){.id = lost};
+    log_dirs->directories[1] = (struct kafka_assign_replicas_to_dirs_request_directory){
+        .id = log_dirs->options.directory_id};
+    cluster_image_walk_begin(image, &walk);
+    while ((partition = cluster_image_walk_next(&walk))) {
+        struct kafka_assign_replicas_to_dirs_request_directory *wanted =
+            directory_wanted(log_dirs, partition);
+        has_room = has_room && (!wanted || directory_add(log_dirs, wanted, partition));
+    }
+    log_dirs->must_check |= !has_room;
+}
+
+static int16_t code_of(const void *response)
+{
+    return ((const struct kafka_assign_replicas_to_dirs_response *)response)->error_code;
+}
+
+/* The outcome for each partition arrives through the metadata. */
+static void on_response(struct cluster_controller_request *pending, const void *message,
+                        const char *why)
+{
+    struct cluster_log_dirs *log_dirs = CONTAINER_OF(pending, struct cluster_log_dirs, pending);
+    log_dirs->is_pending = false;
+    if (message && code_of(message) == CLUSTER_CODE_NONE)
+        return;
+    log_debug(core_logger(log_dirs->options.core), "cluster",
+              "cannot assign replicas to log directories: %s error=%d", message ? "" : why,
+              message ? code_of(message) : 0);
+    log_dirs->must_check = true;
+}
+
+static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image *image)
+{
+    struct kafka_assign_replicas_to_dirs_request *request = &log_dirs->request;
+    arena_reset(&log_dirs->arena);
+    directories_fill(log_dirs, image);
+    size_t leaving = log_dirs->directories[0].topics_count;
+    size_t coming = log_dirs->directories[1].topics_count;
+    log_dirs->has_moved = leaving + coming > 0;
+    if (!log_dirs->has_moved) {
+        elect(log_dirs, image);
+        return;
+    }
+    if (leaving > 0)
+        log_warn(core_logger(log_dirs->options.core), "cluster",
+                 "%s: handing %zu partitions over to other brokers",
+                 log_dirs->is_full ? "the disk is full" : "replicas are damaged", leaving);
+    if (coming > 0)
+        log_info(core_logger(log_dirs->options.core), "cluster",
+                 "the replicas of %zu partitions may rejoin the in-sync replicas", coming);
+    kafka_assign_replicas_to_dirs_request_init(request);
+    request->broker_id = log_dirs->options.node_id;
+    request->broker_epoch = cluster_lifecycle_epoch(log_dirs->options.lifecycle);
+    request->directories = leaving ? log_dirs->directories : &log_dirs->directories[1];
+    request->directories_count = (size_t)(leaving > 0) + (coming > 0);
+    log_dirs->is_pending = true;
+    log_dirs->pending = (struct cluster_controller_request){
+        .request = &kafka_assign_replicas_to_dirs_request_codec,
+        .message = request,
+        .response = &kafka_assign_replicas_to_dirs_response_codec,
+        .code = code_of,
+        .done = on_response,
+    };
+    cluster_controller_client_send(log_dirs->options.controller, &log_dirs->pending);
+}
+
+/* --- scheduling ------------------------------------------------------------------------------- */
+
+static void disk_check(struct cluster_log_dirs *log_dirs)
+{
+    uint64_t now_ns = core_now_ns(log_dirs->options.core);
+    if (cluster_replicas_lack_space(log_dirs->options.replicas))
+        log_dirs->full_ns = now_ns;
+    bool is_full = log_dirs->full_ns > 0 && now_ns - log_dirs->full_ns < SPACE_MS * NS_PER_MS;
+    log_dirs->must_check |= is_full != log_dirs->is_full;
+    log_dirs->is_full = is_full;
+    uint64_t changes = cluster_replicas_marks(log_dirs->options.replicas)->out_changes;
+    log_dirs->must_check |= changes != log_dirs->out_changes;
+    log_dirs->out_changes = changes;
+}
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct cluster_log_dirs *log_dirs = CONTAINER_OF(timer, struct cluster_log_dirs, timer);
+    const struct cluster_image *image = cluster_observer_image(log_dirs->options.observer);
+    disk_check(log_dirs);
+    bool is_live = cluster_lifecycle_state(log_dirs->options.lifecycle) == CLUSTER_STATE_RUNNING;
+    if (log_dirs->must_check && image && is_live && !log_dirs->is_pending) {
+        log_dirs->must_check = false;
+        assign(log_dirs, image);
+    }
+    wake_in(log_dirs, CHECK_MS);
+}
+
+/* False in the common case: the partition has a leader and the replica's directory is correct. */
+static bool needs_check(struct cluster_log_dirs *log_dirs,
+                        const struct kafka_partition_record *partition)
+{
+    return could_lead(log_dirs, partition) ||
+           cluster_log_dirs_is_lost(partition, log_dirs->options.node_id) ||
+           directory_wanted(log_dirs, partition);
+}
+
+void cluster_log_dirs_update(struct cluster_log_dirs *log_dirs, const struct cluster_image *image,
+                             const struct cluster_dirty *dirty)
+{
+    struct cluster_dirty_walk walk;
+    const struct kafka_partition_record *partition;
+    log_dirs->must_check |= dirty->is_all || log_dirs->has_moved;
+    if (log_dirs->must_check)
+        return;
+    cluster_dirty_walk_begin(dirty, image, &walk);
+    while ((partition = cluster_dirty_walk_next(&walk)))
+        log_dirs->must_check |= needs_check(log_dirs, partition);
+    log_dirs->must_check |= walk.all.has_failed;
+}
+
+bool cluster_log_dirs_are_full(const struct cluster_log_dirs *log_dirs)
+{
+    return log_dirs->is_full;
+}
+
+struct cluster_log_dirs *cluster_log_dirs_new(const struct cluster_log_dirs_options *options)
+{
+    struct cluster_log_dirs *log_dirs = calloc(1, sizeof(*log_dirs));
+    if (!log_dirs)
+        return NULL;
+    log_dirs->options = *options;
+    arena_init(&log_dirs->arena, 0);
+    core_timer_init(&log_dirs->timer, timer_run);
+    wake_in(log_dirs, CHECK_MS);
+    return log_dirs;
+}
+
+void cluster_log_dirs_free(struct cluster_log_dirs *log_dirs)
+{
+    if (!log_dirs)
+        return;
+    core_timer_cancel(log_dirs->options.core, &log_dirs->timer);
+    arena_deinit(&log_dirs->arena);
+    free(log_dirs);
+}

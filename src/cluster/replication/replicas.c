@@ -1,0 +1,488 @@
+// Creates this node's replica logs, records them in the catalogue, and removes unassigned ones.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Each replica has a catalogue entry: key "replica/", topic id (16 bytes), partition u32; value: a
+// version byte, 1. The entry is durable before the log is created and is removed after the log, so
+// startup claims every log. "replica/epoch" holds the i64 that cluster_replicas_epoch() returns.
+#include "cluster/replication/replicas.h"
+
+#include <stdlib.h>
+
+#include "cluster/replication/isr.h"
+#include "cluster/replication/joining.h"
+#include "store/replica.h"
+
+#define PREFIX      "replica/"
+#define AGAIN_NS    UINT64_C(100000000)
+#define EPOCH_KEY   "replica/epoch"
+#define PREFIX_SIZE (sizeof(PREFIX) - 1)
+#define KEY_SIZE    sizeof(((struct cluster_replica *)NULL)->bytes)
+#define DAY_MS      INT64_C(86400000)
+
+struct cluster_replicas {
+    struct core *core;
+    struct store *store;
+    struct map map;
+    void (*on_change)(void *arg);
+    void *arg;
+    struct core_task task;      /* reports a change outside the call that caused it */
+    struct core_timer timer;    /* reports it after a delay */
+    int64_t epoch;              /* the stored broker epoch */
+    int64_t epoch_next;         /* the epoch that is being stored */
+    unsigned epoch_puts;        /* the number of epoch writes in progress */
+    struct cluster_dirty dirty; /* replicas that have changed since the last update */
+    bool has_left_over;
+    struct cluster_joining joining;
+    struct cluster_marks marks;
+    cluster_log_config_fn log_config;
+    void *log_config_arg;
+    enum err err; /* first error while opening */
+};
+
+/* Until the metadata has given the topic's settings, nothing is deleted or compacted. */
+static const struct store_log_config config_unknown = {
+    .segment_size_bytes = 1 << 30,
+    .segment_ms = 7 * DAY_MS,
+    .retention_ms = -1,
+    .retention_bytes = -1,
+    .index_interval_bytes = 4096,
+    .flush_messages = INT64_MAX,
+    .flush_ms = INT64_MAX,
+};
+
+static void left_over_forget(struct cluster_replicas *replicas);
+
+static void task_run(struct core *core, struct core_task *task)
+{
+    struct cluster_replicas *replicas = CONTAINER_OF(task, struct cluster_replicas, task);
+    if (replicas->has_left_over)
+        left_over_forget(replicas);
+    replicas->has_left_over = false;
+    if (replicas->on_change)
+        replicas->on_change(replicas->arg);
+}
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct cluster_replicas *replicas = CONTAINER_OF(timer, struct cluster_replicas, timer);
+    replicas->dirty.is_all = true;
+    task_run(core, &replicas->task);
+}
+
+static void change_notify(const struct cluster_replica *replica)
+{
+    cluster_dirty_add(&replica->set->dirty, &replica->key);
+    core_task_post(replica->set->core, &replica->set->task);
+}
+
+static void replica_free(struct cluster_replica *replica)
+{
+    (void)map_remove(&replica->set->map, slice_make(replica->bytes, sizeof(replica->bytes)));
+    cluster_marks_deinit(&replica->mark);
+    free(replica);
+}
+
+static void key_write(const struct store_log_key *key, uint8_t out[KEY_SIZE])
+{
+    memcpy(out, key->topic.bytes, sizeof(key->topic.bytes));
+    be32_put(out + sizeof(key->topic.bytes), key->partition);
+}
+
+struct cluster_replica *cluster_replicas_find(const struct cluster_replicas *replicas,
+                                              const struct store_log_key *key)
+{
+    uint8_t bytes[KEY_SIZE];
+    key_write(key, bytes);
+    return map_get(&replicas->map, slice_make(bytes, sizeof(bytes)));
+}
+
+static struct cluster_replica *replica_new(struct cluster_replicas *replicas,
+                                           const struct store_log_key *key)
+{
+    struct cluster_replica *replica = calloc(1, sizeof(*replica));
+    if (!replica)
+        return NULL;
+    replica->set = replicas;
+    replica->key = *key;
+    replica->leader = -1;
+    replica->leader_end = -1;
+    replica->ahead_epoch = -1;
+    replica->config = config_unknown;
+    cluster_marks_init(&replica->mark);
+    key_write(key, replica->bytes);
+    if (map_put(&replicas->map, slice_make(replica->bytes, sizeof(replica->bytes)), replica, NULL))
+        return replica;
+    free(replica);
+    return NULL;
+}
+
+static enum err log_open(struct cluster_replica *replica, struct store_log **out)
+{
+    struct cluster_replicas *replicas = replica->set;
+    enum err err =
+        store_log_new(replicas->store, replicas->core, replica->key, &config_unknown, out);
+    if (!err)
+        store_replica_high_watermark_set(*out, 0);
+    return err;
+}
+
+/* --- the catalogue ---------------------------------------------------------------------------- */
+
+static void entry_found(void *arg, struct slice key, struct slice value)
+{
+    struct cluster_replicas *replicas = arg;
+    struct store_log_key log;
+    if (slice_equal_text(key, EPOCH_KEY) && value.size == sizeof(uint64_t))
+        replicas->epoch = (int64_t)be64_get(value.data);
+    cluster_joining_found(&replicas->joining, key, value);
+    if (replicas->err || key.size != PREFIX_SIZE + sizeof(log.topic.bytes) + 4 ||
+        memcmp(key.data, PREFIX, PREFIX_SIZE) != 0)
+        return;
+    memcpy(log.topic.bytes, key.data + PREFIX_SIZE, sizeof(log.topic.bytes));
+    log.partition = be32_get(key.data + PREFIX_SIZE + sizeof(log.topic.bytes));
+    struct cluster_replica *replica = replica_new(replicas, &log);
+    if (replica && store_log_is_leaving(replicas->store, &log))
+        replica->must_go = replica->is_left_over = replicas->has_left_over = true;
+    else
+        replicas->err = replica ? log_open(replica, &replica->log) : ERR_NO_MEMORY;
+}
+
+static void entry_put(struct cluster_replica *replica, struct slice value, store_done_fn done)
+{
+    uint8_t key[PREFIX_SIZE + sizeof(replica->bytes)];
+    memcpy(key, PREFIX, PREFIX_SIZE);
+    memcpy(key + PREFIX_SIZE, replica->bytes, sizeof(replica->bytes));
+    store_fact_put(replica->set->store, slice_make(key, sizeof(key)), value, done, replica);
+}
+
+int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas)
+{
+    return replicas->epoch;
+}
+
+static void epoch_stored(void *arg, enum err err)
+{
+    struct cluster_replicas *replicas = arg;
+    if (--replicas->epoch_puts == 0 && !err)
+        replicas->epoch = replicas->epoch_next;
+    if (err)
+        log_warn(core_logger(replicas->core), "cluster",
+                 "cannot store the broker epoch, so this node stays fenced: %s", err_text(err));
+}
+
+bool cluster_replicas_epoch_store(struct cluster_replicas *replicas, int64_t epoch)
+{
+    uint8_t value[sizeof(uint64_t)];
+    if (replicas->epoch_puts > 0 && replicas->epoch_next == epoch)
+        return true;
+    be64_put(value, (uint64_t)epoch);
+    replicas->epoch_next = epoch;
+    replicas->epoch_puts++;
+    store_fact_put(replicas->store, SLICE_LITERAL(EPOCH_KEY), slice_make(value, sizeof(value)),
+                   epoch_stored, replicas);
+    return false;
+}
+
+bool cluster_replicas_lack_space(const struct cluster_replicas *replicas)
+{
+    return store_lacks_space(replicas->store);
+}
+
+/* --- removing a replica ----------------------------------------------------------------------- */
+
+static void entry_deleted(void *arg, enum err err)
+{
+    struct cluster_replica *replica = arg;
+    change_notify(replica); /* it may have been assigned again */
+    replica_free(replica);
+}
+
+static void log_gone(void *arg, enum err err)
+{
+    cluster_marks_forget(arg);
+    entry_put(arg, SLICE_NULL, entry_deleted);
+}
+
+/* Removes the entries of deleted logs. This must happen before the store drops its record of the
+ * deletions, or a later start would load them as replicas. */
+static void left_over_forget(struct cluster_replicas *replicas)
+{
+    struct cluster_replica *replica;
+    size_t position = 0;
+    while ((replica = map_next(&replicas->map, &position))) {
+        if (replica->is_left_over)
+            log_gone(replica, ERR_OK);
+        replica->is_left_over = false;
+    }
+}
+
+void cluster_replicas_rest(struct cluster_replica *replica)
+{
+    struct store_log *log = replica->log;
+    if (replica->in_flight > 0 || replica->isr)
+        return;
+    if (replica->is_awaited)
+        change_notify(replica);
+    replica->is_awaited = false;
+    if (!replica->must_go || !log)
+        return;
+    char id[UUID_TEXT_SIZE + 1];
+    uuid_to_text(&replica->key.topic, id);
+    log_info(
+        core_logger(replica->set->core), "cluster",
+        "the replica of partition %u of the topic with id %s %s", replica->key.partition, id,
+        replica->is_deleted
+            ? "is deleted with its topic"
+            : "is not assigned to this node: its files move to the directory " STORE_STRAY_FOLDER
+              " for up to 24 hours");
+    replica->log = NULL;
+    if (replica->is_deleted)
+        store_log_delete(log, log_gone, replica);
+    else
+        store_log_set_aside(log, log_gone, replica);
+}
+
+/* --- partitions that this node led ------------------------------------------------------------ */
+
+void cluster_replicas_recheck(struct cluster_replicas *replicas)
+{
+    core_timer_set(replicas->core, &replicas->timer, core_now_ns(replicas->core) + AGAIN_NS);
+}
+
+void cluster_replicas_drop(struct cluster_replica *replica)
+{
+    store_log_config_set(replica->log, &replica->config);
+    replica->leader_end = replica->isr->high_watermark;
+    cluster_isr_free(replica->isr);
+    replica->isr = NULL;
+    replica->leaders = NULL;
+    replica->holder = NULL;
+}
+
+void cluster_replicas_return(struct cluster_replica *replica)
+{
+    cluster_replicas_drop(replica);
+    replica->is_awaited = true;
+    cluster_replicas_rest(replica);
+}
+
+/* --- creating a replica ----------------------------------------------------------------------- */
+
+static void coming_gone(void *arg, enum err err)
+{
+}
+
+static void entry_stored(void *arg, enum err err)
+{
+    struct cluster_replica *replica = arg;
+    struct cluster_replicas *replicas = replica->set;
+    if (!err && !replica->coming)
+        err = log_open(replica, &replica->coming);
+    if (err) {
+        log_warn(core_logger(replicas->core), "cluster", "cannot create the log of a replica: %s",
+                 err_text(err));
+        if (replica->coming)
+            store_log_delete(replica->coming, coming_gone, NULL);
+        cluster_dirty_add(&replicas->dirty, &replica->key);
+        replica_free(replica);
+        return; /* the next metadata change retries */
+    }
+    replica->log = replica->coming;
+    replica->coming = NULL;
+    change_notify(replica);
+    cluster_replicas_rest(replica);
+}
+
+static void entry_store(struct cluster_replica *replica)
+{
+    static const uint8_t version = 1;
+    entry_put(replica, slice_make(&version, 1), entry_stored);
+}
+
+static void log_begun(void *arg, enum err err)
+{
+    struct cluster_replica *replica = arg;
+    if (!err) {
+        entry_store(replica);
+        return;
+    }
+    store_log_free(replica->coming);
+    cluster_replicas_recheck(replica->set);
+    replica_free(replica);
+}
+
+/* This node may have had a replica of the partition before, with records still in the journal. */
+static void replica_begin(struct cluster_replica *replica, int32_t partition_epoch)
+{
+    if (partition_epoch <= 0)
+        entry_store(replica);
+    else if (log_open(replica, &replica->coming) == ERR_OK)
+        store_log_begin(replica->coming, (uint32_t)partition_epoch, log_begun, replica);
+    else {
+        cluster_replicas_recheck(replica->set);
+        replica_free(replica);
+    }
+}
+
+/* A follower applies the topic's settings except retention: it deletes what its leader has deleted.
+ * While this node leads, the log has the settings of the partition that is served. */
+static void config_take(struct cluster_replica *replica, const struct cluster_image *image)
+{
+    struct cluster_replicas *replicas = replica->set;
+    struct slice name;
+    if (!replica->log || !cluster_image_topic_name(image, &replica->key.topic, &name))
+        return;
+    if (!replicas->log_config(replicas->log_config_arg, image, name, &replica->config)) {
+        cluster_replicas_recheck(replicas);
+        return;
+    }
+    replica->config.retain = false;
+    if (!replica->isr)
+        store_log_config_set(replica->log, &replica->config);
+}
+
+static void partition_take(struct cluster_replicas *replicas, const struct cluster_image *image,
+                           const struct kafka_partition_record *partition)
+{
+    struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
+    struct cluster_replica *replica = cluster_replicas_find(replicas, &key);
+    if (!replica) {
+        replica = replica_new(replicas, &key);
+        if (!replica) {
+            cluster_replicas_recheck(replicas);
+            return;
+        }
+        replica->is_assigned = replica->was_assigned = true;
+        replica_begin(replica, partition->partition_epoch);
+        return; /* the rest is applied once the log exists */
+    }
+    if (replica->must_go)
+        return; /* it is recreated after its removal */
+    replica->is_assigned = replica->was_assigned = true;
+    if (replica->leader_epoch != partition->leader_epoch || replica->leader != partition->leader) {
+        replica->retry_ns = 0;
+        replica->refusals = 0;
+        replica->refusal = 0;
+    }
+    replica->leader = partition->leader;
+    replica->leader_epoch = partition->leader_epoch;
+    config_take(replica, image);
+}
+
+void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
+                             bool may_end, struct cluster_dirty *dirty)
+{
+    struct slice name;
+    struct cluster_dirty_walk walk;
+    const struct kafka_partition_record *partition;
+    struct cluster_replica *replica;
+    size_t position = 0;
+    cluster_dirty_move(dirty, &replicas->dirty);
+    while ((replica = cluster_replicas_next_of(replicas, dirty, &position)))
+        replica->is_assigned = false;
+    cluster_dirty_walk_begin(dirty, image, &walk);
+    while ((partition = cluster_dirty_walk_next(&walk)))
+        partition_take(replicas, image, partition);
+    /* A replica is not deleted because an allocation failed while its partition was read. */
+    if (walk.all.has_failed)
+        cluster_replicas_recheck(replicas);
+    position = 0;
+    while ((replica = cluster_replicas_next_of(replicas, dirty, &position))) {
+        if (replica->is_assigned || replica->must_go || walk.all.has_failed || !may_end)
+            continue;
+        replica->is_deleted =
+            replica->was_assigned && !cluster_image_topic_name(image, &replica->key.topic, &name);
+        replica->must_go = true;
+        cluster_replicas_rest(replica);
+    }
+}
+
+struct cluster_joining *cluster_replicas_joining(struct cluster_replicas *replicas)
+{
+    return &replicas->joining;
+}
+
+struct cluster_marks *cluster_replicas_marks(struct cluster_replicas *replicas)
+{
+    return &replicas->marks;
+}
+
+/* --- the set of replicas ---------------------------------------------------------------------- */
+
+struct cluster_replica *cluster_replicas_next(const struct cluster_replicas *replicas,
+                                              size_t *position)
+{
+    return map_next(&replicas->map, position);
+}
+
+struct cluster_replica *cluster_replicas_next_of(const struct cluster_replicas *replicas,
+                                                 const struct cluster_dirty *dirty,
+                                                 size_t *position)
+{
+    struct cluster_replica *replica = NULL;
+    if (dirty->is_all)
+        return cluster_replicas_next(replicas, position);
+    while (!replica && *position < dirty->count)
+        replica = cluster_replicas_find(replicas, &dirty->keys[(*position)++]);
+    return replica;
+}
+
+void cluster_replicas_watch(struct cluster_replicas *replicas, void (*on_change)(void *arg),
+                            void *arg)
+{
+    replicas->on_change = on_change;
+    replicas->arg = arg;
+}
+
+void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
+                                void *arg)
+{
+    replicas->log_config = fn;
+    replicas->log_config_arg = arg;
+}
+
+enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
+                               struct cluster_replicas **out)
+{
+    struct cluster_replicas *replicas = calloc(1, sizeof(*replicas));
+    if (!replicas)
+        return ERR_NO_MEMORY;
+    replicas->core = reactor_core(reactor, 0);
+    replicas->store = store;
+    replicas->epoch = -1;
+    core_task_init(&replicas->task, task_run);
+    core_timer_init(&replicas->timer, timer_run);
+    map_init(&replicas->map, core_random(replicas->core));
+    cluster_joining_init(&replicas->joining, replicas->core, store);
+    store_fact_each(store, entry_found, replicas);
+    cluster_marks_open(&replicas->marks, replicas->core, store, replicas);
+    core_task_post(replicas->core, &replicas->task);
+    enum err err = replicas->joining.has_failed ? ERR_NO_MEMORY : replicas->err;
+    if (err)
+        cluster_replicas_close(replicas);
+    else
+        *out = replicas;
+    return err;
+}
+
+void cluster_replicas_close(struct cluster_replicas *replicas)
+{
+    struct cluster_replica *replica;
+    size_t position = 0;
+    if (!replicas)
+        return;
+    while ((replica = map_next(&replicas->map, &position))) {
+        if (replica->log)
+            store_log_free(replica->log);
+        if (replica->coming)
+            store_log_free(replica->coming);
+        replica_free(replica);
+    }
+    core_task_cancel(&replicas->task);
+    core_timer_cancel(replicas->core, &replicas->timer);
+    map_deinit(&replicas->map);
+    cluster_dirty_deinit(&replicas->dirty);
+    cluster_joining_deinit(&replicas->joining);
+    cluster_marks_close(&replicas->marks);
+    free(replicas);
+}

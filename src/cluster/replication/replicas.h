@@ -1,0 +1,95 @@
+// This node's replicas of cluster partitions: their logs and their leaders.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cluster/metadata/image.h"
+#include "cluster/replication/dirty.h"
+#include "cluster/replication/marks.h"
+#include "cluster/replication/repairs.h"
+#include "lib/base/map.h"
+#include "store/store.h"
+
+struct cluster_replicas; /* on core 0; outlives the cluster, since its logs are committed last */
+struct cluster_fetch_session;
+struct cluster_isr;
+struct cluster_leaders;
+
+struct cluster_replica {
+    struct cluster_replicas *set;
+    struct store_log_key key;
+    uint8_t bytes[20];        /* the encoded key, for the map */
+    struct store_log *log;    /* NULL until the replica is in the catalogue */
+    struct store_log *coming; /* holds the log until then */
+    bool is_left_over;        /* the log was deleted, but its catalogue entry remains */
+    int32_t leader;           /* -1 if there is none */
+    int32_t leader_epoch;
+    bool is_assigned;  /* the metadata assigns it here; false until that is loaded */
+    bool was_assigned; /* assigned at some time since startup */
+    bool must_go;
+    bool is_deleted; /* with must_go: its topic was deleted; otherwise the replica is a stray */
+    struct store_log_config config; /* log settings while this node is a follower */
+    struct cluster_mark mark;
+    struct cluster_repair repair;
+    /* cluster/replication/fetcher.c */
+    unsigned in_flight;                          /* pending appends and truncations */
+    struct cluster_fetch_session *fetch_session; /* the fetcher that waits for them, or NULL */
+    int32_t ahead_epoch;   /* leader epoch in which it may fetch ahead, or -1 */
+    bool is_out_of_range;  /* the fetch offset is outside the leader's log */
+    int16_t refusal;       /* Kafka error code in the leader's last response */
+    uint64_t retry_ns;     /* no Fetch is sent before this time */
+    unsigned refusals;     /* consecutive errors from the leader */
+    int64_t leader_end;    /* the leader's reported high watermark; -1 if unknown */
+    uint64_t caught_up_ns; /* when the replica was last caught up; 0 if never */
+    enum err err;          /* result of the last attempt */
+    /* cluster/replication/leaders.c */
+    struct cluster_isr *isr; /* NULL if not the leader and the log has been returned */
+    struct cluster_leaders *leaders;
+    void *holder;       /* the object that serves the partition, or NULL */
+    bool is_in_request; /* included in the current AlterPartition request */
+    bool is_awaited;    /* leadership starts when pending I/O completes */
+};
+
+/* Loads the replicas of earlier runs. Call after store_open() and before store_logs_claimed(). */
+NODISCARD enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
+                                         struct cluster_replicas **out);
+/* Call after the store has drained, or if the reactor never ran. Accepts NULL. */
+void cluster_replicas_close(struct cluster_replicas *replicas);
+/* Sets the callback for when a replica becomes ready or is removed. NULL unsets it. */
+void cluster_replicas_watch(struct cluster_replicas *replicas, void (*on_change)(void *arg),
+                            void *arg);
+/* Sets the source of topic settings (cluster_options.log_config). Call before any update. */
+typedef bool (*cluster_log_config_fn)(void *arg, const struct cluster_image *image,
+                                      struct slice topic, struct store_log_config *out);
+void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
+                                void *arg);
+/* Creates and removes replicas to match the image, which must be complete. Replicas that the image
+ * omits are removed only with may_end, which means that it is newer than any image of an earlier
+ * run. dirty holds the partitions whose metadata has changed; the call adds the partitions whose
+ * replicas have changed. */
+void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
+                             bool may_end, struct cluster_dirty *dirty);
+/* Returns the stored broker epoch, under which all acknowledged records are on disk, or -1. */
+int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas);
+/* Stores a broker epoch; call it until cluster_replicas_epoch() returns that epoch. Returns true if
+ * the write is already pending, false if this call started it (first attempt or retry). */
+bool cluster_replicas_epoch_store(struct cluster_replicas *replicas, int64_t epoch);
+/* Whether the disk is too full to accept records. */
+bool cluster_replicas_lack_space(const struct cluster_replicas *replicas);
+/* Returns NULL if there is no such replica. */
+struct cluster_replica *cluster_replicas_find(const struct cluster_replicas *replicas,
+                                              const struct store_log_key *key);
+/* Iterates over all replicas. Start with *position 0; returns NULL at the end. */
+struct cluster_replica *cluster_replicas_next(const struct cluster_replicas *replicas,
+                                              size_t *position);
+/* Like cluster_replicas_next(), for the replicas in a dirty set. */
+struct cluster_replica *cluster_replicas_next_of(const struct cluster_replicas *replicas,
+                                                 const struct cluster_dirty *dirty,
+                                                 size_t *position);
+/* Call when I/O on the replica completes. Once it is idle, a deferred removal or takeover runs. */
+void cluster_replicas_rest(struct cluster_replica *replica);
+/* Schedules another on_change call soon; the following update processes all replicas. */
+void cluster_replicas_recheck(struct cluster_replicas *replicas);
+/* Returns the log of a partition that this node has led; the caller must not use it afterwards. */
+void cluster_replicas_return(struct cluster_replica *replica);
+/* Like cluster_replicas_return(), after the reactor has stopped. */
+void cluster_replicas_drop(struct cluster_replica *replica);

@@ -1,0 +1,334 @@
+// Handles acknowledgements, ack timeouts, the delivery limit and removed messages.
+// SPDX-License-Identifier: Apache-2.0
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "jetstream/config/request.h"
+#include "jetstream/consumer/consumer_state.h"
+#include "jetstream/gocompat/json.h"
+
+#define REASON_DELETED "Unacknowledged message was deleted"
+
+/* --- messages that have reached max_deliver --- */
+
+static struct jetstream_exhausted *exhausted_of(const struct tree_node *node)
+{
+    return node ? CONTAINER_OF(node, struct jetstream_exhausted, node) : NULL;
+}
+
+static void exhausted_free(struct jetstream_consumer *consumer,
+                           struct jetstream_exhausted *exhausted)
+{
+    tree_remove(&consumer->exhausted, &exhausted->node);
+    if (consumer->budget)
+        budget_release(consumer->budget, sizeof(*exhausted));
+    free(exhausted);
+}
+
+struct jetstream_exhausted *
+jetstream_consumer_exhausted_find(const struct jetstream_consumer *consumer, uint64_t seq)
+{
+    const struct jetstream_exhausted key = {.seq = seq};
+    return consumer->exhausted.count > 0 ? exhausted_of(tree_find(&consumer->exhausted, &key.node))
+                                         : NULL;
+}
+
+bool jetstream_consumer_exhausted_add(struct jetstream_consumer *consumer, uint64_t seq,
+                                      uint32_t count)
+{
+    if (consumer->budget && !budget_charge(consumer->budget, sizeof(struct jetstream_exhausted)))
+        return false;
+    struct jetstream_exhausted *exhausted = malloc(sizeof(*exhausted));
+    if (!exhausted) {
+        if (consumer->budget)
+            budget_release(consumer->budget, sizeof(*exhausted));
+        return false;
+    }
+    *exhausted = (struct jetstream_exhausted){.seq = seq, .count = count};
+    CHECK(!tree_insert(&consumer->exhausted, &exhausted->node));
+    return true;
+}
+
+static void exhausted_trim(struct jetstream_consumer *consumer, uint64_t seq)
+{
+    struct jetstream_exhausted *exhausted = NULL;
+    while ((exhausted = exhausted_of(tree_first(&consumer->exhausted))) && exhausted->seq < seq)
+        exhausted_free(consumer, exhausted);
+}
+
+void jetstream_consumer_ack_clear(struct jetstream_consumer *consumer)
+{
+    jetstream_unacked_clear(&consumer->unacked);
+    exhausted_trim(consumer, UINT64_MAX);
+}
+
+/* --- completing a delivery --- */
+
+/* Removes the message from the unacknowledged set and advances the ack floor. */
+static void settle(struct jetstream_consumer *consumer, struct jetstream_unacked_message *message)
+{
+    bool was_first = message == jetstream_unacked_first(&consumer->unacked);
+    jetstream_unacked_remove(&consumer->unacked, message);
+    consumer->version++;
+    const struct jetstream_unacked_message *first = jetstream_unacked_first(&consumer->unacked);
+    if (!first) {
+        consumer->ack_floor.consumer_seq = consumer->delivered.consumer_seq;
+        consumer->ack_floor.stream_seq = consumer->delivered.stream_seq;
+    } else if (was_first) {
+        consumer->ack_floor.consumer_seq = first->consumer_seq - 1;
+        consumer->ack_floor.stream_seq = first->seq - 1;
+    }
+}
+
+bool jetstream_consumer_ack_give_up(struct jetstream_consumer *consumer,
+                                    struct jetstream_unacked_message *message)
+{
+    if (!jetstream_consumer_exhausted_add(consumer, message->seq, message->count))
+        return false;
+    jetstream_consumer_event_advisory(
+        consumer, "ADVISORY.CONSUMER.MAX_DELIVERIES", "advisory.v1.max_deliver",
+        ",\"stream_seq\":%" PRIu64 ",\"deliveries\":%" PRIu32, message->seq, message->count);
+    jetstream_unacked_remove(&consumer->unacked, message); /* the ack floor stays below it */
+    consumer->version++;
+    return true;
+}
+
+static void terminated(struct jetstream_consumer *consumer,
+                       const struct jetstream_delivery *delivery, struct slice reason)
+{
+    struct text text;
+    text_init(&text);
+    if (reason.size > 0) {
+        text_add_text(&text, ",\"reason\":");
+        jetstream_json_text(&text, reason);
+    }
+    jetstream_consumer_event_advisory(
+        consumer, "ADVISORY.CONSUMER.MSG_TERMINATED", "advisory.v1.terminated",
+        ",\"consumer_seq\":%" PRIu64 ",\"stream_seq\":%" PRIu64 ",\"deliveries\":%" PRIu64 "%s",
+        delivery->consumer_seq, delivery->stream_seq, delivery->count, text.size ? text.data : "");
+    text_deinit(&text);
+}
+
+void jetstream_consumer_ack_drop(struct jetstream_consumer *consumer,
+                                 struct jetstream_unacked_message *message, bool has_advisory)
+{
+    if (has_advisory) {
+        struct jetstream_delivery delivery = {.stream_seq = message->seq,
+                                              .consumer_seq = message->consumer_seq,
+                                              .count = message->count};
+        terminated(consumer, &delivery, SLICE_LITERAL(REASON_DELETED));
+    }
+    consumer->ack_floor.last_active_ns =
+        MAX(consumer->active_ns, consumer->delivered.last_active_ns);
+    settle(consumer, message);
+}
+
+bool jetstream_consumer_ack_expire(struct jetstream_consumer *consumer, int64_t now_ns)
+{
+    int64_t deliver_max = consumer->config->max_deliver;
+    struct jetstream_unacked_message *message = NULL;
+    size_t count = 0;
+    bool has_memory = true;
+    while (has_memory && (message = jetstream_unacked_due(&consumer->unacked, now_ns))) {
+        /* As in nats-server, a redelivered message is given up only when its next delivery is
+         * due. */
+        int64_t known = MAX((int64_t)message->count - 1, 1);
+        if (deliver_max > 0 && known >= deliver_max) {
+            has_memory = jetstream_consumer_ack_give_up(consumer, message);
+        } else {
+            has_memory = jetstream_unacked_enqueue(&consumer->unacked, message) == ERR_OK;
+            count += has_memory;
+        }
+    }
+    if (count > 1)
+        jetstream_unacked_sort(&consumer->unacked, count);
+    return has_memory;
+}
+
+/* --- acknowledgements --- */
+
+static void sample(struct jetstream_consumer *consumer, const struct jetstream_delivery *delivery,
+                   const struct jetstream_unacked_message *message, int64_t now_ns)
+{
+    unsigned percent = consumer->config->sample_percent;
+    if (percent == 0 || (percent < 100 && jetstream_consumer_random(consumer) % 100 > percent))
+        return;
+    jetstream_consumer_event_advisory(consumer, "METRIC.CONSUMER.ACK", "metric.v1.consumer_ack",
+                                      ",\"consumer_seq\":%" PRIu64 ",\"stream_seq\":%" PRIu64
+                                      ",\"ack_time\":%" PRId64 ",\"deliveries\":%" PRIu64,
+                                      delivery->consumer_seq, delivery->stream_seq,
+                                      now_ns - message->sent_ns, delivery->count);
+}
+
+void jetstream_consumer_ack_until(struct jetstream_consumer *consumer,
+                                  const struct jetstream_position *done)
+{
+    uint64_t seq = MIN(done->stream_seq, consumer->next_seq - 1);
+    struct jetstream_position *floor = &consumer->ack_floor;
+    if (seq <= floor->stream_seq || !jetstream_consumer_event_reserve(consumer))
+        return;
+    consumer->version++;
+    struct jetstream_unacked_message *message = NULL;
+    while ((message = jetstream_unacked_first(&consumer->unacked)) && message->seq <= seq)
+        jetstream_unacked_remove(&consumer->unacked, message);
+    exhausted_trim(consumer, seq + 1);
+    jetstream_consumer_event_finished(consumer, floor->stream_seq + 1, seq);
+    floor->consumer_seq =
+        MAX(floor->consumer_seq, MIN(done->consumer_seq, consumer->delivered.consumer_seq));
+    floor->stream_seq = seq;
+}
+
+/* Returns false if the acknowledgement cannot belong to this consumer, or if out of memory. */
+static bool acknowledge(struct jetstream_consumer *consumer,
+                        const struct jetstream_delivery *delivery, int64_t now_ns, bool may_sample)
+{
+    uint64_t seq = delivery->stream_seq;
+    if (seq == 0 || seq >= consumer->next_seq || !jetstream_consumer_event_reserve(consumer))
+        return false;
+    consumer->version++;
+    consumer->ack_floor.last_active_ns = now_ns;
+    if (consumer->config->ack != JETSTREAM_ACK_EXPLICIT) {
+        struct jetstream_position done = {.consumer_seq = delivery->consumer_seq,
+                                          .stream_seq = seq};
+        jetstream_consumer_ack_until(consumer, &done);
+        return true;
+    }
+    struct jetstream_unacked_message *message = jetstream_unacked_find(&consumer->unacked, seq);
+    struct jetstream_exhausted *exhausted = NULL;
+    if (message) {
+        if (may_sample)
+            sample(consumer, delivery, message, now_ns);
+        settle(consumer, message);
+    } else if ((exhausted = jetstream_consumer_exhausted_find(consumer, seq))) {
+        exhausted_free(consumer, exhausted);
+    } /* otherwise a reset skipped the message, or it was already acknowledged */
+    jetstream_consumer_event_finished(consumer, seq, seq);
+    return true;
+}
+
+static void handle_nak(struct jetstream_consumer *consumer,
+                       const struct jetstream_delivery *delivery, struct slice options,
+                       int64_t now_ns)
+{
+    struct jetstream_unacked_message *message =
+        jetstream_unacked_find(&consumer->unacked, delivery->stream_seq);
+    int64_t delay_ns = 0;
+    if (!message || delivery->consumer_seq <= consumer->ack_floor.consumer_seq ||
+        delivery->consumer_seq > consumer->delivered.consumer_seq)
+        return;
+    jetstream_consumer_event_advisory(
+        consumer, "ADVISORY.CONSUMER.MSG_NAKED", "advisory.v1.nak",
+        ",\"consumer_seq\":%" PRIu64 ",\"stream_seq\":%" PRIu64 ",\"deliveries\":%" PRIu64,
+        delivery->consumer_seq, delivery->stream_seq, delivery->count);
+    consumer->version++;
+    /* If out of memory, the message is redelivered at its ack deadline. */
+    if (jetstream_request_nak_delay(options, &delay_ns)) {
+        int64_t sent_ns = now_ns - consumer->config->ack_wait_ns + delay_ns;
+        (void)!jetstream_unacked_touch(&consumer->unacked, message, sent_ns);
+        consumer->active_ns = MAX(now_ns, sent_ns);
+    } else {
+        (void)!jetstream_unacked_enqueue(&consumer->unacked, message);
+    }
+}
+
+static void progress(struct jetstream_consumer *consumer, uint64_t seq, int64_t now_ns)
+{
+    struct jetstream_unacked_message *message = jetstream_unacked_find(&consumer->unacked, seq);
+    if (!message || message->ticket > 0)
+        return;
+    consumer->version++;
+    (void)!jetstream_unacked_touch(&consumer->unacked, message, now_ns);
+}
+
+void jetstream_consumer_ack(struct jetstream_consumer *consumer,
+                            const struct jetstream_delivery *delivery, struct slice body,
+                            struct slice reply, int64_t now_ns)
+{
+    enum jetstream_ack policy = consumer->config->ack;
+    struct slice rest = SLICE_NULL;
+    bool needs_reply = true;
+    if (policy == JETSTREAM_ACK_NONE || policy == JETSTREAM_ACK_FLOW_CONTROL)
+        return;
+    consumer->active_ns = now_ns;
+    switch (body.size == 0 ? JETSTREAM_REQUEST_ACK : jetstream_request_ack(body, &rest)) {
+    case JETSTREAM_REQUEST_ACK:
+        needs_reply = acknowledge(consumer, delivery, now_ns, true);
+        break;
+    case JETSTREAM_REQUEST_NAK:
+        handle_nak(consumer, delivery, rest, now_ns);
+        break;
+    case JETSTREAM_REQUEST_WPI:
+        progress(consumer, delivery->stream_seq, now_ns);
+        break;
+    case JETSTREAM_REQUEST_TERM:
+        needs_reply = acknowledge(consumer, delivery, now_ns, false);
+        terminated(consumer, delivery, rest);
+        break;
+    case JETSTREAM_REQUEST_NXT:
+        (void)acknowledge(consumer, delivery, now_ns, true);
+        jetstream_consumer_pull(consumer, reply, rest, now_ns);
+        return;
+    case JETSTREAM_REQUEST_NONE:
+        break;
+    }
+    if (needs_reply && reply.size > 0)
+        jetstream_consumer_event_acked(consumer, reply);
+}
+
+/* --- removed messages --- */
+
+bool jetstream_consumer_removed(struct jetstream_consumer *consumer, uint64_t seq)
+{
+    struct jetstream_unacked_message *message = jetstream_unacked_find(&consumer->unacked, seq);
+    struct jetstream_exhausted *exhausted = jetstream_consumer_exhausted_find(consumer, seq);
+    if (consumer->heads.until > 0)
+        jetstream_consumer_heads_remove(consumer, seq);
+    if (message)
+        jetstream_consumer_ack_drop(consumer, message, true);
+    if (exhausted) {
+        exhausted_free(consumer, exhausted);
+        consumer->version++;
+    }
+    return message != NULL;
+}
+
+static void trim(struct jetstream_consumer *consumer, uint64_t seq)
+{
+    jetstream_consumer_heads_trim(consumer, seq);
+    exhausted_trim(consumer, seq);
+}
+
+bool jetstream_consumer_trimmed(struct jetstream_consumer *consumer, uint64_t seq)
+{
+    trim(consumer, seq);
+    consumer->trimmed_seq = MAX(consumer->trimmed_seq, seq);
+    const struct jetstream_unacked_message *first = jetstream_unacked_first(&consumer->unacked);
+    return first && first->seq < seq;
+}
+
+bool jetstream_consumer_ack_trim(struct jetstream_consumer *consumer)
+{
+    struct jetstream_unacked_message *first = jetstream_unacked_first(&consumer->unacked);
+    if (!first || first->seq >= consumer->trimmed_seq)
+        return false;
+    jetstream_consumer_ack_drop(consumer, first, true);
+    return true;
+}
+
+void jetstream_consumer_purged(struct jetstream_consumer *consumer, uint64_t seq)
+{
+    struct jetstream_unacked_message *first = NULL;
+    trim(consumer, seq);
+    while ((first = jetstream_unacked_first(&consumer->unacked)) && first->seq < seq) {
+        consumer->ack_floor.last_active_ns =
+            MAX(consumer->active_ns, consumer->delivered.last_active_ns);
+        settle(consumer, first);
+    }
+    consumer->next_seq = MAX(consumer->next_seq, seq);
+    if (consumer->delivered.stream_seq + 1 < seq) { /* next_seq may already be past seq */
+        consumer->delivered.stream_seq = seq - 1;
+        consumer->ack_floor.stream_seq = seq - 1;
+        consumer->ack_floor.consumer_seq = consumer->delivered.consumer_seq;
+    }
+    consumer->version++;
+}

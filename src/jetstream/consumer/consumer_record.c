@@ -1,0 +1,272 @@
+// Encodes and decodes the durable state of a consumer.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Byte 0 is the version, 1. All other fields are unsigned LEB128; differences are zigzag-coded:
+//   next_seq            first sequence not yet delivered
+//   delivered           consumer_seq, stream_seq
+//   ack_floor           consumer_seq, stream_seq
+//   pause_until         ms since the Unix epoch; 0: not paused
+//   heads_until         deliver policy last_per_subject: up to this sequence, only the last
+//                       message of each subject is delivered; 0: all messages are
+//   count, runs         unacknowledged messages
+//   count, runs         messages that have reached max_deliver
+// A run is a range of sequences with the same delivery state, so a batch takes only a few bytes:
+//   gap                 sequences between the previous run and this one
+//   size                messages - 1
+//   deliveries          count * 2, + 1 if the messages are queued for redelivery
+// Runs of unacknowledged messages also have:
+//   consumer_seq        difference from the end of the previous run; increases by 1 per message
+//   sent                difference in ms from the previous run
+#include "jetstream/consumer/consumer_state.h"
+#include "lib/base/varint.h"
+
+#define VERSION        1
+#define MILLISECOND_NS INT64_C(1000000)
+
+struct run {
+    uint64_t seq; /* of the first message */
+    uint64_t size;
+    uint64_t consumer_seq; /* of the first message */
+    int64_t sent_ms;
+    uint32_t count;
+    bool is_queued;
+};
+
+/* --- writing --- */
+
+static void put(struct text *out, uint64_t value)
+{
+    uint8_t bytes[VARINT_U64_SIZE_MAX];
+    text_add(out, slice_make(bytes, varint_u64_put(bytes, value)));
+}
+
+static void put_difference(struct text *out, int64_t value)
+{
+    uint8_t bytes[VARINT_U64_SIZE_MAX];
+    text_add(out, slice_make(bytes, varint_i64_put(bytes, value)));
+}
+
+/* `before` is the previous run, or all zeros for the first. */
+static void put_run(struct text *out, const struct run *before, const struct run *run,
+                    bool is_unacked)
+{
+    put(out, run->seq - before->seq - before->size);
+    put(out, run->size - 1);
+    put(out, (uint64_t)run->count * 2 + run->is_queued);
+    if (!is_unacked)
+        return;
+    put_difference(out, (int64_t)(run->consumer_seq - before->consumer_seq - before->size));
+    put_difference(out, run->sent_ms - before->sent_ms);
+}
+
+static bool is_continued(const struct run *run, const struct run *next)
+{
+    return next->seq == run->seq + run->size &&
+           next->consumer_seq == run->consumer_seq + run->size && next->sent_ms == run->sent_ms &&
+           next->count == run->count && next->is_queued == run->is_queued;
+}
+
+static void encode_unacked(const struct jetstream_unacked *unacked, struct text *out)
+{
+    struct run before = {.seq = 0}, run = {.seq = 0};
+    put(out, unacked->count);
+    for (const struct jetstream_unacked_message *message = jetstream_unacked_first(unacked);
+         message; message = jetstream_unacked_next(unacked, message)) {
+        struct run next = {.seq = message->seq,
+                           .size = 1,
+                           .consumer_seq = message->consumer_seq,
+                           .sent_ms = message->sent_ns / MILLISECOND_NS,
+                           .count = message->count,
+                           .is_queued = message->ticket > 0};
+        if (run.size > 0 && is_continued(&run, &next)) {
+            run.size++;
+            continue;
+        }
+        if (run.size > 0)
+            put_run(out, &before, &run, true);
+        before = run;
+        run = next;
+    }
+    if (run.size > 0)
+        put_run(out, &before, &run, true);
+}
+
+static void encode_exhausted(const struct tree *tree, struct text *out)
+{
+    struct run before = {.seq = 0}, run = {.seq = 0};
+    put(out, tree->count);
+    for (const struct tree_node *node = tree_first(tree); node; node = tree_next(node)) {
+        const struct jetstream_exhausted *exhausted =
+            CONTAINER_OF(node, struct jetstream_exhausted, node);
+        if (run.size > 0 && exhausted->seq == run.seq + run.size && exhausted->count == run.count) {
+            run.size++;
+            continue;
+        }
+        if (run.size > 0)
+            put_run(out, &before, &run, false);
+        before = run;
+        run = (struct run){.seq = exhausted->seq, .size = 1, .count = exhausted->count};
+    }
+    if (run.size > 0)
+        put_run(out, &before, &run, false);
+}
+
+void jetstream_consumer_encode(const struct jetstream_consumer *consumer, struct text *out)
+{
+    text_add(out, slice_make(&(uint8_t){VERSION}, 1));
+    put(out, consumer->next_seq);
+    put(out, consumer->delivered.consumer_seq);
+    put(out, consumer->delivered.stream_seq);
+    put(out, consumer->ack_floor.consumer_seq);
+    put(out, consumer->ack_floor.stream_seq);
+    put(out, (uint64_t)(MAX(consumer->pause_until_ns, 0) / MILLISECOND_NS));
+    put(out, consumer->heads.until);
+    encode_unacked(&consumer->unacked, out);
+    encode_exhausted(&consumer->exhausted, out);
+}
+
+void jetstream_consumer_encode_imported(const struct jetstream_consumer_imported *imported,
+                                        struct text *out)
+{
+    static const int64_t waits[] = {0};
+    struct jetstream_unacked unacked;
+    text_add(out, slice_make(&(uint8_t){VERSION}, 1));
+    put(out, imported->delivered.stream_seq + 1);
+    put(out, imported->delivered.consumer_seq);
+    put(out, imported->delivered.stream_seq);
+    put(out, imported->ack_floor.consumer_seq);
+    put(out, imported->ack_floor.stream_seq);
+    put(out, 0);
+    put(out, 0);
+    jetstream_unacked_init(&unacked, NULL, waits, COUNT_OF(waits));
+    for (size_t i = 0; i < imported->count; i++)
+        if (jetstream_unacked_restore(&unacked, &imported->unacked[i], false) != ERR_OK)
+            out->failed = true;
+    encode_unacked(&unacked, out);
+    jetstream_unacked_deinit(&unacked);
+    put(out, 0);
+}
+
+uint64_t jetstream_consumer_version(const struct jetstream_consumer *consumer)
+{
+    return consumer->version;
+}
+
+/* --- reading --- */
+
+struct input {
+    struct slice rest;
+    bool is_bad;
+};
+
+static uint64_t get(struct input *input)
+{
+    uint64_t value = 0;
+    size_t size = varint_u64_get(input->rest.data, input->rest.size, &value);
+    input->is_bad = input->is_bad || size == 0;
+    input->rest = slice_make(input->rest.data + size, input->rest.size - size);
+    return input->is_bad ? 0 : value;
+}
+
+static int64_t get_difference(struct input *input)
+{
+    int64_t value = 0;
+    size_t size = varint_i64_get(input->rest.data, input->rest.size, &value);
+    input->is_bad = input->is_bad || size == 0;
+    input->rest = slice_make(input->rest.data + size, input->rest.size - size);
+    return input->is_bad ? 0 : value;
+}
+
+/* Decodes the next run into *run. Its messages must be below seq_end. */
+static void get_run(struct input *input, struct run *run, uint64_t seq_end, bool is_unacked)
+{
+    uint64_t gap = get(input), more = get(input), count = get(input);
+    uint64_t seq = run->seq + run->size;
+    if (seq > seq_end || gap >= seq_end - seq || more >= seq_end - seq - gap || seq + gap == 0 ||
+        count < 2 || count / 2 > UINT32_MAX) {
+        input->is_bad = true;
+        return;
+    }
+    if (is_unacked) {
+        run->consumer_seq += run->size + (uint64_t)get_difference(input);
+        if (__builtin_add_overflow(run->sent_ms, get_difference(input), &run->sent_ms) ||
+            run->sent_ms > INT64_MAX / MILLISECOND_NS || run->sent_ms < INT64_MIN / MILLISECOND_NS)
+            input->is_bad = true;
+    }
+    run->seq = seq + gap;
+    run->size = more + 1;
+    run->count = (uint32_t)(count / 2);
+    run->is_queued = count % 2;
+}
+
+/* Skips messages that are no longer in the stream. */
+static enum err restore_runs(struct jetstream_consumer *consumer, struct input *input,
+                             uint64_t first_seq, bool is_unacked)
+{
+    struct run run = {.seq = 0};
+    for (uint64_t count = get(input); count > 0; count -= run.size) {
+        get_run(input, &run, consumer->next_seq, is_unacked);
+        if (input->is_bad || run.size > count ||
+            (is_unacked &&
+             (run.consumer_seq == 0 || run.consumer_seq > consumer->delivered.consumer_seq ||
+              run.size > consumer->delivered.consumer_seq - run.consumer_seq + 1)))
+            return ERR_CORRUPT;
+        for (uint64_t i = first_seq > run.seq ? first_seq - run.seq : 0; i < run.size; i++) {
+            struct jetstream_unacked_message message = {.seq = run.seq + i,
+                                                        .consumer_seq = run.consumer_seq + i,
+                                                        .sent_ns = run.sent_ms * MILLISECOND_NS,
+                                                        .count = run.count};
+            enum err err = ERR_OK;
+            if (!is_unacked && jetstream_unacked_find(&consumer->unacked, message.seq))
+                err = ERR_CORRUPT;
+            else if (is_unacked)
+                err = jetstream_unacked_restore(&consumer->unacked, &message, run.is_queued);
+            else if (!jetstream_consumer_exhausted_add(consumer, message.seq, message.count))
+                err = ERR_NO_MEMORY;
+            if (err)
+                return err;
+        }
+    }
+    return input->is_bad ? ERR_CORRUPT : ERR_OK;
+}
+
+static enum err restore(struct jetstream_consumer *consumer, struct input *input)
+{
+    struct jetstream_index_state state;
+    jetstream_index_state(consumer->index, &state);
+    consumer->next_seq = get(input);
+    consumer->delivered = (struct jetstream_position){.consumer_seq = get(input)};
+    consumer->delivered.stream_seq = get(input);
+    consumer->ack_floor = (struct jetstream_position){.consumer_seq = get(input)};
+    consumer->ack_floor.stream_seq = get(input);
+    uint64_t pause_ms = get(input), heads_until = get(input);
+    if (input->is_bad || consumer->next_seq == 0 || consumer->next_seq >= JETSTREAM_HEAD_GONE ||
+        heads_until >= JETSTREAM_HEAD_GONE ||
+        consumer->delivered.stream_seq >= consumer->next_seq ||
+        consumer->ack_floor.stream_seq > consumer->delivered.stream_seq ||
+        consumer->ack_floor.consumer_seq > consumer->delivered.consumer_seq ||
+        pause_ms > (uint64_t)(INT64_MAX / MILLISECOND_NS))
+        return ERR_CORRUPT;
+    consumer->pause_until_ns = (int64_t)pause_ms * MILLISECOND_NS;
+    enum err err = restore_runs(consumer, input, state.first_seq, true);
+    if (!err)
+        err = restore_runs(consumer, input, state.first_seq, false);
+    if (!err && input->rest.size > 0)
+        err = ERR_CORRUPT;
+    if (!err && heads_until > 0)
+        err = jetstream_consumer_heads_find(consumer, heads_until);
+    return err;
+}
+
+enum err jetstream_consumer_restore(struct jetstream_consumer *consumer, struct slice state,
+                                    int64_t now_ns)
+{
+    if (state.size == 0 || state.data[0] != VERSION)
+        return ERR_CORRUPT;
+    struct input input = {.rest = slice_make(state.data + 1, state.size - 1)};
+    jetstream_consumer_ack_clear(consumer);
+    jetstream_consumer_heads_free(consumer);
+    enum err err = restore(consumer, &input);
+    consumer->active_ns = now_ns;
+    return err;
+}

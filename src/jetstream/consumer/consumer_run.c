@@ -1,0 +1,65 @@
+// Delivery runs: consecutive first deliveries with no other step between them.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/consumer/consumer_state.h"
+
+/* Returns true if each delivery needs more than a sequence and a request. */
+static bool is_special(const struct jetstream_consumer *consumer)
+{
+    const struct jetstream_consumer_config *config = consumer->config;
+    bool reports_finished = config->ack == JETSTREAM_ACK_NONE &&
+                            consumer->stream->retention != JETSTREAM_RETENTION_LIMITS;
+    return config->deliver_subject.size > 0 || config->headers_only || config->replays_original ||
+           config->priority != JETSTREAM_PRIORITY_NONE || reports_finished;
+}
+
+/* Returns true if jetstream_consumer_next() has other work to do first. */
+static bool has_other_steps(struct jetstream_consumer *consumer, int64_t now_ns)
+{
+    return !list_empty(&consumer->events) || consumer->finished.at < consumer->finished.count ||
+           consumer->unacked.queued > 0 || consumer->heads.until > 0 || consumer->trimmed_seq > 0 ||
+           consumer->pause_until_ns > 0 || consumer->has_pause_advisory ||
+           jetstream_unacked_deadline(&consumer->unacked) <= now_ns;
+}
+
+bool jetstream_consumer_run_next(struct jetstream_consumer *consumer, uint64_t durable_seq,
+                                 int64_t now_ns, struct jetstream_delivery_run *out)
+{
+    uint64_t seq = consumer->next_seq;
+    uint64_t pending_max = (uint64_t)MAX(consumer->config->max_ack_pending, INT64_C(0));
+    if (consumer->request_count == 0 || seq > durable_seq || is_special(consumer) ||
+        has_other_steps(consumer, now_ns) ||
+        !jetstream_filter_run(consumer->filter, seq, &consumer->run))
+        return false;
+    uint64_t taken = jetstream_consumer_pull_plan_run(consumer, now_ns, out);
+    uint64_t count = MIN(consumer->run.end, durable_seq + 1) - seq;
+    if (pending_max > 0)
+        count = MIN(count, pending_max - MIN(pending_max, consumer->unacked.count));
+    out->count = (size_t)MIN(MIN(count, taken), (uint64_t)JETSTREAM_DELIVERY_RUN_MESSAGES_MAX);
+    out->first = (struct jetstream_delivery){.count = 1,
+                                             .stream_seq = seq,
+                                             .consumer_seq = consumer->delivered.consumer_seq + 1,
+                                             .pending = consumer->run.pending - 1};
+    return out->count > 0 && (consumer->config->ack == JETSTREAM_ACK_NONE ||
+                              jetstream_unacked_reserve_new(&consumer->unacked, out->count));
+}
+
+void jetstream_consumer_run_commit(struct jetstream_consumer *consumer,
+                                   const struct jetstream_delivery_run *run, size_t count,
+                                   int64_t now_ns)
+{
+    const struct jetstream_delivery *first = &run->first;
+    if (count == 0)
+        return;
+    jetstream_consumer_pull_served(consumer, run, count, now_ns);
+    /* Only these effects of the earlier deliveries survive the last one. */
+    size_t others = count - 1;
+    for (size_t i = 0; i < others && consumer->config->ack != JETSTREAM_ACK_NONE; i++)
+        jetstream_unacked_add(&consumer->unacked, first->stream_seq + i, first->consumer_seq + i,
+                              now_ns);
+    consumer->run.next += others;
+    consumer->run.pending -= others;
+    consumer->delivered.consumer_seq += others;
+    if (others > 0)
+        consumer->delivered.stream_seq = first->stream_seq + others - 1;
+    jetstream_consumer_delivered(consumer, first->stream_seq + others, now_ns);
+}

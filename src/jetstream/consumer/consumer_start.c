@@ -1,0 +1,108 @@
+// Finds a consumer's start position and the next message for a first delivery.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/consumer/consumer_state.h"
+
+/* --- the next message --- */
+
+uint64_t jetstream_consumer_first_new(struct jetstream_consumer *consumer)
+{
+    struct jetstream_heads *heads = &consumer->heads;
+    if (heads->until > 0) {
+        while (heads->at < heads->count && (heads->seqs[heads->at] & JETSTREAM_HEAD_GONE))
+            heads->at++;
+        if (heads->at < heads->count)
+            return heads->seqs[heads->at];
+        consumer->next_seq = MAX(consumer->next_seq, heads->until + 1);
+        jetstream_consumer_heads_free(consumer);
+    }
+    return jetstream_filter_next(consumer->filter, consumer->next_seq);
+}
+
+void jetstream_consumer_advance(struct jetstream_consumer *consumer, uint64_t seq)
+{
+    if (consumer->heads.until > 0)
+        jetstream_consumer_heads_remove(consumer, seq);
+    jetstream_filter_run_advance(&consumer->run, seq);
+    consumer->next_seq = seq + 1;
+}
+
+void jetstream_consumer_rewind(struct jetstream_consumer *consumer, uint64_t seq)
+{
+    jetstream_consumer_heads_put_back(consumer, seq);
+    consumer->next_seq = seq;
+}
+
+uint64_t jetstream_consumer_next_seq(const struct jetstream_consumer *consumer)
+{
+    return MAX(consumer->next_seq, consumer->heads.until + 1);
+}
+
+uint64_t jetstream_consumer_pending(struct jetstream_consumer *consumer)
+{
+    return consumer->heads.left +
+           jetstream_filter_count(consumer->filter, jetstream_consumer_next_seq(consumer));
+}
+
+bool jetstream_consumer_count_some(struct jetstream_consumer *consumer, int64_t now_ns)
+{
+    if (jetstream_consumer_heads_find_some(consumer) &&
+        jetstream_filter_count_some(consumer->filter, jetstream_consumer_next_seq(consumer)))
+        return true;
+    consumer->active_ns = now_ns;
+    return false;
+}
+
+/* --- the start position --- */
+
+static uint64_t first_wanted(const struct jetstream_consumer *consumer,
+                             const struct jetstream_index_state *state)
+{
+    const struct jetstream_consumer_config *config = consumer->config;
+    uint64_t seq = 0;
+    switch (config->deliver) {
+    case JETSTREAM_DELIVER_ALL:
+    case JETSTREAM_DELIVER_LAST_PER_SUBJECT:
+        return state->first_seq;
+    case JETSTREAM_DELIVER_LAST:
+        return config->filter_count > 0 ? jetstream_filter_last(consumer->filter, state->last_seq)
+                                        : state->last_seq;
+    case JETSTREAM_DELIVER_BY_START_SEQUENCE:
+        return config->start_seq;
+    case JETSTREAM_DELIVER_BY_START_TIME:
+        seq = jetstream_index_at_time(consumer->index, config->start_time_ns / 1000000);
+        return seq > 0 ? seq : state->last_seq + 1;
+    case JETSTREAM_DELIVER_NEW:
+        break;
+    }
+    return state->last_seq + 1;
+}
+
+enum err jetstream_consumer_start(struct jetstream_consumer *consumer)
+{
+    struct jetstream_index_state state;
+    jetstream_index_state(consumer->index, &state);
+    consumer->next_seq = MAX(first_wanted(consumer, &state), state.first_seq);
+    consumer->delivered.stream_seq = consumer->next_seq - 1;
+    consumer->ack_floor.stream_seq = consumer->next_seq - 1;
+    if (consumer->config->replays_original)
+        consumer->replay_until = state.last_seq;
+    if (consumer->config->deliver != JETSTREAM_DELIVER_LAST_PER_SUBJECT ||
+        consumer->stream->max_msgs_per_subject == 1 || state.messages == 0)
+        return ERR_OK;
+    consumer->heads.is_start = true;
+    return jetstream_consumer_heads_find(consumer, state.last_seq);
+}
+
+void jetstream_consumer_start_at_heads(struct jetstream_consumer *consumer)
+{
+    uint64_t until = consumer->heads.until;
+    if (consumer->heads.count > 0) {
+        uint64_t first = jetstream_consumer_first_new(consumer);
+        consumer->next_seq = first > 0 ? first : consumer->next_seq;
+    } else { /* as in nats-server: start at the stream's last sequence */
+        jetstream_consumer_heads_free(consumer);
+        consumer->next_seq = until;
+    }
+    consumer->delivered.stream_seq = consumer->next_seq - 1;
+    consumer->ack_floor.stream_seq = consumer->next_seq - 1;
+}

@@ -1,0 +1,124 @@
+// Tests the due times of schedule patterns.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/gocompat/cron.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "jetstream/gocompat/time.h"
+
+#define NS_PER_S INT64_C(1000000000)
+
+/* 2026-12-23T20:59:30.6Z, a Wednesday */
+#define NOW_NS (INT64_C(1798059570) * NS_PER_S + 600000000)
+
+static void expect_next(const char *pattern, const struct jetstream_zone *zone, const char *time)
+{
+    int64_t wanted_ns;
+    int64_t next_ns = 0;
+    assert_true(jetstream_time_read(slice_text(time), &wanted_ns, NULL));
+    assert_int_not_equal(jetstream_cron_next(slice_text(pattern), zone, NOW_NS, NOW_NS, &next_ns),
+                         JETSTREAM_CRON_INVALID);
+    if (next_ns != wanted_ns) {
+        struct text text;
+        text_init(&text);
+        jetstream_zone_write(NULL, next_ns / NS_PER_S, &text);
+        fail_msg("%s: %s instead of %s", pattern, text.data, time);
+    }
+}
+
+static void finds_the_next_time(void **state)
+{
+    static const char *const rows[][2] = {
+        {"@at 2027-01-01T00:00:00.5+01:00", "2026-12-31T23:00:00.5Z"},
+        {"@every 1m30s", "2026-12-23T21:01:01Z"},
+        {"@yearly", "2027-01-01T00:00:00Z"},
+        {"@annually", "2027-01-01T00:00:00Z"},
+        {"@monthly", "2027-01-01T00:00:00Z"},
+        {"@weekly", "2026-12-27T00:00:00Z"},
+        {"@daily", "2026-12-24T00:00:00Z"},
+        {"@midnight", "2026-12-24T00:00:00Z"},
+        {"@hourly", "2026-12-23T21:00:00Z"},
+        {"* * * * * *", "2026-12-23T20:59:31Z"},
+        {"  */20\t* * * * ?  ", "2026-12-23T20:59:40Z"},
+        {"5/20 * * * * *", "2026-12-23T20:59:45Z"},
+        {"0 0 12 * * MON-fri", "2026-12-24T12:00:00Z"},
+        {"0 0 12 * * sat,sun", "2026-12-26T12:00:00Z"},
+        {"0 0 0 29 feb *", "2028-02-29T00:00:00Z"},
+        {"0 0 0 31 * *", "2026-12-31T00:00:00Z"},
+        {"0 0 0 1 1-12/2 *", "2027-01-01T00:00:00Z"},
+        {"0 0 0 1 2-12/2 *", "2027-02-01T00:00:00Z"},
+        {"0 0 0 30 * fri", "2026-12-25T00:00:00Z"}, /* either day field may match */
+        {"0 0 0 */2 * fri", "2026-12-25T00:00:00Z"},
+        {"0 0 0 * * 5", "2026-12-25T00:00:00Z"},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
+        expect_next(rows[i][0], NULL, rows[i][1]);
+}
+
+static void skips_what_was_missed(void **state)
+{
+    int64_t hours_ago_ns = NOW_NS - 5 * 3600 * NS_PER_S;
+    int64_t next_ns;
+    assert_int_equal(
+        jetstream_cron_next(SLICE_LITERAL("@every 1h"), NULL, hours_ago_ns, NOW_NS, &next_ns),
+        JETSTREAM_CRON_REPEATED);
+    assert_int_equal(next_ns, (NOW_NS / NS_PER_S + 1 + 3600) * NS_PER_S);
+    assert_int_equal(
+        jetstream_cron_next(SLICE_LITERAL("@hourly"), NULL, hours_ago_ns, NOW_NS, &next_ns),
+        JETSTREAM_CRON_REPEATED);
+    assert_int_equal(next_ns, INT64_C(1798059600) * NS_PER_S);
+    assert_int_equal(jetstream_cron_next(SLICE_LITERAL("@at 2026-01-01T00:00:00Z"), NULL, NOW_NS,
+                                         NOW_NS, &next_ns),
+                     JETSTREAM_CRON_ONCE);
+}
+
+static void refuses_what_is_no_schedule(void **state)
+{
+    static const char *const patterns[] = {
+        "@",
+        "@never",
+        "@at",
+        "@at tomorrow",
+        "@every",
+        "@every 1",
+        "@every 999ms",
+        "@every -1h",
+        "* * * * *",
+        "* * * * * * *",
+        "60 * * * * *",
+        "* * 24 * * *",
+        "* * * 0 * *",
+        "* * * 32 * *",
+        "* * * * 13 *",
+        "* * * * * 7",
+        "5-1 * * * * *",
+        "*/0 * * * * *",
+        "1-2-3 * * * * *",
+        "1/2/3 * * * * *",
+        "x * * * * *",
+        ", * * * * *",
+        "0 0 0 30 feb *",
+        "-1 * * * * *",
+        "* * * * janu *",
+    };
+    int64_t next_ns;
+    for (size_t i = 0; i < COUNT_OF(patterns); i++)
+        if (jetstream_cron_next(slice_text(patterns[i]), NULL, NOW_NS, NOW_NS, &next_ns) !=
+            JETSTREAM_CRON_INVALID)
+            fail_msg("%s", patterns[i]);
+    assert_int_equal(jetstream_cron_next(SLICE_LITERAL(""), NULL, NOW_NS, NOW_NS, &next_ns),
+                     JETSTREAM_CRON_NONE);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(finds_the_next_time),
+        cmocka_unit_test(skips_what_was_missed),
+        cmocka_unit_test(refuses_what_is_no_schedule),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

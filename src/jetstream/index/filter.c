@@ -1,0 +1,600 @@
+// Subject filters over the index of a stream.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A filter caches its verdict (match or not) for each subject as two bits at the subject's address,
+// in pages parallel to the slab's pages. A page is invalidated when one of its chains is reused for
+// another subject. To scan a whole block, the filter builds a mask of the matching entries; a
+// literal filter follows its subject's chain instead. The count of messages from a sequence on is
+// cached, and adjusted for the messages removed, added and consumed since.
+#include "jetstream/index/filter.h"
+
+#include <stdlib.h>
+
+#include "jetstream/index/index_state.h"
+#include "jetstream/index/memory.h"
+#include "lib/base/subject.h"
+
+enum {
+    VERDICT_UNKNOWN,
+    VERDICT_NO,
+    VERDICT_YES,
+    /* One verdict per 4 cells, the minimum size of a chain. */
+    VERDICT_WORDS = JETSTREAM_SLAB_PAGE_SIZE / 4 / 32,
+    /* Rows tested individually before a mask is built for their block. */
+    ROWS_WITHOUT_MASK = 32,
+    /* Blocks counted per call. */
+    BLOCKS_AT_ONCE = 16,
+    /* Up to this many subjects, their counts are summed instead. */
+    SUBJECTS_FEW = 32768,
+    /* Maximum look-ahead of a run, in messages. */
+    RUN_MAX = 64,
+    /* Up to this many wildcard patterns are tested one by one. */
+    PATTERNS_FEW = 4,
+    /* Depth of the search stack; each level at least halves the remaining patterns. */
+    BRANCHES_MAX = 64,
+};
+
+struct verdicts {
+    uint64_t *words;
+    uint32_t generation;
+};
+
+struct jetstream_filter {
+    struct jetstream_index *index;
+    size_t size; /* size of this allocation */
+    size_t count;
+    size_t literal_count; /* patterns without wildcards, which are sorted first */
+    bool is_literal;      /* there is a single pattern, without wildcards */
+    uint32_t subject;     /* literal filter: its chain during a call; 0: none */
+    struct verdicts *pages;
+    size_t page_count;
+    uint64_t mask_version; /* version of the block that the mask is for */
+    size_t mask_entries;   /* entries covered by the mask */
+    uint64_t mask[JETSTREAM_BLOCK_MESSAGES / 64];
+    uint64_t empty_from; /* no message matches in [empty_from, empty_to) */
+    uint64_t empty_to;
+    uint64_t counted;    /* matching messages in [count_from, count_to) */
+    uint64_t count_from; /* 0: not counted */
+    uint64_t count_to;
+    uint64_t log_seen;
+    struct slice patterns[];
+};
+
+static int compare_patterns(const void *a, const void *b)
+{
+    const struct slice *left = a, *right = b;
+    bool is_literal = subject_is_literal(*left);
+    if (is_literal != subject_is_literal(*right))
+        return is_literal ? -1 : 1;
+    return slice_compare(*left, *right);
+}
+
+struct jetstream_filter *jetstream_filter_new(struct jetstream_index *index,
+                                              const struct slice *filters, size_t count)
+{
+    struct jetstream_filter *filter = NULL;
+    size_t size = sizeof(*filter) + count * sizeof(*filters);
+    for (size_t i = 0; i < count; i++)
+        size += filters[i].size;
+    if (!jetstream_index_attach(index))
+        return NULL;
+    filter = jetstream_memory_resize(index->budget, NULL, 0, size);
+    if (!filter) {
+        jetstream_index_detach(index);
+        return NULL;
+    }
+    *filter = (struct jetstream_filter){.index = index, .size = size, .count = count};
+    filter->is_literal = count == 1 && subject_is_literal(filters[0]);
+    uint8_t *at = (uint8_t *)(filter->patterns + count);
+    for (size_t i = 0; i < count; i++) {
+        filter->patterns[i] = slice_make(at, filters[i].size);
+        if (filters[i].size)
+            memcpy(at, filters[i].data, filters[i].size);
+        at += filters[i].size;
+        filter->literal_count += subject_is_literal(filters[i]);
+    }
+    if (count > 1)
+        qsort(filter->patterns, count, sizeof(*filter->patterns), compare_patterns);
+    return filter;
+}
+
+void jetstream_filter_free(struct jetstream_filter *filter)
+{
+    if (!filter)
+        return;
+    struct budget *budget = filter->index->budget;
+    for (size_t i = 0; i < filter->page_count; i++)
+        if (filter->pages[i].words)
+            jetstream_memory_resize(budget, filter->pages[i].words,
+                                    VERDICT_WORDS * sizeof(uint64_t), 0);
+    jetstream_memory_resize(budget, filter->pages, filter->page_count * sizeof(*filter->pages), 0);
+    jetstream_index_detach(filter->index);
+    jetstream_memory_resize(budget, filter, filter->size, 0);
+}
+
+/* --- Matching subjects --- */
+
+/* Sorted patterns that share their first `at` bytes and match the subject up to `rest`. */
+struct branch {
+    const struct slice *patterns;
+    size_t count;
+    size_t at;
+    struct slice rest;
+};
+
+/* Counts the patterns whose continuation sorts before `piece`, or equals it if with_equal. */
+static size_t count_below(const struct branch *branch, struct slice piece, bool with_equal)
+{
+    size_t low = 0, high = branch->count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        struct slice text = branch->patterns[middle];
+        int order = slice_compare(
+            slice_make(text.data + branch->at, MIN(text.size - branch->at, piece.size)), piece);
+        if (order < 0 || (order == 0 && with_equal))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Returns the patterns that continue with `piece`. */
+static struct branch narrow(const struct branch *branch, struct slice piece, struct slice rest)
+{
+    size_t low = count_below(branch, piece, false);
+    return (struct branch){branch->patterns + low, count_below(branch, piece, true) - low,
+                           branch->at + piece.size, rest};
+}
+
+/* Returns true if a pattern ends with the token. */
+static bool ends_with(const struct branch *branch, struct slice token)
+{
+    size_t low = count_below(branch, token, false);
+    return low < branch->count && branch->patterns[low].size == branch->at + token.size &&
+           memcmp(branch->patterns[low].data + branch->at, token.data, token.size) == 0;
+}
+
+/* Searches sorted patterns token by token, trying both the subject's token and "*". */
+static bool matches_any(const struct slice *patterns, size_t count, struct slice name)
+{
+    struct branch stack[BRANCHES_MAX];
+    size_t depth = 0;
+    stack[depth++] = (struct branch){patterns, count, 0, name};
+    while (depth > 0) {
+        struct branch branch = stack[--depth];
+        struct slice rest = branch.rest;
+        if (branch.count <= PATTERNS_FEW) {
+            for (size_t i = 0; i < branch.count; i++)
+                if (subject_matches(name, branch.patterns[i]))
+                    return true;
+            continue;
+        }
+        const uint8_t *dot = rest.size > 0 ? memchr(rest.data, '.', rest.size) : NULL;
+        if (ends_with(&branch, SLICE_LITERAL(">")) ||
+            (!dot && (ends_with(&branch, SLICE_LITERAL("*")) || ends_with(&branch, rest))))
+            return subject_matches(name, SLICE_LITERAL(">")); /* unless it has an empty token */
+        if (!dot)
+            continue;
+        struct slice piece = slice_make(rest.data, (size_t)(dot + 1 - rest.data));
+        rest = slice_make(dot + 1, rest.size - piece.size);
+        struct branch any = narrow(&branch, SLICE_LITERAL("*."), rest);
+        struct branch same = narrow(&branch, piece, rest);
+        if (slice_equal_text(piece, "*."))
+            same.count = 0;
+        stack[depth++] = any.count > same.count ? any : same;
+        stack[depth++] = any.count > same.count ? same : any;
+    }
+    return false;
+}
+
+static bool test_match(const struct jetstream_filter *filter, uint32_t subject)
+{
+    struct slice name = jetstream_subjects_name(
+        &filter->index->subjects, jetstream_subjects_at(&filter->index->subjects, subject));
+    size_t low = 0, high = filter->literal_count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        int order = slice_compare(name, filter->patterns[middle]);
+        if (order == 0)
+            return true;
+        if (order < 0)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return matches_any(filter->patterns + filter->literal_count,
+                       filter->count - filter->literal_count, name);
+}
+
+/* Allocates the verdict cache for a page of chains. On NULL the filter works without it. */
+static NOINLINE struct verdicts *make_page(struct jetstream_filter *filter, size_t page)
+{
+    struct budget *budget = filter->index->budget;
+    size_t count = filter->index->subjects.slab.page_count;
+    if (budget && budget_is_full(budget))
+        return NULL;
+    if (page >= filter->page_count) {
+        struct verdicts *pages = jetstream_memory_resize(
+            budget, filter->pages, filter->page_count * sizeof(*pages), count * sizeof(*pages));
+        if (!pages)
+            return NULL;
+        memset(pages + filter->page_count, 0, (count - filter->page_count) * sizeof(*pages));
+        filter->pages = pages;
+        filter->page_count = count;
+    }
+    if (!filter->pages[page].words)
+        filter->pages[page].words =
+            jetstream_memory_resize(budget, NULL, 0, VERDICT_WORDS * sizeof(uint64_t));
+    return filter->pages[page].words ? &filter->pages[page] : NULL;
+}
+
+/* Returns true if the subject matches. It must have messages or still be in the removal log. */
+static bool matches(struct jetstream_filter *filter, uint32_t subject)
+{
+    if (filter->count == 0)
+        return true;
+    if (filter->is_literal)
+        return subject == filter->subject;
+    size_t at = subject >> JETSTREAM_SLAB_PAGE_BITS;
+    struct verdicts *page = at < filter->page_count && filter->pages[at].words
+                                ? &filter->pages[at]
+                                : make_page(filter, at);
+    if (!page)
+        return test_match(filter, subject);
+    uint32_t generation = filter->index->subjects.slab.pages[at].generation;
+    if (page->generation != generation) {
+        memset(page->words, 0, VERDICT_WORDS * sizeof(uint64_t));
+        page->generation = generation;
+    }
+    uint32_t place = (subject & (JETSTREAM_SLAB_PAGE_SIZE - 1)) / 4;
+    uint64_t verdict = page->words[place / 32] >> place % 32 * 2 & 3;
+    if (verdict == VERDICT_UNKNOWN) {
+        verdict = test_match(filter, subject) ? VERDICT_YES : VERDICT_NO;
+        page->words[place / 32] |= verdict << place % 32 * 2;
+    }
+    return verdict == VERDICT_YES;
+}
+
+static void begin(struct jetstream_filter *filter)
+{
+    if (filter->is_literal)
+        filter->subject = jetstream_subjects_find(&filter->index->subjects, filter->patterns[0]);
+}
+
+/* --- Blocks --- */
+
+static uint32_t subject_of(const struct jetstream_block *block, size_t entry)
+{
+    return (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_SUBJECT, entry);
+}
+
+static void make_mask(struct jetstream_filter *filter, const struct jetstream_block *block)
+{
+    if (filter->mask_version != block->version) {
+        memset(filter->mask, 0, sizeof(filter->mask));
+        filter->mask_version = block->version;
+        filter->mask_entries = 0;
+    }
+    for (; filter->mask_entries < block->entries; filter->mask_entries++) {
+        size_t entry = filter->mask_entries;
+        if (jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry) &&
+            matches(filter, subject_of(block, entry)))
+            filter->mask[entry / 64] |= UINT64_C(1) << entry % 64;
+    }
+}
+
+/* Counts the matching messages of a whole block. */
+static uint64_t count_block(struct jetstream_filter *filter, const struct jetstream_block *block)
+{
+    uint64_t count = 0;
+    if (filter->count == 0)
+        return block->live;
+    if (filter->is_literal) {
+        size_t entry = filter->subject
+                           ? jetstream_index_entry(filter->index, block, filter->subject)
+                           : block->entries;
+        return entry < block->entries ? jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry)
+                                      : 0;
+    }
+    make_mask(filter, block);
+    for (size_t i = 0; i * 64 < block->entries; i++)
+        for (uint64_t left = filter->mask[i]; left; left &= left - 1)
+            count += jetstream_block_get(block, JETSTREAM_BLOCK_COUNT,
+                                         i * 64 + (size_t)__builtin_ctzll(left));
+    return count;
+}
+
+static bool row_matches(struct jetstream_filter *filter, const struct jetstream_block *block,
+                        size_t row)
+{
+    size_t entry = jetstream_block_entry(block, row);
+    if (entry >= block->entries)
+        return false;
+    if (filter->mask_version == block->version && entry < filter->mask_entries)
+        return filter->mask[entry / 64] >> entry % 64 & 1;
+    return matches(filter, subject_of(block, entry));
+}
+
+/* Counts the matching messages in rows [from, to). */
+static uint64_t count_rows(struct jetstream_filter *filter, const struct jetstream_block *block,
+                           size_t from, size_t to)
+{
+    uint64_t count = 0;
+    if (filter->count == 0 && block->live == block->rows && from < to)
+        return to - from;
+    for (size_t row = from; row < to; row++) {
+        if (row - from == ROWS_WITHOUT_MASK && filter->count > 0 && !filter->is_literal)
+            make_mask(filter, block);
+        count += row_matches(filter, block, row);
+    }
+    return count;
+}
+
+/* --- Queries --- */
+
+bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    const struct jetstream_block *block = index->blocks[jetstream_index_locate(index, seq)].block;
+    size_t row = jetstream_block_row(block, seq);
+    begin(filter);
+    return row < block->rows && jetstream_block_seq(block, row) == seq &&
+           row_matches(filter, block, row);
+}
+
+/* Returns the first matching message at or after `seq`, or 0 if there is none. */
+static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    size_t start = jetstream_index_locate(index, seq);
+    for (size_t i = start; i < index->block_end; i++) {
+        const struct jetstream_block *block = index->blocks[i].block;
+        size_t from = i == start ? jetstream_block_row(block, seq) : 0;
+        if (i > start && count_block(filter, block) == 0)
+            continue;
+        for (size_t row = from; row < block->rows; row++) {
+            if (row - from == ROWS_WITHOUT_MASK && count_block(filter, block) == 0)
+                break;
+            if (row_matches(filter, block, row))
+                return jetstream_block_seq(block, row);
+        }
+    }
+    return 0;
+}
+
+/* The same for a literal filter whose subject has a message at or after `seq`. */
+static uint64_t follow(const struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    uint64_t first = jetstream_index_first(index, filter->subject);
+    if (seq <= first)
+        return first;
+    /* The reader has usually just read seq - 1, so that block is likely to have the subject. */
+    size_t place = jetstream_index_locate(index, seq - 1);
+    for (;;) {
+        const struct jetstream_block *block = index->blocks[place].block;
+        size_t entry = jetstream_index_entry(index, block, filter->subject);
+        if (entry == block->entries || !jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry)) {
+            place++;
+            continue;
+        }
+        size_t row = MAX(jetstream_block_row(block, seq),
+                         (size_t)jetstream_block_get(block, JETSTREAM_BLOCK_FIRST, entry));
+        row = jetstream_block_next(block, entry, row);
+        if (row < block->rows)
+            return jetstream_block_seq(block, row);
+        place = jetstream_index_numbered(
+            index, (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_NEXT, entry));
+    }
+}
+
+/* Returns the chain of a literal filter's subject, or NULL if the subject has no messages. */
+static const struct jetstream_chain *chain_of(const struct jetstream_filter *filter)
+{
+    const struct jetstream_chain *chain =
+        filter->subject ? jetstream_subjects_at(&filter->index->subjects, filter->subject) : NULL;
+    return chain && chain->count > 0 ? chain : NULL;
+}
+
+uint64_t jetstream_filter_next(struct jetstream_filter *filter, uint64_t seq)
+{
+    begin(filter);
+    if (filter->count == 0)
+        return jetstream_index_next(filter->index, seq);
+    if (filter->is_literal) {
+        const struct jetstream_chain *chain = chain_of(filter);
+        return chain && seq <= chain->last_seq ? follow(filter, seq) : 0;
+    }
+    bool is_known = seq >= filter->empty_from && seq < filter->empty_to;
+    uint64_t found = search(filter, is_known ? filter->empty_to : seq);
+    filter->empty_from = is_known ? filter->empty_from : seq;
+    filter->empty_to = found ? found : MAX(filter->index->next_seq, seq);
+    return found;
+}
+
+uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    begin(filter);
+    if (filter->count == 0)
+        return jetstream_index_last(index, seq);
+    if (filter->is_literal) {
+        const struct jetstream_chain *chain = chain_of(filter);
+        if (!chain || seq >= chain->last_seq)
+            return chain ? chain->last_seq : 0;
+        if (seq < jetstream_index_first(index, filter->subject))
+            return 0;
+    }
+    size_t start = jetstream_index_locate(index, seq);
+    for (size_t i = start + 1; i-- > index->block_start;) {
+        const struct jetstream_block *block = index->blocks[i].block;
+        size_t row = block->rows;
+        if (i == start && seq < UINT64_MAX)
+            row = jetstream_block_row(block, seq + 1);
+        if (count_block(filter, block) == 0)
+            continue;
+        while (row-- > 0)
+            if (row_matches(filter, block, row))
+                return jetstream_block_seq(block, row);
+    }
+    return 0;
+}
+
+/* Counts the matching messages in [from, to). */
+static uint64_t count_range(struct jetstream_filter *filter, uint64_t from, uint64_t to)
+{
+    const struct jetstream_index *index = filter->index;
+    uint64_t count = 0;
+    if (from >= to)
+        return 0;
+    for (size_t i = jetstream_index_locate(index, from);
+         i < index->block_end && index->blocks[i].first_seq < to; i++) {
+        const struct jetstream_block *block = index->blocks[i].block;
+        size_t first = jetstream_block_row(block, from);
+        size_t end = jetstream_block_row(block, to);
+        bool is_whole = first <= block->low && end == block->rows;
+        count += is_whole ? count_block(filter, block) : count_rows(filter, block, first, end);
+    }
+    return count;
+}
+
+/* Sums the message counts of all matching subjects. */
+static uint64_t count_all(const struct jetstream_filter *filter)
+{
+    const struct jetstream_subjects *subjects = &filter->index->subjects;
+    uint64_t count = 0;
+    uint32_t subject = 0;
+    struct slice after = SLICE_NULL;
+    while ((subject = jetstream_subjects_after(subjects, filter->patterns[0], after))) {
+        const struct jetstream_chain *chain = jetstream_subjects_at(subjects, subject);
+        count += chain->count;
+        after = jetstream_subjects_name(subjects, chain);
+    }
+    return count;
+}
+
+/* Returns true if the per-subject counts give the result: no message, or none with the filter's
+ * subject, precedes `seq`. */
+static bool is_in_subjects(const struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    const struct jetstream_block *first = index->blocks[index->block_start].block;
+    if (filter->is_literal)
+        return filter->subject && seq <= jetstream_index_first(index, filter->subject);
+    return filter->count == 1 && index->subject_count <= SUBJECTS_FEW && first->live > 0 &&
+           seq <= jetstream_block_seq(first, first->low);
+}
+
+/* Without filters, scans only the shorter side of `seq`; the other may not be in memory. */
+static uint64_t count_from(struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    uint64_t first = index->blocks[index->block_start].first_seq;
+    if (filter->count > 0 && is_in_subjects(filter, seq))
+        return filter->is_literal ? chain_of(filter)->count : count_all(filter);
+    if (filter->count == 0 && (seq <= first || seq - first < index->next_seq - seq))
+        return index->messages - count_range(filter, first, seq);
+    return count_range(filter, seq, index->next_seq);
+}
+
+/* Updates the count with the logged removals and with the new messages before `to`. */
+static void refresh(struct jetstream_filter *filter, uint64_t to)
+{
+    const struct jetstream_index *index = filter->index;
+    for (; filter->log_seen < index->log_end; filter->log_seen++) {
+        const struct jetstream_removal *removal =
+            &index->log[filter->log_seen % index->log_capacity];
+        if (removal->seq >= filter->count_from && removal->seq < filter->count_to)
+            filter->counted -= matches(filter, removal->subject);
+    }
+    filter->counted += count_range(filter, filter->count_to, to);
+    filter->count_to = to;
+}
+
+/* Returns true if the cached count only needs the additions and removals since. */
+static bool is_known(const struct jetstream_filter *filter, uint64_t seq)
+{
+    return filter->count_from > 0 && filter->log_seen >= filter->index->log_start &&
+           filter->count_from <= seq && filter->count_to > seq;
+}
+
+uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    begin(filter);
+    if (seq >= index->next_seq || (filter->is_literal && !chain_of(filter)))
+        return 0;
+    /* Update the cached count only if that is cheaper than recounting. */
+    uint64_t ahead = index->next_seq - seq;
+    if (is_known(filter, seq) && seq - filter->count_from <= ahead &&
+        index->log_end - filter->log_seen <= ahead) {
+        refresh(filter, index->next_seq);
+        filter->counted -= count_range(filter, filter->count_from, seq);
+    } else {
+        filter->counted = count_from(filter, seq);
+        filter->count_to = index->next_seq;
+        filter->log_seen = index->log_end;
+    }
+    filter->count_from = seq;
+    return filter->counted;
+}
+
+/* Returns a sequence a few blocks after `seq`; fewer if there are many wildcard patterns. */
+static uint64_t batch_end(const struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    size_t wildcards = filter->count - filter->literal_count;
+    size_t blocks = MAX(BLOCKS_AT_ONCE / (wildcards + 1), (size_t)1);
+    size_t place = jetstream_index_locate(index, seq) + blocks;
+    return place < index->block_end ? index->blocks[place].first_seq : index->next_seq;
+}
+
+bool jetstream_filter_count_some(struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    if (index->block_end - index->block_start <= BLOCKS_AT_ONCE || seq >= index->next_seq)
+        return true;
+    begin(filter);
+    if (filter->count == 0 || (filter->is_literal && !chain_of(filter)) ||
+        is_in_subjects(filter, seq))
+        return true;
+    if (!is_known(filter, seq)) {
+        filter->counted = 0;
+        filter->count_from = seq;
+        filter->count_to = seq;
+        filter->log_seen = index->log_end;
+    }
+    uint64_t to = batch_end(filter, filter->count_to);
+    refresh(filter, to);
+    return to == index->next_seq;
+}
+
+bool jetstream_filter_run(struct jetstream_filter *filter, uint64_t seq,
+                          struct jetstream_filter_range *run)
+{
+    const struct jetstream_index *index = filter->index;
+    if (run->next == seq && seq < run->end && run->removals == index->log_end) {
+        run->pending += index->messages - run->messages;
+        run->messages = index->messages;
+        return true;
+    }
+    if (filter->count > 0 || seq == 0)
+        return false;
+    const struct jetstream_block *block = index->blocks[jetstream_index_locate(index, seq)].block;
+    size_t row = jetstream_block_row(block, seq), end = row;
+    if (row < block->rows && block->live == block->rows &&
+        jetstream_block_seq(block, block->rows - 1U) - seq == block->rows - 1U - row)
+        end = block->rows; /* no gap, no removed message */
+    while (end < block->rows && end < row + RUN_MAX && jetstream_block_has(block, end) &&
+           jetstream_block_seq(block, end) == seq + (end - row))
+        end++;
+    if (end == row)
+        return false;
+    *run = (struct jetstream_filter_range){.next = seq,
+                                           .end = seq + (end - row),
+                                           .pending = jetstream_filter_count(filter, seq),
+                                           .messages = index->messages,
+                                           .removals = index->log_end};
+    return true;
+}

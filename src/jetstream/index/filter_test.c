@@ -1,0 +1,196 @@
+// Tests subject filters: their matches, and their counts as the index changes.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/index/filter.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "lib/base/subject.h"
+
+enum { MESSAGES = 5000 };
+
+/* Message n has the subject "s.<n % 10>". */
+static struct jetstream_index *make(void)
+{
+    struct jetstream_index *index =
+        jetstream_index_new(&(struct jetstream_index_options){.first_seq = 1});
+    char name[] = "s.0";
+    for (uint64_t seq = 1; seq <= MESSAGES; seq++) {
+        name[2] = (char)('0' + seq % 10);
+        struct jetstream_message message = {.seq = seq, .subject = slice_text(name)};
+        assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
+    }
+    return index;
+}
+
+static struct jetstream_filter *filter_on(struct jetstream_index *index, const char *text)
+{
+    struct slice filter = slice_text(text);
+    return jetstream_filter_new(index, &filter, 1);
+}
+
+static void finds_next_last_and_count(void **state)
+{
+    static const char *const FILTERS[] = {"s.7", "*.7"};
+    struct jetstream_index *index = make();
+    for (size_t i = 0; i < COUNT_OF(FILTERS); i++) {
+        struct jetstream_filter *filter = filter_on(index, FILTERS[i]);
+        assert_int_equal(jetstream_filter_next(filter, 0), 7);
+        assert_int_equal(jetstream_filter_next(filter, 2008), 2017);
+        assert_int_equal(jetstream_filter_next(filter, MESSAGES - 2), 0);
+        assert_int_equal(jetstream_filter_last(filter, UINT64_MAX), MESSAGES - 3);
+        assert_int_equal(jetstream_filter_last(filter, 2016), 2007);
+        assert_int_equal(jetstream_filter_last(filter, 6), 0);
+        assert_int_equal(jetstream_filter_count(filter, 0), MESSAGES / 10);
+        assert_int_equal(jetstream_filter_count(filter, 2008), 299);
+        assert_true(jetstream_filter_matches(filter, 17));
+        assert_false(jetstream_filter_matches(filter, 18));
+        jetstream_filter_free(filter);
+    }
+    struct jetstream_filter *all = jetstream_filter_new(index, NULL, 0);
+    assert_int_equal(jetstream_filter_next(all, 3), 3);
+    assert_int_equal(jetstream_filter_last(all, UINT64_MAX), MESSAGES);
+    assert_int_equal(jetstream_filter_count(all, 11), MESSAGES - 10);
+    jetstream_filter_free(all);
+    jetstream_index_free(index);
+}
+
+/* First more removals than the log holds, then only a few. */
+static void counts_follow_removals_at_any_place(void **state)
+{
+    struct jetstream_index *index = make();
+    struct jetstream_filter *filter = filter_on(index, "*.7");
+    assert_int_equal(jetstream_filter_count(filter, 1), 500);
+    for (uint64_t seq = 1007; seq < 4000; seq += 10)
+        assert_true(jetstream_index_remove(index, seq));
+    assert_int_equal(jetstream_filter_count(filter, 1), 200);
+    assert_true(jetstream_index_remove(index, 4007));
+    assert_true(jetstream_index_remove(index, 4008));
+    assert_int_equal(jetstream_filter_count(filter, 1), 199);
+    assert_int_equal(jetstream_index_trim(index, 18), 17);
+    assert_int_equal(jetstream_filter_count(filter, 1), 197);
+    assert_int_equal(jetstream_index_trim(index, 4500), 4499 - 17 - 302);
+    assert_int_equal(jetstream_filter_count(filter, 1), 50);
+    jetstream_filter_free(filter);
+    jetstream_index_free(index);
+}
+
+/* A subject that reuses the address of a removed one does not inherit its cached verdict. */
+static void verdicts_end_with_their_subject(void **state)
+{
+    struct jetstream_index *index = make();
+    struct jetstream_filter *filter = filter_on(index, "a.*");
+    uint64_t count = 0;
+    char name[16];
+    for (uint64_t seq = MESSAGES + 1; seq < MESSAGES + 2000; seq++) {
+        (void)snprintf(name, sizeof(name), "%s.%d", seq % 3 ? "a" : "b", (int)seq);
+        struct jetstream_message message = {.seq = seq, .subject = slice_text(name)};
+        assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
+        count += seq % 3 != 0;
+        assert_int_equal(jetstream_filter_matches(filter, seq), seq % 3 != 0);
+        if (seq > MESSAGES + 50) {
+            assert_true(jetstream_index_remove(index, seq - 50));
+            count -= (seq - 50) % 3 != 0;
+        }
+        assert_int_equal(jetstream_filter_count(filter, 1), count);
+    }
+    jetstream_filter_free(filter);
+    jetstream_index_free(index);
+}
+
+/* A reader advances message by message while others are removed and added. */
+static void runs_know_what_changed(void **state)
+{
+    struct jetstream_index *index = make();
+    struct jetstream_filter *reader = jetstream_filter_new(index, NULL, 0);
+    struct jetstream_filter *counter = jetstream_filter_new(index, NULL, 0);
+    struct jetstream_filter *some = filter_on(index, "s.*");
+    struct jetstream_filter_range run = {0}, none = {0};
+    uint64_t last = MESSAGES, found = 0;
+    assert_false(jetstream_filter_run(some, 1, &none));
+    for (uint64_t seq = 1; seq <= last; seq++) {
+        struct jetstream_message message;
+        if (seq % 100 == 70) /* ahead of the reader, behind it, and past the run */
+            (void)jetstream_index_remove(index, seq * 7 % 3 ? seq + seq % 90 : seq - 20);
+        if (seq % 40 == 3 && seq < MESSAGES) {
+            message = (struct jetstream_message){.seq = ++last, .subject = slice_text("new")};
+            assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
+        }
+        bool is_there = jetstream_index_get(index, seq, &message);
+        assert_int_equal(jetstream_filter_run(reader, seq, &run), is_there);
+        if (!is_there)
+            continue;
+        assert_int_equal(run.pending, jetstream_filter_count(counter, seq));
+        jetstream_filter_run_advance(&run, seq);
+        found++;
+    }
+    assert_true(found > MESSAGES && found < last);
+    assert_false(jetstream_filter_run(reader, last + 1, &run));
+    jetstream_filter_free(some);
+    jetstream_filter_free(counter);
+    jetstream_filter_free(reader);
+    jetstream_index_free(index);
+}
+
+enum { TEXT_SIZE = 16 };
+
+/* One to four tokens; the last one may be ">". */
+static struct slice random_subject(uint64_t *random, char out[TEXT_SIZE])
+{
+    static const char *const TOKENS[] = {"a", "ab", "a-", "b", "*", "*a", "!", ">"};
+    *random = *random * UINT64_C(6364136223846793005) + 1;
+    uint64_t bits = *random >> 24;
+    size_t size = 0;
+    for (uint64_t left = (bits & 3) + 1; left > 0; left--) {
+        bits >>= 8;
+        const char *token = TOKENS[bits % (COUNT_OF(TOKENS) - (left > 1))];
+        size += (size_t)snprintf(out + size, TEXT_SIZE - size, "%s%s", token, left > 1 ? "." : "");
+    }
+    return slice_make(out, size);
+}
+
+static void many_texts_match_as_each_alone(void **state)
+{
+    enum { SUBJECTS = 400, TEXTS_MAX = 120 };
+    char names[SUBJECTS][TEXT_SIZE], memory[TEXTS_MAX][TEXT_SIZE];
+    struct slice texts[TEXTS_MAX];
+    uint64_t random = 1;
+    struct jetstream_index *index =
+        jetstream_index_new(&(struct jetstream_index_options){.first_seq = 1});
+    for (size_t i = 0; i < SUBJECTS; i++) {
+        struct jetstream_message message = {.seq = i + 1,
+                                            .subject = random_subject(&random, names[i])};
+        assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
+    }
+    for (size_t count = 2; count <= TEXTS_MAX; count++) {
+        for (size_t i = 0; i < count; i++) {
+            do /* the shortest wildcards would match nearly everything */
+                texts[i] = random_subject(&random, memory[i]);
+            while (count % 4 > 0 && texts[i].size < 4);
+        }
+        struct jetstream_filter *filter = jetstream_filter_new(index, texts, count);
+        for (size_t i = 0; i < SUBJECTS; i++) {
+            bool expected = false;
+            for (size_t j = 0; j < count; j++)
+                expected |= subject_matches(slice_text(names[i]), texts[j]);
+            assert_int_equal(jetstream_filter_matches(filter, i + 1), expected);
+        }
+        jetstream_filter_free(filter);
+    }
+    jetstream_index_free(index);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(finds_next_last_and_count),
+        cmocka_unit_test(counts_follow_removals_at_any_place),
+        cmocka_unit_test(verdicts_end_with_their_subject),
+        cmocka_unit_test(many_texts_match_as_each_alone),
+        cmocka_unit_test(runs_know_what_changed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

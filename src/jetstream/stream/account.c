@@ -1,0 +1,236 @@
+// Looks up accounts, subscribes to each account's API, and names the topics of its streams.
+// SPDX-License-Identifier: Apache-2.0
+//
+// broker/account.h defines the names of hidden topics.
+#include "jetstream/stream/account.h"
+
+#include <stdlib.h>
+
+#include "broker/account.h"
+#include "jetstream/stream/acks.h"
+#include "jetstream/stream/stream.h"
+
+#define GLOBAL    "$G"
+#define NO_NUMBER UINT32_MAX
+
+static int compare_streams(const struct tree_node *a, const struct tree_node *b)
+{
+    return slice_compare(CONTAINER_OF(a, struct jetstream_stream, node)->name,
+                         CONTAINER_OF(b, struct jetstream_stream, node)->name);
+}
+
+struct jetstream_account *jetstream_account_after(const struct jetstream *js,
+                                                  const struct jetstream_account *account)
+{
+    const struct list *node = account ? account->node.next : js->accounts.next;
+    return node == &js->accounts
+               ? NULL
+               : LIST_ENTRY((struct list *)(uintptr_t)node, struct jetstream_account, node);
+}
+
+static struct jetstream_account *account_find(const struct jetstream *js, struct slice name)
+{
+    struct jetstream_account *account = jetstream_account_after(js, NULL);
+    while (account && !slice_equal(account->name, name))
+        account = jetstream_account_after(js, account);
+    return account;
+}
+
+static struct jetstream_account *account_new(struct jetstream *js, struct slice name)
+{
+    struct jetstream_account *account = calloc(1, sizeof(*account) + name.size);
+    if (!account)
+        return NULL;
+    memcpy(account->text, name.data, name.size);
+    account->js = js;
+    account->name = slice_make(account->text, name.size);
+    account->number = NO_NUMBER;
+    tree_init(&account->streams, compare_streams);
+    list_push_back(&js->accounts, &account->node);
+    return account;
+}
+
+/* --- the API ---------------------------------------------------------------------------------- */
+
+static enum err subscribe_api(struct jetstream_account *account)
+{
+    const struct {
+        const char *filter;
+        size_t offset;
+        bool (*receive)(struct bus_service *, struct bus_message *);
+    } services[] = {
+        {"$JS.API.>", offsetof(struct jetstream_account, api), account->js->upcalls->api_receive},
+        {"$JS.ACK.>", offsetof(struct jetstream_account, acks), jetstream_acks_receive},
+        {"$JS.FC.>", offsetof(struct jetstream_account, flow), jetstream_acks_receive_flow},
+    };
+    struct bus *bus = account->js->bus;
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < COUNT_OF(services) && !err; i++) {
+        struct bus_service *service =
+            (struct bus_service *)(void *)((uint8_t *)account + services[i].offset);
+        service->account = account->number;
+        service->receive = services[i].receive;
+        err = bus->ops->subscribe(bus, slice_text(services[i].filter), service);
+    }
+    return err;
+}
+
+static void unsubscribe_api(struct jetstream_account *account)
+{
+    struct bus *bus = account->js->bus;
+    bus->ops->unsubscribe(bus, &account->api);
+    bus->ops->unsubscribe(bus, &account->acks);
+    bus->ops->unsubscribe(bus, &account->flow);
+}
+
+static enum err apply_account(struct jetstream *js, const struct bus_account *now)
+{
+    struct jetstream_account *account = account_find(js, now->name);
+    if (!account)
+        account = account_new(js, now->name);
+    if (!account)
+        return ERR_NO_MEMORY;
+    bool is_new = account->number == NO_NUMBER;
+    account->limits = *now;
+    account->limits.name = account->name;
+    if (!is_new)
+        return ERR_OK;
+    account->number = now->number;
+    enum err err = subscribe_api(account);
+    struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+    for (; stream && !err; stream = jetstream_stream_after(account, stream->name))
+        err = jetstream_stream_subscribe(stream);
+    return err;
+}
+
+static enum err apply_accounts(struct jetstream *js)
+{
+    struct bus_account now = bus_account_unlimited();
+    now.name = SLICE_LITERAL(GLOBAL);
+    now.has_jetstream = true;
+    size_t position = 0;
+    enum err err = apply_account(js, &now);
+    while (!err && js->bus->ops->account_next(js->bus, &position, &now))
+        err = apply_account(js, &now);
+    return err;
+}
+
+static void accounts_changed(void *arg)
+{
+    struct jetstream *js = arg;
+    js->users_generation++;
+    core_task_post(js->core, &js->account_task);
+}
+
+static void account_run(struct core *core, struct core_task *task)
+{
+    enum err err = apply_accounts(CONTAINER_OF(task, struct jetstream, account_task));
+    if (err)
+        log_error(core_logger(core), "jetstream", "cannot enable JetStream for an account error=%s",
+                  err_text(err));
+}
+
+enum err jetstream_account_open(struct jetstream *js)
+{
+    list_init(&js->accounts);
+    core_task_init(&js->account_task, account_run);
+    js->users_generation = 1;
+    js->bus->arg = js;
+    js->bus->accounts_changed = accounts_changed;
+    enum err err = apply_accounts(js);
+    js->global = jetstream_account_after(js, NULL);
+    return err;
+}
+
+void jetstream_account_close(struct jetstream *js)
+{
+    struct list *node;
+    js->bus->accounts_changed = NULL;
+    core_task_cancel(&js->account_task);
+    while ((node = list_pop_front(&js->accounts))) {
+        struct jetstream_account *account = LIST_ENTRY(node, struct jetstream_account, node);
+        struct jetstream_stream *stream;
+        unsubscribe_api(account);
+        while ((stream = jetstream_stream_after(account, SLICE_NULL)))
+            jetstream_stream_close(stream);
+        free(account);
+    }
+}
+
+/* --- topic names ------------------------------------------------------------------------------ */
+
+static void escape(struct slice name, struct text *out)
+{
+    uint8_t bytes[3];
+    for (size_t i = 0; i < name.size; i++)
+        text_add(out,
+                 slice_make(bytes, broker_account_escape(slice_make(name.data + i, 1), bytes)));
+}
+
+bool jetstream_account_topic(const struct jetstream_account *account, struct slice stream,
+                             struct text *out)
+{
+    size_t start = out->size;
+    if (account == account->js->global &&
+        broker_topic_name_validate(stream) == BROKER_TOPIC_NAME_OK) {
+        text_add(out, stream);
+        return true;
+    }
+    text_add_text(out, BROKER_TOPIC_NAME_HIDDEN);
+    escape(account->name, out);
+    text_add_text(out, ".");
+    escape(stream, out);
+    return out->size - start <= BROKER_TOPIC_NAME_SIZE_MAX;
+}
+
+struct jetstream_account *jetstream_account_of_topic(struct jetstream *js, struct slice topic,
+                                                     struct text *out_stream)
+{
+    if (!broker_topic_name_is_hidden(topic)) {
+        text_add(out_stream, topic);
+        return js->global;
+    }
+    size_t size = sizeof(BROKER_TOPIC_NAME_HIDDEN) - 1;
+    struct slice rest = slice_make(topic.data + size, topic.size - size);
+    const uint8_t *dot = memchr(rest.data, '.', rest.size);
+    size = dot ? (size_t)(dot - rest.data) : rest.size;
+    uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
+    if (dot)
+        text_add(out_stream, broker_account_topic_plain(topic, memory));
+    struct slice name =
+        slice_make(memory, broker_account_unescape(slice_make(rest.data, size), memory));
+    struct jetstream_account *account = account_find(js, name);
+    return account ? account : account_new(js, name);
+}
+
+/* --- storage usage ---------------------------------------------------------------------------- */
+
+void jetstream_account_count(struct jetstream_stream *stream)
+{
+    struct jetstream_index_state state = {.bytes = 0};
+    enum jetstream_storage storage = stream->config->storage;
+    if (stream->index && stream->stage != JETSTREAM_STAGE_CLOSED)
+        jetstream_index_state(stream->index, &state);
+    uint64_t more = state.bytes - stream->size; /* wraps around if the stream shrank */
+    stream->account->sizes[storage] += more;
+    stream->js->sizes[storage] += more;
+    stream->size = state.bytes;
+}
+
+static bool is_within(uint64_t used, uint64_t more, int64_t max)
+{
+    return max < 0 || used + more <= (uint64_t)max;
+}
+
+bool jetstream_account_has_room(const struct jetstream_stream *stream, uint64_t size)
+{
+    const struct jetstream_account *account = stream->account;
+    const struct jetstream *js = stream->js;
+    enum jetstream_storage storage = stream->config->storage;
+    bool is_memory = storage == JETSTREAM_STORAGE_MEMORY;
+    return is_within(account->sizes[storage], size,
+                     is_memory ? account->limits.memory_size_max
+                               : account->limits.storage_size_max) &&
+           is_within(js->sizes[storage], size,
+                     is_memory ? js->options.memory_size_max : js->options.storage_size_max);
+}

@@ -1,0 +1,9 @@
+// Handles acknowledgements and flow control replies, which clients send to $JS.ACK. and $JS.FC.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "jetstream/stream/state.h"
+
+/* The bus_service.receive callbacks for $JS.ACK.> and $JS.FC.>. */
+bool jetstream_acks_receive(struct bus_service *service, struct bus_message *message);
+bool jetstream_acks_receive_flow(struct bus_service *service, struct bus_message *message);

@@ -1,0 +1,23 @@
+// Decides whether an existing topic may become a stream.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "jetstream/stream/state.h"
+
+/* The stream metadata with which a client accepts that the stream's limits remove records. */
+#define JETSTREAM_ADOPT_METADATA "leat.adopt"
+
+struct jetstream_adopt_options {
+    const struct jetstream_request *request;
+    const struct jetstream_stream_config *config; /* valid until done is called */
+    const struct broker_topic *topic;
+    /* Called once, possibly from within jetstream_adopt_check(). If api_error is NULL, the topic
+     * may be adopted. */
+    void (*done)(void *arg, const struct jetstream_api_error *api_error);
+    void *arg;
+};
+
+/* The caller of the request must be allowed to read, alter and delete the topic. Unless the
+ * configuration has the metadata above, the topic is read to prove that no record would be removed.
+ */
+void jetstream_adopt_check(const struct jetstream_adopt_options *options);

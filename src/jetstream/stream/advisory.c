@@ -1,0 +1,103 @@
+// Publishes advisories in the format of nats-server.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/advisory.h"
+
+#include "jetstream/gocompat/json.h"
+#include "jetstream/stream/info.h"
+
+#define ID_SIZE 22
+
+static void add_id(struct core *core, struct text *out)
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    char id[ID_SIZE + 1] = {0};
+    uint64_t random = 0;
+    for (size_t i = 0; i < ID_SIZE; i++) {
+        if (i % 10 == 0)
+            random = core_random(core);
+        id[i] = digits[random % (sizeof(digits) - 1)];
+        random /= sizeof(digits) - 1;
+    }
+    text_add_text(out, id);
+}
+
+void jetstream_advisory_send(struct jetstream *js, uint32_t account, struct slice to,
+                             struct slice type, struct slice text)
+{
+    struct bus *bus = js->bus;
+    struct text subject, body;
+    text_init(&subject);
+    text_init(&body);
+    text_add_text(&subject, "$JS.EVENT.");
+    text_add(&subject, to);
+    if (!subject.failed && bus->ops->has_interest(bus, account, text_slice(&subject))) {
+        text_add_text(&body, "{\"type\":");
+        jetstream_json_text(&body, type);
+        text_add_text(&body, ",\"id\":\"");
+        add_id(js->core, &body);
+        text_add_text(&body, "\",\"timestamp\":");
+        jetstream_json_time(&body, jetstream_state_now_ns(js));
+        text_add_text(&body, ",");
+        text_add(&body, text);
+        jetstream_info_domain(js, &body);
+        text_add_text(&body, "}");
+        struct bus_outbound_message outbound = {
+            .account = account, .to = text_slice(&subject), .payload = text_slice(&body)};
+        if (!body.failed)
+            (void)bus->ops->publish(bus, &outbound);
+    }
+    text_deinit(&subject);
+    text_deinit(&body);
+}
+
+static const char *const actions[] = {
+    [JETSTREAM_ADVISORY_CREATED] = "create",
+    [JETSTREAM_ADVISORY_UPDATED] = "modify",
+    [JETSTREAM_ADVISORY_DELETED] = "delete",
+};
+static const char *const subjects[] = {
+    [JETSTREAM_ADVISORY_CREATED] = "CREATED",
+    [JETSTREAM_ADVISORY_UPDATED] = "UPDATED",
+    [JETSTREAM_ADVISORY_DELETED] = "DELETED",
+};
+
+void jetstream_advisory_stream(const struct jetstream_stream *stream, enum jetstream_advisory event)
+{
+    struct text to, text;
+    text_init(&to);
+    text_init(&text);
+    text_add_format(&to, "ADVISORY.STREAM.%s.", subjects[event]);
+    text_add(&to, stream->config->name);
+    text_add_text(&text, "\"stream\":");
+    jetstream_json_text(&text, stream->config->name);
+    text_add_format(&text, ",\"action\":\"%s\"", actions[event]);
+    if (!to.failed && !text.failed)
+        jetstream_advisory_send(stream->js, stream->account->number, text_slice(&to),
+                                SLICE_LITERAL("io.nats.jetstream.advisory.v1.stream_action"),
+                                text_slice(&text));
+    text_deinit(&to);
+    text_deinit(&text);
+}
+
+void jetstream_advisory_consumer(const struct jetstream_dispatcher *dispatcher,
+                                 enum jetstream_advisory event)
+{
+    struct text to, text;
+    text_init(&to);
+    text_init(&text);
+    text_add_format(&to, "ADVISORY.CONSUMER.%s.", subjects[event]);
+    text_add(&to, dispatcher->stream->config->name);
+    text_add_text(&to, ".");
+    text_add(&to, dispatcher->name);
+    text_add_text(&text, "\"stream\":");
+    jetstream_json_text(&text, dispatcher->stream->config->name);
+    text_add_text(&text, ",\"consumer\":");
+    jetstream_json_text(&text, dispatcher->name);
+    text_add_format(&text, ",\"action\":\"%s\"", actions[event]);
+    if (!to.failed && !text.failed)
+        jetstream_advisory_send(
+            dispatcher->stream->js, dispatcher->stream->account->number, text_slice(&to),
+            SLICE_LITERAL("io.nats.jetstream.advisory.v1.consumer_action"), text_slice(&text));
+    text_deinit(&to);
+    text_deinit(&text);
+}

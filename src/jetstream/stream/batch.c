@@ -1,0 +1,516 @@
+// Appends messages to a stream's log, and acknowledges them once they are durable.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/batch.h"
+
+#include <stdlib.h>
+
+#include "jetstream/gocompat/json.h"
+#include "jetstream/stream/counters.h"
+#include "jetstream/stream/direct_writer.h"
+#include "jetstream/stream/drain.h"
+#include "jetstream/stream/fast_batch.h"
+#include "jetstream/stream/info.h"
+#include "jetstream/stream/limits.h"
+#include "jetstream/stream/publish.h"
+#include "jetstream/stream/source_position.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/digits.h"
+
+#define ITEMS_MIN      16
+#define BUILD_SIZE_MAX ((size_t)1 << 20) /* largest buffer that is kept for the next batch */
+
+static struct jetstream_batch *batch_of(const struct broker_append *append)
+{
+    return CONTAINER_OF((struct broker_append *)append, struct jetstream_batch, append);
+}
+
+/* --- replies ---------------------------------------------------------------------------------- */
+
+void jetstream_batch_begin_puback(const struct jetstream_stream *stream, struct text *out)
+{
+    text_add_text(out, "{\"stream\":");
+    jetstream_json_text(out, stream->config->name);
+    jetstream_info_domain(stream->js, out);
+}
+
+void jetstream_batch_reply(struct jetstream_stream *stream, struct slice reply,
+                           const struct text *text)
+{
+    struct bus *bus = stream->js->bus;
+    struct bus_outbound_message outbound = {
+        .account = stream->account->number, .to = reply, .payload = text_slice(text)};
+    if (reply.data && !stream->config->no_ack && !text->failed)
+        (void)bus->ops->publish(bus, &outbound);
+}
+
+void jetstream_batch_refuse(struct jetstream_stream *stream, struct slice reply,
+                            const struct jetstream_api_error *api_error)
+{
+    struct text text;
+    if (!reply.data || stream->config->no_ack)
+        return;
+    text_init(&text);
+    text_add_text(&text, "{\"error\":");
+    jetstream_api_error_write(api_error, &text);
+    text_add_text(&text, ",\"stream\":");
+    jetstream_json_text(&text, stream->config->name);
+    text_add_text(&text, ",\"seq\":0}");
+    jetstream_batch_reply(stream, reply, &text);
+    text_deinit(&text);
+}
+
+void jetstream_batch_fail(struct jetstream_stream *stream, const struct jetstream_batch_item *item,
+                          enum err err)
+{
+    struct jetstream_api_error api_error;
+    if (err == ERR_TOO_LARGE)
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_MESSAGE_EXCEEDS_MAXIMUM);
+    else
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+    jetstream_batch_refuse(stream, item->reply, &api_error);
+}
+
+static const struct jetstream_publish_headers *headers_of(const struct jetstream_batch *batch,
+                                                          const struct jetstream_batch_entry *item)
+{
+    static const struct jetstream_publish_headers nothing;
+    return item->header_size > 0 ? &batch->parsed_headers[item->headers] : &nothing;
+}
+
+/* State for writing the PubAcks of one batch. */
+struct pubacks {
+    struct jetstream_stream *stream;
+    struct bus_direct_writer writer; /* the open direct writer */
+    struct bus_direct_writer found;  /* while it is open: the lookup result for reply */
+    struct slice reply;
+    struct text text;
+    size_t start_size; /* size of the prefix of text that all PubAcks share */
+    uint64_t seq;      /* text is a plain PubAck for this sequence; 0 if not */
+};
+
+/* Reuses the previous PubAck for the next sequence if only the last digit changes. */
+static bool increment_puback(struct pubacks *pubacks, uint64_t seq)
+{
+    struct text *text = &pubacks->text;
+    if (pubacks->seq == 0 || seq != pubacks->seq + 1 || text->failed ||
+        text->data[text->size - 2] == '9')
+        return false;
+    text->data[text->size - 2]++;
+    pubacks->seq = seq;
+    return true;
+}
+
+static void write_puback(struct pubacks *pubacks, const struct jetstream_batch *batch,
+                         const struct jetstream_batch_entry *item)
+{
+    struct text *text = &pubacks->text;
+    bool is_counter = pubacks->stream->config->allow_counter;
+    bool is_plain = !item->is_duplicate && !batch->is_atomic && !is_counter;
+    if (is_plain && increment_puback(pubacks, item->seq))
+        return;
+    pubacks->seq = is_plain ? item->seq : 0;
+    text->size = pubacks->start_size;
+    digits_add(text, item->seq);
+    if (item->is_duplicate)
+        text_add_text(text, ",\"duplicate\": true");
+    if (batch->is_atomic) { /* only its last message has a reply subject */
+        text_add_text(text, ",\"batch\":");
+        jetstream_json_text(text, headers_of(batch, item)->batch);
+        text_add_text(text, ",\"count\":");
+        digits_add(text, batch->count);
+    } else if (is_counter && !item->is_duplicate) {
+        const uint8_t *payload = item->content + item->header_size; /* {"val":"5"} */
+        text_add_text(text, ",\"val\":");
+        text_add(text, slice_make(payload + strlen("{'val':"), item->payload_size - 8));
+    }
+    text_add_text(text, "}");
+}
+
+static void send_puback(struct pubacks *pubacks, struct slice reply)
+{
+    struct jetstream_stream *stream = pubacks->stream;
+    struct bus *bus = stream->js->bus;
+    struct bus_direct_writer *writer = &pubacks->writer;
+    struct bus_direct_writer *found = &pubacks->found;
+    struct slice payload = text_slice(&pubacks->text);
+    if (stream->config->no_ack || pubacks->text.failed)
+        return;
+    bool has_writer =
+        (writer->at && jetstream_direct_writer_serves(found, pubacks->reply, reply)) ||
+        bus->ops->writer_find(bus, stream->account->number, reply, found);
+    pubacks->reply = reply;
+    if (has_writer &&
+        jetstream_direct_writer_reserve(bus, writer, found, reply.size + payload.size)) {
+        jetstream_direct_writer_end(writer,
+                                    wire_nats_line_begin(writer->at, reply, writer->sid, false),
+                                    SLICE_NULL, payload);
+        return;
+    }
+    jetstream_direct_writer_close(bus, writer);
+    jetstream_batch_reply(stream, reply, &pubacks->text);
+}
+
+/* Rejects a message that could not be indexed or whose append failed. */
+static void refuse(struct jetstream_batch *batch, const struct jetstream_batch_entry *item)
+{
+    const struct broker_call *call = &batch->append.call;
+    struct jetstream_api_error api_error;
+    if (item->is_lost)
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+    else
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
+                                   call->diag.text[0] ? call->diag.text : err_text(call->err));
+    if (item->is_fast)
+        jetstream_fast_batch_refuse(batch->stream, item->reply, &api_error);
+    else
+        jetstream_batch_refuse(batch->stream, item->reply, &api_error);
+}
+
+static void send_replies(struct jetstream_batch *batch)
+{
+    struct jetstream_stream *stream = batch->stream;
+    struct bus *bus = stream->js->bus;
+    struct pubacks pubacks = {.stream = stream};
+    text_init(&pubacks.text);
+    jetstream_batch_begin_puback(stream, &pubacks.text);
+    text_add_text(&pubacks.text, ",\"seq\":");
+    pubacks.start_size = pubacks.text.size;
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct jetstream_batch_entry *item = &batch->items[i];
+        bool is_stored_before = item->is_duplicate && item->seq <= stream->durable_seq;
+        bool is_refused = (item->is_lost || batch->append.call.err) && !is_stored_before;
+        if (!item->reply.data)
+            continue;
+        if (!is_refused && !item->is_fast) {
+            write_puback(&pubacks, batch, item);
+            send_puback(&pubacks, item->reply);
+            continue;
+        }
+        jetstream_direct_writer_close(bus, &pubacks.writer);
+        if (is_refused)
+            refuse(batch, item);
+        else
+            jetstream_fast_batch_ack(stream, item);
+    }
+    jetstream_direct_writer_close(bus, &pubacks.writer);
+    text_deinit(&pubacks.text);
+}
+
+/* --- batches ---------------------------------------------------------------------------------- */
+
+static void build_return(struct jetstream *js, struct build *build)
+{
+    if (build->records.capacity <= BUILD_SIZE_MAX) {
+        build_deinit(&js->build);
+        js->build = *build;
+    } else {
+        build_deinit(build);
+    }
+    build_init(build, 0);
+}
+
+static void batch_free(struct jetstream_batch *batch)
+{
+    struct jetstream_stream *stream = batch->stream;
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->items[i].buf)
+            buf_unref(batch->items[i].buf);
+    stream->in_flight_size -= batch->size;
+    build_deinit(&batch->build);
+    free(batch->items);
+    free(batch->parsed_headers);
+    free(batch);
+    jetstream_stream_unref(stream);
+}
+
+struct jetstream_batch *jetstream_batch_new(struct jetstream_stream *stream, size_t size_max,
+                                            size_t count)
+{
+    struct jetstream_batch *batch = calloc(1, sizeof(*batch));
+    if (!batch)
+        return NULL;
+    batch->items = count > 0 ? reallocarray(NULL, count, sizeof(*batch->items)) : NULL;
+    batch->capacity = batch->items ? count : 0;
+    batch->stream = jetstream_stream_ref(stream);
+    batch->build = stream->js->build;
+    build_init(&stream->js->build, 0);
+    build_restart(&batch->build, size_max);
+    batch->build.header.attributes |= BATCH_DELIVERED;
+    return batch;
+}
+
+/* Rolls back the message ids and counter values of a batch that the log did not accept. */
+static void batch_undo(struct jetstream_batch *batch)
+{
+    if (!batch->is_undone) {
+        jetstream_dedup_undo(&batch->stream->dedup, batch->stream->next_seq);
+        jetstream_counters_undo(batch->stream, batch->stream->next_seq);
+    }
+    batch->is_undone = true;
+}
+
+void jetstream_batch_drop(struct jetstream_batch *batch)
+{
+    if (batch->first_seq == 0)
+        batch_undo(batch);
+    batch_free(batch);
+}
+
+static void batch_done(struct broker_call *call)
+{
+    struct jetstream_batch *batch = CONTAINER_OF(call, struct jetstream_batch, append.call);
+    struct jetstream_stream *stream = batch->stream;
+    struct bus *bus = stream->js->bus;
+    if (!call->err && batch->stored > 0 && batch->first_seq == 0)
+        call->err = ERR_BUSY; /* the batch was checked against an index that was discarded */
+    if (call->err && batch->first_seq == 0)
+        batch_undo(batch);
+    send_replies(batch);
+    bus->ops->flush(bus);
+    struct jetstream *js = stream->js;
+    stream->appends_in_flight--;
+    jetstream_publish_resume(stream);
+    batch_free(batch);
+    jetstream_drain_release(js);
+}
+
+static enum err batch_close(struct jetstream_batch *batch)
+{
+    struct jetstream *js = batch->stream->js;
+    size_t size = build_size(&batch->build);
+    struct buf *buf = buf_pool_get(core_buffers(js->core), size);
+    if (buf) {
+        build_write(&batch->build, buf->data);
+        batch->append.batch = (struct buf_range){buf, 0, (uint32_t)size};
+    }
+    build_return(js, &batch->build);
+    return buf ? ERR_OK : ERR_NO_MEMORY;
+}
+
+void jetstream_batch_send(struct jetstream_batch *batch)
+{
+    struct jetstream_stream *stream = batch->stream;
+    struct core *core = stream->js->core;
+    stream->appends_in_flight++;
+    jetstream_drain_hold(stream->js);
+    enum err err = batch->stored > 0 ? batch_close(batch) : ERR_OK;
+    batch->append.call.done = batch_done;
+    if (err || batch->stored == 0) {
+        broker_call_fail(core, &batch->append.call, err);
+        return;
+    }
+    batch->append.is_kept = true;
+    batch->append.is_open = true;
+    batch->append.is_delivered = true;
+    broker_append(core, stream->topic, 0, &batch->append);
+    buf_unref(batch->append.batch.buf);
+    if (batch->first_seq == 0 && broker_keeper_is_ready(broker_partition_at(stream->topic, 0)))
+        batch_undo(batch);
+}
+
+/* Indexes the messages after the already indexed item `at` while they have the same subject and no
+ * headers. Returns their number. */
+static size_t add_same_subject(struct jetstream_batch *batch, size_t at)
+{
+    struct jetstream_stream *stream = batch->stream;
+    const struct jetstream_batch_entry *first = &batch->items[at];
+    size_t count = 0;
+    if (first->header_size > 0 || !jetstream_stream_is_simple(stream))
+        return 0;
+    for (; at + count + 1 < batch->count; count++) {
+        struct jetstream_batch_entry *item = &batch->items[at + count + 1];
+        uint64_t seq = first->seq + count + 1;
+        if (item->header_size > 0 || !slice_equal_short(item->subject, first->subject) ||
+            !jetstream_index_add_again(
+                stream->index, seq,
+                jetstream_stream_size(stream, item->subject.size, 0, item->payload_size)))
+            break;
+        item->seq = seq;
+    }
+    if (count > 0)
+        jetstream_limits_apply(stream, first->subject);
+    return count;
+}
+
+void jetstream_batch_appended(struct jetstream_stream *stream, const struct broker_append *append)
+{
+    struct jetstream_batch *batch = batch_of(append);
+    const struct batch_header *header = &append->store.header;
+    uint64_t seq = (uint64_t)append->store.base_offset + 1;
+    int64_t time_ms =
+        append->store.append_time ? header->max_timestamp_ms : header->base_timestamp_ms;
+    batch->first_seq = seq;
+    for (size_t i = 0; i < batch->count; i++) {
+        struct jetstream_batch_entry *item = &batch->items[i];
+        if (item->is_duplicate)
+            continue;
+        item->seq = seq++;
+        struct jetstream_stored_message msg = {
+            .seq = item->seq,
+            .time_ms = time_ms,
+            .subject = item->subject,
+            .header = slice_make(item->content, item->header_size),
+            .payload = slice_make(item->content + item->header_size, item->payload_size),
+            .headers = headers_of(batch, item),
+        };
+        item->is_lost = jetstream_stream_add(stream, &msg) != ERR_OK;
+        size_t alike = item->is_lost ? 0 : add_same_subject(batch, i);
+        seq += alike;
+        i += alike;
+    }
+    if (batch->position)
+        jetstream_source_position_advance(stream, batch->position, batch->position_seq, seq - 1);
+}
+
+/* Returns the enlarged array. If out of memory, returns NULL and leaves the array unchanged. */
+static void *grow(void *array, size_t *capacity, size_t size)
+{
+    size_t more = MAX(*capacity * 2, (size_t)ITEMS_MIN);
+    void *grown = reallocarray(array, more, size);
+    if (grown)
+        *capacity = more;
+    return grown;
+}
+
+static INLINE bool batch_reserve(struct jetstream_batch *batch,
+                                 const struct jetstream_batch_item *item)
+{
+    if (batch->count == batch->capacity) {
+        void *items = grow(batch->items, &batch->capacity, sizeof(*batch->items));
+        if (!items)
+            return false;
+        batch->items = items;
+    }
+    if (item->header_size > 0 && batch->parsed_count == batch->parsed_capacity) {
+        void *parsed_headers =
+            grow(batch->parsed_headers, &batch->parsed_capacity, sizeof(*batch->parsed_headers));
+        if (!parsed_headers)
+            return false;
+        batch->parsed_headers = parsed_headers;
+    }
+    return true;
+}
+
+/* Stores the item. The caller has reserved room for it. */
+static INLINE void batch_keep(struct jetstream_batch *batch,
+                              const struct jetstream_batch_item *item)
+{
+    size_t size = (size_t)item->header_size + item->payload_size + sizeof(*batch->items);
+    batch->items[batch->count++] = (struct jetstream_batch_entry){
+        .subject = item->subject,
+        .reply = item->reply,
+        .buf = item->buf == batch->buf ? NULL : buf_ref(item->buf),
+        .content = item->content,
+        .header_size = item->header_size,
+        .payload_size = item->payload_size,
+        .seq = item->seq,
+        .headers = (uint32_t)batch->parsed_count,
+        .is_duplicate = item->is_duplicate,
+        .is_fast = item->is_fast,
+    };
+    if (item->header_size > 0) {
+        batch->parsed_headers[batch->parsed_count++] = item->headers;
+        size += sizeof(item->headers);
+    }
+    batch->buf = item->buf;
+    batch->stored += !item->is_duplicate;
+    batch->size += size;
+    batch->stream->in_flight_size += size;
+}
+
+/* Records the message id at once, so that a duplicate in the same batch is detected. */
+static enum err record_id(struct jetstream_stream *stream, const struct jetstream_batch *batch,
+                          const struct jetstream_batch_item *item)
+{
+    if (item->is_duplicate || (item->headers.id.size == 0 && stream->dedup.last.size == 0))
+        return ERR_OK;
+    return jetstream_dedup_add(&stream->dedup, item->headers.id, stream->next_seq + batch->stored,
+                               core_wall_ms(stream->js->core));
+}
+
+enum err jetstream_batch_add(struct jetstream_batch *batch, const struct jetstream_batch_item *item)
+{
+    struct jetstream_stream *stream = batch->stream;
+    struct jetstream_parts parts = {
+        .subject = item->subject,
+        .header = slice_make(item->content, item->header_size),
+        .payload = slice_make(item->content + item->header_size, item->payload_size),
+    };
+    struct build_record record;
+    struct arena arena;
+    if (!batch_reserve(batch, item))
+        return ERR_NO_MEMORY;
+    arena_init(&arena, 0);
+    enum err err = item->is_duplicate
+                       ? ERR_OK
+                       : jetstream_record_build(&parts, stream->place.key_prefix, &arena, &record);
+    if (!err)
+        err = record_id(stream, batch, item);
+    if (!err && !item->is_duplicate) {
+        record.timestamp_ms = core_wall_ms(stream->js->core);
+        err = build_add(&batch->build, &record);
+    }
+    arena_deinit(&arena);
+    if (err)
+        jetstream_dedup_undo(&stream->dedup, stream->next_seq + batch->stored);
+    else
+        batch_keep(batch, item);
+    return err;
+}
+
+bool jetstream_batch_add_plain(struct jetstream_batch *batch,
+                               const struct jetstream_publish *publish)
+{
+    struct build_record record;
+    struct jetstream_batch_item item; /* item.headers is never read, so it is left uninitialized */
+    item.subject = publish->subject;
+    item.reply = publish->reply;
+    item.header_size = 0;
+    item.payload_size = publish->payload.size;
+    item.buf = publish->payload.buf;
+    item.content = item.buf->data + publish->payload.offset;
+    item.seq = 0;
+    item.is_duplicate = item.is_fast = false;
+    if (!batch_reserve(batch, &item) ||
+        !jetstream_record_build_plain(item.subject, buf_range_slice(publish->payload),
+                                      batch->stream->place.key_prefix, &record))
+        return false;
+    record.timestamp_ms = batch->build.header.max_timestamp_ms;
+    if (build_add(&batch->build, &record) != ERR_OK)
+        return false;
+    batch_keep(batch, &item);
+    return true;
+}
+
+/* --- rewriting messages ----------------------------------------------------------------------- */
+
+bool jetstream_batch_rewrite(struct jetstream_batch_item *item, struct slice content,
+                             size_t header_size)
+{
+    size_t names_size = item->subject.size + item->reply.size;
+    struct buf *buf = buf_new(names_size + content.size);
+    if (!buf)
+        return false;
+    memcpy(buf->data, item->subject.data, item->subject.size);
+    if (item->reply.size > 0)
+        memcpy(buf->data + item->subject.size, item->reply.data, item->reply.size);
+    memcpy(buf->data + names_size, content.data, content.size);
+    item->subject.data = buf->data;
+    if (item->reply.data)
+        item->reply.data = buf->data + item->subject.size;
+    item->content = buf->data + names_size;
+    item->header_size = (uint32_t)header_size;
+    item->payload_size = (uint32_t)(content.size - header_size);
+    jetstream_publish_headers_read(slice_make(item->content, header_size), &item->headers);
+    jetstream_batch_release(item);
+    item->buf = buf;
+    item->is_rewritten = true;
+    return true;
+}
+
+void jetstream_batch_release(struct jetstream_batch_item *item)
+{
+    if (item->is_rewritten)
+        buf_unref(item->buf);
+    item->is_rewritten = false;
+}

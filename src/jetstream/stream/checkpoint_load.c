@@ -1,0 +1,127 @@
+// Restores a stream's index from its checkpoint at startup, and verifies it against the log.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/index/index_delta.h"
+#include "jetstream/stream/checkpoint.h"
+#include "jetstream/stream/checkpoint_state.h"
+#include "jetstream/stream/damage.h"
+#include "jetstream/stream/limits.h"
+#include "jetstream/stream/prune.h"
+#include "jetstream/stream/removals.h"
+#include "jetstream/stream/schedules.h"
+#include "jetstream/stream/source_position.h"
+#include "jetstream/stream/stream.h"
+
+int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
+{
+    struct jetstream_stream *stream = checkpoint->stream;
+    struct jetstream_checkpoint_file *file = &checkpoint->file;
+    struct jetstream_index_state state;
+    const void *mapped = file->mapped;
+    file->mapped = NULL; /* now owned by the index */
+    stream->index = checkpoint->index;
+    checkpoint->index = NULL;
+    jetstream_index_state(stream->index, &state);
+    uint64_t seq = state.last_seq + 1;
+    if (seq > (uint64_t)stream->hook_set.next + 1)
+        return -1; /* the log has lost messages */
+    if (jetstream_damage_is_new(stream))
+        return -1; /* removal records may be missing */
+    if (!jetstream_checkpoint_read_extra(checkpoint, mapped))
+        return -1;
+    jetstream_index_delta_start(stream->index);
+    file->is_chained = true;
+    checkpoint->seq = stream->next_seq = seq;
+    checkpoint->must_write_all_ttls = false;
+    if ((uint64_t)stream->hook_set.start + 1 > state.first_seq)
+        (void)jetstream_limits_trim(stream, (uint64_t)stream->hook_set.start + 1);
+    jetstream_removals_apply(stream);
+    checkpoint->verify_seq = jetstream_index_last(stream->index, UINT64_MAX);
+    uint64_t first = checkpoint->verify_seq ? checkpoint->verify_seq : seq;
+    if (stream->config->source_count > 0)
+        first = MIN(first, stream->positions_seq + 1);
+    return MAX((int64_t)first - 1, stream->hook_set.start);
+}
+
+void jetstream_checkpoint_discard(struct jetstream_checkpoint *checkpoint)
+{
+    struct jetstream_stream *stream = checkpoint->stream;
+    log_info(core_logger(stream->js->core), "jetstream",
+             "the checkpoint is unusable; reading the stream's whole log stream=%.*s",
+             (int)stream->name.size, (const char *)stream->name.data);
+    jetstream_prune_stop(stream);
+    jetstream_index_free(stream->index);
+    stream->index = NULL;
+    jetstream_dedup_expire(&stream->dedup, INT64_MAX);
+    jetstream_limits_forget(stream);
+    jetstream_schedules_forget_before(stream, UINT64_MAX);
+    stream->deletes.count = 0;
+    stream->applied = 0;
+    jetstream_checkpoint_file_discard(&checkpoint->file);
+    checkpoint->file.is_chained = false;
+    checkpoint->seq = checkpoint->verify_seq = 0;
+    checkpoint->must_write_all_ttls = true;
+    jetstream_stream_read(stream);
+}
+
+/* Restores the index from the pieces, then replays the later deltas. */
+static enum err build_index(struct jetstream_checkpoint *checkpoint)
+{
+    struct jetstream_checkpoint_file *file = &checkpoint->file;
+    const uint8_t *mapped = file->mapped;
+    struct jetstream_index *index =
+        jetstream_index_restore(checkpoint->js->budget, &file->capture, mapped, file->mapped_size);
+    enum err err = index ? ERR_OK : ERR_CORRUPT;
+    for (size_t i = 0; i < file->run_count && !err; i++) {
+        const struct jetstream_notes *run = &file->runs[i];
+        size_t start = (size_t)run->extent.unit * JETSTREAM_SHADOW_FILE_UNIT;
+        if (run->kind != JETSTREAM_NOTES_DELTAS)
+            continue;
+        err = ERR_CORRUPT;
+        if (start + run->extent.size <= file->mapped_size)
+            err = jetstream_index_delta_apply(index, slice_make(mapped + start, run->extent.size));
+        if (!err)
+            os_map_forget(mapped + start, run->extent.size);
+    }
+    if (err && index)
+        jetstream_index_release(index);
+    else
+        checkpoint->index = index;
+    return err;
+}
+
+/* If the previous runs ended before verifying the pieces, they are verified before use. */
+void jetstream_checkpoint_load_run(struct core_work *work)
+{
+    struct jetstream_checkpoint *checkpoint = CONTAINER_OF(work, struct jetstream_checkpoint, work);
+    struct jetstream_checkpoint_file *file = &checkpoint->file;
+    if (file->shadow.fd < 0)
+        jetstream_checkpoint_file_read(file);
+    if (file->err)
+        return;
+    if (file->must_verify && file->unchecked_count > 0)
+        file->err = jetstream_checkpoint_file_check(file);
+    else
+        file->err = build_index(checkpoint);
+}
+
+enum err jetstream_checkpoint_verify_record(struct jetstream_stream *stream,
+                                            const struct jetstream_record_iter *iter,
+                                            const struct record *record)
+{
+    struct jetstream_checkpoint *checkpoint = stream->checkpoint;
+    struct jetstream_message message;
+    struct jetstream_parts parts;
+    uint64_t seq = (uint64_t)jetstream_record_iter_offset(iter, record) + 1;
+    bool is_ours = iter->header.attributes & BATCH_DELIVERED;
+    enum err err =
+        jetstream_record_read(&stream->place, is_ours, record, &stream->js->scratch, &parts);
+    if (err)
+        return err;
+    if (stream->config->source_count > 0 && is_ours)
+        jetstream_source_position_recover(stream, seq, parts.header);
+    if (seq == checkpoint->verify_seq && jetstream_index_get(stream->index, seq, &message) &&
+        message.time_ms == jetstream_record_iter_time_ms(iter, record) &&
+        slice_equal(message.subject, parts.subject))
+        checkpoint->verify_seq = 0;
+    return ERR_OK;
+}

@@ -1,0 +1,252 @@
+// Caches the last values of active counters, and reads the others from the log.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/counters.h"
+
+#include <stddef.h>
+
+#include "jetstream/gocompat/decimal.h"
+#include "jetstream/gocompat/json_read.h"
+#include "jetstream/index/memory.h"
+#include "jetstream/stream/publish.h"
+#include "jetstream/stream/read.h"
+#include "lib/wire/nats_headers.h"
+#include "lib/wire/nats_json.h"
+
+#define SIZE_MAX_KEPT ((size_t)1 << 20) /* cache bytes per stream */
+#define SOURCES       "Nats-Counter-Sources"
+
+struct counter {
+    struct list node; /* most recently used first */
+    uint64_t seq;     /* sequence of the message with the value */
+    bool is_broken;   /* that message has no valid value */
+    size_t subject_size;
+    size_t value_size;
+    size_t sources_size;
+    uint8_t bytes[]; /* subject, value, sources */
+};
+
+static const struct jetstream_json_field body_fields[] = {
+    {.name = "val", .kind = JETSTREAM_JSON_TEXT, .go_type = "string", .offset = 0},
+};
+static const struct jetstream_json_object body = {
+    .mode = JETSTREAM_JSON_LENIENT,
+    .go_name = "CounterValue",
+    .fields = body_fields,
+    .count = 1,
+};
+
+static struct slice subject_of(const struct counter *counter)
+{
+    return slice_make(counter->bytes, counter->subject_size);
+}
+
+static size_t size_of(const struct counter *counter)
+{
+    return sizeof(*counter) + counter->subject_size + counter->value_size + counter->sources_size;
+}
+
+static void counter_free(struct jetstream_stream *stream, struct counter *counter)
+{
+    (void)map_remove(&stream->counters.by_subject, subject_of(counter));
+    list_remove(&counter->node);
+    stream->counters.size -= size_of(counter);
+    (void)jetstream_memory_resize(stream->js->budget, counter, size_of(counter), 0);
+}
+
+/* Replaces the subject's cache entry. A null value marks the counter as broken. */
+static enum err remember(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
+                         struct slice value, struct slice sources)
+{
+    struct jetstream_counters *counters = &stream->counters;
+    struct counter *old = map_get(&counters->by_subject, subject);
+    size_t size = sizeof(*old) + subject.size + value.size + sources.size;
+    struct counter *counter = jetstream_memory_resize(stream->js->budget, NULL, 0, size);
+    if (counter) {
+        *counter = (struct counter){.seq = seq,
+                                    .is_broken = !value.data,
+                                    .subject_size = subject.size,
+                                    .value_size = value.size,
+                                    .sources_size = sources.size};
+        memcpy(counter->bytes, subject.data, subject.size);
+        if (value.size > 0)
+            memcpy(counter->bytes + subject.size, value.data, value.size);
+        if (sources.size > 0)
+            memcpy(counter->bytes + subject.size + value.size, sources.data, sources.size);
+    }
+    if (old)
+        counter_free(stream, old);
+    if (counter && !map_put(&counters->by_subject, subject_of(counter), counter, NULL)) {
+        (void)jetstream_memory_resize(stream->js->budget, counter, size, 0);
+        counter = NULL;
+    }
+    if (!counter)
+        return ERR_NO_MEMORY;
+    counters->size += size;
+    list_push_front(&counters->used, &counter->node);
+    return ERR_OK;
+}
+
+enum err jetstream_counters_read(struct slice payload, struct arena *arena, struct slice *out)
+{
+    struct diag diag;
+    *out = SLICE_NULL;
+    enum err err = jetstream_json_read(payload, &body, arena, out, &diag);
+    if (!err && !jetstream_decimal_is_valid(*out))
+        *out = SLICE_LITERAL("0");
+    return err;
+}
+
+/* Caches the value of a stored message. */
+static enum err cache_message(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
+                              struct slice header, struct slice payload)
+{
+    struct slice value = SLICE_NULL;
+    struct slice sources = SLICE_NULL;
+    struct arena arena;
+    arena_init(&arena, 0);
+    enum err err = jetstream_counters_read(payload, &arena, &value);
+    if (err == ERR_INVALID)
+        value = SLICE_NULL;
+    if (!wire_nats_headers_find(header, SOURCES, &sources) || slice_equal_text(sources, "{}"))
+        sources = SLICE_NULL;
+    if (sources.size > 0 && !wire_nats_json_is_object(sources))
+        value = SLICE_NULL;
+    if (err != ERR_NO_MEMORY)
+        err = remember(stream, subject, seq, value, sources);
+    arena_deinit(&arena);
+    return err;
+}
+
+static uint64_t last_seq(const struct jetstream_stream *stream, struct slice name)
+{
+    struct jetstream_subject subject;
+    return jetstream_index_subject(stream->index, name, &subject) ? subject.last_seq : 0;
+}
+
+/* Returns NULL if the value is not cached or the subject has no message. */
+static struct counter *find(const struct jetstream_stream *stream, struct slice subject)
+{
+    struct counter *counter = map_get(&stream->counters.by_subject, subject);
+    bool is_last =
+        counter && (counter->seq >= stream->next_seq || counter->seq == last_seq(stream, subject));
+    return is_last ? counter : NULL;
+}
+
+bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subject)
+{
+    struct jetstream_counters *counters = &stream->counters;
+    struct jetstream_read_result found;
+    if (!list_empty(&counters->wait.node))
+        return false;
+    if (find(stream, subject))
+        return true;
+    uint64_t seq = last_seq(stream, subject);
+    if (seq == 0)
+        return true;
+    if (seq > stream->durable_seq)
+        return false; /* publishing resumes once the message is durable */
+    enum err err = jetstream_read_get(stream, seq, false, &counters->wait, &found);
+    if (err == ERR_OK)
+        (void)cache_message(stream, subject, seq, found.parts.header, found.parts.payload);
+    else if (err == ERR_NOT_FOUND)
+        (void)remember(stream, subject, seq, SLICE_NULL, SLICE_NULL);
+    return err != ERR_AGAIN;
+}
+
+enum err jetstream_counters_last(const struct jetstream_stream *stream, struct slice subject,
+                                 struct slice *out_value, struct slice *out_sources)
+{
+    const struct counter *counter = find(stream, subject);
+    *out_value = SLICE_LITERAL("0");
+    *out_sources = SLICE_NULL;
+    if (!counter)
+        return last_seq(stream, subject) > 0 ? ERR_NO_MEMORY : ERR_OK;
+    if (counter->is_broken)
+        return ERR_INVALID;
+    *out_value = slice_make(counter->bytes + counter->subject_size, counter->value_size);
+    if (counter->sources_size > 0)
+        *out_sources = slice_make(out_value->data + counter->value_size, counter->sources_size);
+    return ERR_OK;
+}
+
+bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_batch_item *item,
+                              struct jetstream_api_error *api_error)
+{
+    struct counter *counter = find(stream, item->subject);
+    struct slice header = slice_make(item->content, item->header_size);
+    struct slice value = SLICE_LITERAL("0");
+    struct slice sources = SLICE_NULL;
+    struct text text; /* headers, payload */
+    if (counter && counter->is_broken) {
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_MESSAGE_COUNTER_BROKEN);
+        return false;
+    }
+    jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+    if (!counter && last_seq(stream, item->subject) > 0)
+        return false;
+    if (counter) {
+        value = slice_make(counter->bytes + counter->subject_size, counter->value_size);
+        sources = slice_make(value.data + value.size, counter->sources_size);
+    }
+    text_init(&text);
+    text_add(&text, header);
+    if (sources.size > 0 && !text.failed) {
+        size_t size =
+            wire_nats_headers_strip(header, SLICE_LITERAL(SOURCES), false, (uint8_t *)text.data);
+        text.size = size - 2; /* drops the final CRLF; the increment header remains */
+        text_add_text(&text, SOURCES ": ");
+        text_add(&text, sources);
+        text_add_text(&text, "\r\n\r\n");
+    }
+    size_t header_size = text.size;
+    text_add_text(&text, "{\"val\":\"");
+    jetstream_decimal_add(value, item->headers.increment, &text);
+    text_add_text(&text, "\"}");
+    bool is_good = !text.failed && jetstream_batch_rewrite(item, text_slice(&text), header_size);
+    text_deinit(&text);
+    return is_good;
+}
+
+enum err jetstream_counters_cache(struct jetstream_stream *stream,
+                                  const struct jetstream_batch_item *item, uint64_t seq)
+{
+    return cache_message(stream, item->subject, seq, slice_make(item->content, item->header_size),
+                         slice_make(item->content + item->header_size, item->payload_size));
+}
+
+void jetstream_counters_undo(struct jetstream_stream *stream, uint64_t seq)
+{
+    list_for_each_safe (node, following, &stream->counters.used) {
+        struct counter *counter = CONTAINER_OF(node, struct counter, node);
+        if (counter->seq >= seq)
+            counter_free(stream, counter);
+    }
+}
+
+void jetstream_counters_trim(struct jetstream_stream *stream)
+{
+    struct jetstream_counters *counters = &stream->counters;
+    while (counters->size > SIZE_MAX_KEPT)
+        counter_free(stream, CONTAINER_OF(counters->used.prev, struct counter, node));
+}
+
+static void fetched(struct jetstream_wait *wait)
+{
+    jetstream_publish_resume(CONTAINER_OF(wait, struct jetstream_stream, counters.wait));
+}
+
+void jetstream_counters_init(struct jetstream_stream *stream)
+{
+    struct jetstream_counters *counters = &stream->counters;
+    map_init(&counters->by_subject, core_random(stream->js->core));
+    list_init(&counters->used);
+    list_init(&counters->wait.node);
+    counters->wait.ready = fetched;
+}
+
+void jetstream_counters_deinit(struct jetstream_stream *stream)
+{
+    list_remove(&stream->counters.wait.node);
+    jetstream_counters_undo(stream, 0);
+    map_deinit(&stream->counters.by_subject);
+}

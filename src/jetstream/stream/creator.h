@@ -1,0 +1,29 @@
+// Checks that the creator of background work still has the ACLs and subject permissions for it.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "jetstream/stream/state.h"
+
+/* Whether the creator may read the topic with this stored name, which is the stream's or its
+ * origin's. cache keeps the result until users change; pass NULL to bypass the cache. */
+bool jetstream_creator_may_read(const struct jetstream_stream *stream, struct slice run_as,
+                                struct slice topic, struct jetstream_creator_cache *cache);
+/* Whether the creator may write to the stream. */
+bool jetstream_creator_may_write(const struct jetstream_stream *stream, struct slice run_as);
+/* Whether the ACLs let the stream's creator store a message with this reply subject. Storing a
+ * consumer's delivery needs READ on that consumer's stream. */
+bool jetstream_creator_may_capture(const struct jetstream_stream *stream, struct slice reply);
+/* Whether the caller of a request may give a stream the mirror or sources in config. */
+bool jetstream_creator_may_copy(const struct jetstream_request *request,
+                                const struct jetstream_stream_config *config);
+/* Whether the user who created or restored the stream may have its messages delivered to the
+ * subject. A null subject, that of a pull consumer, is always allowed. */
+bool jetstream_creator_may_deliver(const struct jetstream_stream *stream, struct slice subject);
+/* Whether the caller of a request that lists streams may see this one. */
+bool jetstream_creator_may_describe(const struct jetstream_request *request,
+                                    const struct jetstream_stream *stream);
+/* Returns the user's name, for log messages. */
+struct slice jetstream_creator_name(struct slice run_as);
+/* Whether the cached permissions may be out of date. */
+bool jetstream_creator_is_stale(const struct jetstream *js,
+                                const struct jetstream_creator_cache *cache);

@@ -1,0 +1,594 @@
+// Executes the steps of consumers: sends messages and statuses, and removes finished messages.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/dispatcher.h"
+
+#include <stdlib.h>
+
+#include "broker/authorizer.h"
+#include "jetstream/stream/advisory.h"
+#include "jetstream/stream/consumer_match.h"
+#include "jetstream/stream/creator.h"
+#include "jetstream/stream/delivery_run.h"
+#include "jetstream/stream/limits.h"
+#include "jetstream/stream/retention_scan.h"
+#include "jetstream/stream/source.h"
+#include "jetstream/stream/state_store.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/subject.h"
+
+/* Estimated bytes for a consumer's filter entries, its lines in /metrics and malloc overhead. */
+#define SMALL_PARTS_SIZE 1536
+
+#define CLOCK_CHECK_EVERY 32                  /* steps between clock checks */
+#define RETRY_NS          INT64_C(1000000000) /* interval for rechecking denied deliveries */
+
+static struct jetstream_dispatcher *dispatcher_at(struct tree_node *node)
+{
+    return node ? CONTAINER_OF(node, struct jetstream_dispatcher, node) : NULL;
+}
+
+int jetstream_dispatcher_compare(const struct tree_node *a, const struct tree_node *b)
+{
+    return slice_compare(CONTAINER_OF(a, struct jetstream_dispatcher, node)->name,
+                         CONTAINER_OF(b, struct jetstream_dispatcher, node)->name);
+}
+
+struct jetstream_dispatcher *jetstream_dispatcher_find(const struct jetstream_stream *stream,
+                                                       struct slice name)
+{
+    struct jetstream_dispatcher key = {.name = name};
+    return dispatcher_at(tree_find(&stream->dispatchers, &key.node));
+}
+
+struct jetstream_dispatcher *jetstream_dispatcher_after(const struct jetstream_stream *stream,
+                                                        struct slice name)
+{
+    struct jetstream_dispatcher key = {.name = name};
+    struct tree_node *node = name.data ? tree_at_least(&stream->dispatchers, &key.node)
+                                       : tree_first(&stream->dispatchers);
+    if (node && name.data && slice_equal(dispatcher_at(node)->name, name))
+        node = tree_next(node);
+    return dispatcher_at(node);
+}
+
+struct jetstream_dispatcher *
+jetstream_dispatcher_next(const struct jetstream_dispatcher *dispatcher)
+{
+    return dispatcher_at(tree_next(&dispatcher->node));
+}
+
+size_t jetstream_dispatcher_count(const struct jetstream_stream *stream)
+{
+    return stream->dispatchers.count;
+}
+
+static bool filters_match(const struct jetstream_consumer_config *config, struct slice subject)
+{
+    for (size_t i = 0; i < config->filter_count; i++)
+        if (subject_matches(subject, config->filters[i]))
+            return true;
+    return config->filter_count == 0;
+}
+
+bool jetstream_dispatcher_any_needs(struct jetstream_stream *stream, uint64_t seq)
+{
+    struct jetstream_message message;
+    const struct interest_match *match = NULL;
+    if (stream->is_suspended)
+        return true; /* a lost consumer may need it */
+    bool is_known = stream->matches && jetstream_index_get(stream->index, seq, &message) &&
+                    jetstream_consumer_match_find(stream, message.subject, &match);
+    for (uint32_t i = 0; is_known && i < match->plain_count; i++)
+        if (jetstream_consumer_needs(jetstream_consumer_match_dispatcher(match->plain[i])->consumer,
+                                     seq))
+            return true;
+    struct tree_node *node = is_known ? NULL : tree_first(&stream->dispatchers);
+    for (; node; node = tree_next(node))
+        if (jetstream_consumer_needs(dispatcher_at(node)->consumer, seq))
+            return true;
+    return jetstream_source_any_needs(stream, seq);
+}
+
+bool jetstream_dispatcher_any_matches(const struct jetstream_stream *stream, struct slice subject)
+{
+    const struct interest_match *match = NULL;
+    bool is_known = jetstream_consumer_match_find(stream, subject, &match);
+    if (is_known && match->plain_count > 0)
+        return true;
+    struct tree_node *node = is_known ? NULL : tree_first(&stream->dispatchers);
+    for (; node; node = tree_next(node))
+        if (filters_match(jetstream_consumer_config_of(dispatcher_at(node)->consumer), subject))
+            return true;
+    return jetstream_source_any_matches(stream, subject);
+}
+
+/* --- steps ------------------------------------------------------------------------------------ */
+
+/* Returns the header block with lines appended. */
+static struct slice header_with(struct slice header, const struct text *lines, struct text *out)
+{
+    if (header.size > 2)
+        text_add(out, slice_make(header.data, header.size - 2));
+    else
+        text_add_text(out, "NATS/1.0\r\n");
+    text_add(out, text_slice(lines));
+    text_add_text(out, "\r\n");
+    return text_slice(out);
+}
+
+/* Returns the message's headers plus those added by the consumer, stored in *out. Null if out of
+ * memory. */
+static struct slice header_for(const struct jetstream_dispatcher *dispatcher,
+                               const struct jetstream_parts *parts, struct text *out)
+{
+    const struct jetstream_step *step = &dispatcher->step;
+    struct text lines;
+    text_init(&lines);
+    if (jetstream_consumer_config_of(dispatcher->consumer)->headers_only)
+        text_add_format(&lines, "Nats-Msg-Size: %zu\r\n", parts->payload.size);
+    if (step->pin_id.data)
+        text_add_format(&lines, "Nats-Pin-Id: %.*s\r\n", (int)step->pin_id.size,
+                        (const char *)step->pin_id.data);
+    struct slice header = header_with(parts->header, &lines, out);
+    bool has_failed = lines.failed || out->failed;
+    text_deinit(&lines);
+    return has_failed ? SLICE_NULL : header;
+}
+
+static void send_message(struct jetstream_dispatcher *dispatcher,
+                         const struct jetstream_read_result *found)
+{
+    const struct jetstream_step *step = &dispatcher->step;
+    struct jetstream *js = dispatcher->stream->js;
+    bool headers_only = jetstream_consumer_config_of(dispatcher->consumer)->headers_only;
+    bool has_more = headers_only || step->pin_id.data;
+    struct text header;
+    struct bus_outbound_message outbound = {
+        .account = dispatcher->stream->account->number,
+        .to = step->to,
+        .subject = found->parts.subject,
+        .reply = jetstream_ack_subject_format(&js->ack_subject, dispatcher->stream->config->name,
+                                              dispatcher->name, &step->delivery, found->time_ms),
+        .header = found->parts.header,
+        .payload = headers_only ? SLICE_LITERAL("") : found->parts.payload,
+        .is_last = step->is_last,
+    };
+    if (has_more) {
+        text_init(&header);
+        outbound.header = header_for(dispatcher, &found->parts, &header);
+    }
+    if (outbound.reply.data && outbound.header.data &&
+        (dispatcher->is_denied || !js->bus->ops->publish(js->bus, &outbound))) {
+        jetstream_consumer_undelivered(dispatcher->consumer, &step->delivery, step->to);
+        dispatcher->is_refused =
+            jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject.size > 0;
+    }
+    if (has_more)
+        text_deinit(&header);
+}
+
+static void finish(struct jetstream_dispatcher *dispatcher)
+{
+    struct jetstream_stream *stream = dispatcher->stream;
+    const struct jetstream_consumer_config *config =
+        jetstream_consumer_config_of(dispatcher->consumer);
+    struct jetstream_message message;
+    if (stream->config->retention == JETSTREAM_RETENTION_LIMITS)
+        return;
+    uint64_t last = dispatcher->step.delivery.stream_seq;
+    uint64_t seq = jetstream_index_next(stream->index, dispatcher->step.finished_first);
+    for (; seq > 0 && seq <= last; seq = jetstream_index_next(stream->index, seq + 1)) {
+        bool is_due = stream->config->retention == JETSTREAM_RETENTION_INTEREST ||
+                      (jetstream_index_get(stream->index, seq, &message) &&
+                       filters_match(config, message.subject));
+        if (is_due && (seq <= stream->scan.held_seq ? jetstream_retention_scan_is_due(stream, seq)
+                                                    : !jetstream_dispatcher_any_needs(stream, seq)))
+            (void)jetstream_limits_remove(stream, seq);
+    }
+}
+
+static enum err read_message(void *arg, uint64_t seq)
+{
+    struct jetstream_dispatcher *dispatcher = arg;
+    list_remove(&dispatcher->wait.node);
+    enum err err =
+        jetstream_read_get(dispatcher->stream, seq, true, &dispatcher->wait, &dispatcher->found);
+    if (err == ERR_AGAIN)
+        dispatcher->read_ns = jetstream_state_now_ns(dispatcher->stream->js);
+    else if (err == ERR_NOT_FOUND)
+        dispatcher->lost_seq = seq;
+    return err;
+}
+
+static void do_status(struct jetstream_dispatcher *dispatcher)
+{
+    struct bus *bus = dispatcher->stream->js->bus;
+    struct bus_outbound_message outbound = {.account = dispatcher->stream->account->number,
+                                            .to = dispatcher->step.to,
+                                            .reply = dispatcher->step.reply,
+                                            .header = dispatcher->step.text};
+    /* Every status but 100, which is a heartbeat or flow control, ends a pull request. */
+    outbound.is_last = outbound.header.data[sizeof("NATS/1.0")] != '1';
+    (void)bus->ops->publish(bus, &outbound);
+}
+
+/* Returns false if the dispatcher was deleted. */
+static bool do_step(struct jetstream_dispatcher *dispatcher)
+{
+    const struct jetstream_step *step = &dispatcher->step;
+    switch (step->kind) {
+    case JETSTREAM_STEP_MESSAGE:
+        send_message(dispatcher, &dispatcher->found);
+        return true;
+    case JETSTREAM_STEP_STATUS:
+        do_status(dispatcher);
+        return true;
+    case JETSTREAM_STEP_ACKED:
+        jetstream_state_store_acked(dispatcher, step->to);
+        return true;
+    case JETSTREAM_STEP_ADVISORY:
+        jetstream_advisory_send(dispatcher->stream->js, dispatcher->stream->account->number,
+                                step->to, step->type, step->text);
+        return true;
+    case JETSTREAM_STEP_FINISHED:
+        finish(dispatcher);
+        return true;
+    case JETSTREAM_STEP_EXPIRED:
+        jetstream_dispatcher_delete(dispatcher);
+        return false;
+    }
+    return true;
+}
+
+static void set_timer(struct jetstream_dispatcher *dispatcher)
+{
+    struct core *core = dispatcher->stream->js->core;
+    int64_t deadline_ns = jetstream_consumer_deadline(dispatcher->consumer);
+    if (dispatcher->is_denied || dispatcher->is_refused)
+        deadline_ns = MIN(deadline_ns, jetstream_state_now_ns(dispatcher->stream->js) + RETRY_NS);
+    if (deadline_ns == INT64_MAX) {
+        core_timer_cancel(core, &dispatcher->timer);
+        return;
+    }
+    int64_t wait_ns = MAX(deadline_ns - jetstream_state_now_ns(dispatcher->stream->js), INT64_C(0));
+    core_timer_set(core, &dispatcher->timer, core_now_ns(core) + (uint64_t)wait_ns);
+}
+
+/* Updates whether a push consumer has a subscriber that it may deliver to. */
+static void set_interest(struct jetstream_dispatcher *dispatcher)
+{
+    struct jetstream *js = dispatcher->stream->js;
+    struct bus *bus = js->bus;
+    struct slice group = jetstream_consumer_config_of(dispatcher->consumer)->deliver_group;
+    bool is_there = !dispatcher->is_denied &&
+                    bus->ops->has_queue_interest(bus, dispatcher->stream->account->number,
+                                                 dispatcher->watch.subject, group);
+    dispatcher->is_refused = false;
+    jetstream_consumer_interest(dispatcher->consumer, is_there, jetstream_state_now_ns(js));
+}
+
+/* Keeps the dispatcher in the stream's waiting list while its consumer waits for messages. */
+static void update_waiters(struct jetstream_dispatcher *dispatcher)
+{
+    bool is_waiting = jetstream_consumer_is_waiting(dispatcher->consumer);
+    if (is_waiting && list_empty(&dispatcher->waiters))
+        list_push_back(&dispatcher->stream->waiters, &dispatcher->waiters);
+    else if (!is_waiting)
+        list_remove(&dispatcher->waiters);
+}
+
+void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher)
+{
+    const struct jetstream_stream *stream = dispatcher->stream;
+    struct core *core = stream->js->core;
+    const struct jetstream_consumer_config *config =
+        jetstream_consumer_config_of(dispatcher->consumer);
+    uint64_t generation = broker_authorizer_generation(core);
+    bool was_denied = dispatcher->is_denied;
+    bool has_creator = config->deliver_subject.data && config->run_as.size > 0;
+    if (dispatcher->acl_generation == generation &&
+        !(has_creator && jetstream_creator_is_stale(stream->js, &dispatcher->creator)))
+        return;
+    if (dispatcher->acl_generation != generation && !config->deliver_subject.data)
+        jetstream_consumer_time_out(dispatcher->consumer);
+    dispatcher->acl_generation = generation;
+    dispatcher->is_denied =
+        has_creator && !jetstream_creator_may_read(stream, config->run_as, stream->topic->name,
+                                                   &dispatcher->creator);
+    if (dispatcher->is_denied != was_denied)
+        set_interest(dispatcher);
+    struct slice creator = jetstream_creator_name(config->run_as);
+    if (dispatcher->is_denied && !was_denied)
+        log_warn(core_logger(core), "jetstream",
+                 "push consumer delivers nothing: its creator may not read the stream stream=%.*s "
+                 "consumer=%.*s maker=%.*s",
+                 (int)stream->name.size, (const char *)stream->name.data,
+                 (int)dispatcher->name.size, (const char *)dispatcher->name.data, (int)creator.size,
+                 (const char *)creator.data);
+}
+
+bool jetstream_dispatcher_is_counted(struct jetstream_dispatcher *dispatcher)
+{
+    int64_t now_ns = jetstream_state_now_ns(dispatcher->stream->js);
+    while (!jetstream_consumer_count_some(dispatcher->consumer, now_ns))
+        if (core_time_is_up(dispatcher->stream->js->core))
+            return false;
+    return true;
+}
+
+static void dispatcher_run(struct core *core, struct core_task *task)
+{
+    struct jetstream_dispatcher *dispatcher = CONTAINER_OF(task, struct jetstream_dispatcher, task);
+    struct jetstream *js = dispatcher->stream->js;
+    struct bus *bus = js->bus;
+    /* A pull request gets the message that was being read for it, even if it has since expired. */
+    bool has_read = dispatcher->read_ns > 0;
+    int64_t now_ns = has_read ? dispatcher->read_ns : jetstream_state_now_ns(js);
+    dispatcher->read_ns = 0;
+    if (!jetstream_stream_is_available(dispatcher->stream))
+        return; /* it is woken when the stream is available */
+    if (!jetstream_dispatcher_is_counted(dispatcher)) {
+        core_task_post_long(core, task);
+        return;
+    }
+    jetstream_dispatcher_authorize(dispatcher);
+    jetstream_ack_subject_reset(&js->ack_subject);
+    size_t left = JETSTREAM_DELIVERY_RUN_ANY;
+    for (unsigned i = 1;; i++) {
+        /* A pending or failed read is handled by a single step, not by a delivery run. */
+        bool is_single = (has_read && i == 1) || !list_empty(&dispatcher->wait.node);
+        bool has_run = !is_single && jetstream_delivery_run_send(dispatcher, now_ns, &left) > 0;
+        if (left == 0 || ((has_run || i % CLOCK_CHECK_EVERY == 0) && core_time_is_up(core))) {
+            core_task_post(core, task);
+            bus->ops->flush(bus);
+            jetstream_state_store_schedule(
+                dispatcher); /* a client that prefetches never lets it go idle */
+            return;
+        }
+        if (!jetstream_consumer_next(dispatcher->consumer, dispatcher->stream->durable_seq, now_ns,
+                                     &dispatcher->step)) {
+            if (dispatcher->lost_seq == 0)
+                break;
+            jetstream_limits_drop_unreadable(dispatcher->stream, dispatcher->lost_seq);
+            dispatcher->lost_seq = 0;
+            continue;
+        }
+        if (!do_step(dispatcher)) {
+            bus->ops->flush(bus);
+            return;
+        }
+    }
+    bus->ops->flush(bus);
+    update_waiters(dispatcher);
+    set_timer(dispatcher);
+    jetstream_state_store_schedule(dispatcher);
+}
+
+void jetstream_dispatcher_wake(struct jetstream_dispatcher *dispatcher)
+{
+    /* A dispatcher that waits for a read resumes when the read completes. */
+    if (list_empty(&dispatcher->wait.node))
+        core_task_post(dispatcher->stream->js->core, &dispatcher->task);
+}
+
+void jetstream_dispatcher_wake_soon(struct jetstream_dispatcher *dispatcher)
+{
+    if (list_empty(&dispatcher->wait.node))
+        core_task_post_end(dispatcher->stream->js->core, &dispatcher->task, 1);
+}
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_dispatcher *dispatcher =
+        CONTAINER_OF(timer, struct jetstream_dispatcher, timer);
+    /* The watch does not report a second subscriber, which may have a permission the first
+     * lacks. */
+    if (dispatcher->is_refused)
+        set_interest(dispatcher);
+    jetstream_dispatcher_wake(dispatcher);
+}
+
+static void message_ready(struct jetstream_wait *wait)
+{
+    struct jetstream_dispatcher *dispatcher = CONTAINER_OF(wait, struct jetstream_dispatcher, wait);
+    core_task_post(dispatcher->stream->js->core, &dispatcher->task);
+}
+
+static void interest_changed(struct bus_watch *watch)
+{
+    struct jetstream_dispatcher *dispatcher =
+        CONTAINER_OF(watch, struct jetstream_dispatcher, watch);
+    core_task_post(dispatcher->stream->js->core, &dispatcher->interest_task);
+}
+
+static void refresh_interest(struct jetstream_dispatcher *dispatcher)
+{
+    set_interest(dispatcher);
+    jetstream_dispatcher_wake(dispatcher);
+}
+
+static void interest_run(struct core *core, struct core_task *task)
+{
+    refresh_interest(CONTAINER_OF(task, struct jetstream_dispatcher, interest_task));
+}
+
+/* --- lifecycle -------------------------------------------------------------------------------- */
+
+static void watch_start(struct jetstream_dispatcher *dispatcher)
+{
+    struct bus *bus = dispatcher->stream->js->bus;
+    struct slice subject = jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject;
+    bus->ops->unwatch(bus, &dispatcher->watch);
+    if (!subject.data)
+        return;
+    dispatcher->watch.account = dispatcher->stream->account->number;
+    dispatcher->watch.subject = subject;
+    dispatcher->watch.changed = interest_changed;
+    bus->ops->watch(bus, &dispatcher->watch);
+    refresh_interest(dispatcher);
+}
+
+void jetstream_dispatcher_configured(struct jetstream_dispatcher *dispatcher)
+{
+    dispatcher->name = jetstream_consumer_config_of(dispatcher->consumer)->name;
+    dispatcher->acl_generation = 0;
+    dispatcher->creator = (struct jetstream_creator_cache){.until_ms = 0};
+    jetstream_consumer_match_add(dispatcher);
+    watch_start(dispatcher);
+    jetstream_dispatcher_wake(dispatcher);
+}
+
+bool jetstream_dispatcher_has_interest(void *arg, struct slice reply)
+{
+    const struct jetstream_stream *stream = arg;
+    struct bus *bus = stream->js->bus;
+    return bus->ops->has_interest(bus, stream->account->number, reply);
+}
+
+struct jetstream_dispatcher *jetstream_dispatcher_new(struct jetstream_stream *stream,
+                                                      struct jetstream_consumer *take_consumer,
+                                                      int64_t created_ns)
+{
+    struct jetstream_dispatcher *dispatcher = calloc(1, sizeof(*dispatcher));
+    if (!dispatcher) {
+        jetstream_consumer_free(take_consumer);
+        return NULL;
+    }
+    dispatcher->stream = jetstream_stream_ref(stream);
+    dispatcher->consumer = take_consumer;
+    dispatcher->name = jetstream_consumer_config_of(take_consumer)->name;
+    dispatcher->created_ns = created_ns;
+    dispatcher->overhead.budget = stream->js->budget;
+    budget_overhead_set(&dispatcher->overhead, sizeof(*dispatcher) + SMALL_PARTS_SIZE);
+    dispatcher->wait.ready = message_ready;
+    jetstream_consumer_set_reader(take_consumer, read_message, dispatcher);
+    list_init(&dispatcher->wait.node);
+    list_init(&dispatcher->watch.node);
+    list_init(&dispatcher->waiters);
+    list_init(&dispatcher->acked);
+    core_task_init(&dispatcher->task, dispatcher_run);
+    core_task_init(&dispatcher->interest_task, interest_run);
+    core_timer_init(&dispatcher->timer, timer_run);
+    jetstream_state_store_init(dispatcher);
+    CHECK(!tree_insert(&stream->dispatchers, &dispatcher->node));
+    jetstream_consumer_match_add(dispatcher);
+    watch_start(dispatcher);
+    jetstream_dispatcher_wake(dispatcher);
+    return dispatcher;
+}
+
+void jetstream_dispatcher_close(struct jetstream_dispatcher *dispatcher, const char *status)
+{
+    struct jetstream_stream *stream = dispatcher->stream;
+    struct bus *bus = stream->js->bus;
+    if (status) {
+        jetstream_consumer_set_reader(dispatcher->consumer, NULL, NULL);
+        jetstream_consumer_end(dispatcher->consumer, status);
+        while (jetstream_consumer_next(dispatcher->consumer, 0, jetstream_state_now_ns(stream->js),
+                                       &dispatcher->step))
+            if (dispatcher->step.kind == JETSTREAM_STEP_STATUS)
+                do_status(dispatcher);
+        bus->ops->flush(bus);
+    }
+    bus->ops->unwatch(bus, &dispatcher->watch);
+    list_remove(&dispatcher->wait.node);
+    list_remove(&dispatcher->waiters);
+    core_task_cancel(&dispatcher->task);
+    core_task_cancel(&dispatcher->interest_task);
+    core_timer_cancel(stream->js->core, &dispatcher->timer);
+    jetstream_state_store_deinit(dispatcher);
+    jetstream_consumer_match_remove(dispatcher);
+    if (stream->js->ack_dispatcher == dispatcher)
+        stream->js->ack_dispatcher = NULL;
+    tree_remove(&stream->dispatchers, &dispatcher->node);
+    jetstream_consumer_free(dispatcher->consumer);
+    budget_overhead_set(&dispatcher->overhead, 0);
+    free(dispatcher);
+    jetstream_stream_unref(stream);
+}
+
+void jetstream_dispatcher_delete(struct jetstream_dispatcher *dispatcher)
+{
+    struct jetstream_stream *stream = dispatcher->stream;
+    jetstream_advisory_consumer(dispatcher, JETSTREAM_ADVISORY_DELETED);
+    jetstream_state_store_erase(dispatcher);
+    jetstream_dispatcher_close(dispatcher, "409 Consumer Deleted");
+    if (stream->config->retention == JETSTREAM_RETENTION_INTEREST)
+        jetstream_retention_scan_start(stream);
+}
+
+/* --- notifications from the stream ------------------------------------------------------------ */
+
+static void send_shutdown_status(void *arg, struct slice reply, struct slice header)
+{
+    const struct jetstream_stream *stream = arg;
+    struct bus *bus = stream->js->bus;
+    struct bus_outbound_message outbound = {
+        .account = stream->account->number, .to = reply, .header = header, .is_last = true};
+    (void)bus->ops->publish(bus, &outbound);
+}
+
+void jetstream_dispatcher_shutdown(struct jetstream_stream *stream)
+{
+    for (struct tree_node *node = tree_first(&stream->dispatchers); node; node = tree_next(node))
+        jetstream_consumer_dismiss(dispatcher_at(node)->consumer, send_shutdown_status, stream);
+}
+
+void jetstream_dispatcher_reconfigured(struct jetstream_stream *stream)
+{
+    for (struct tree_node *node = tree_first(&stream->dispatchers); node; node = tree_next(node))
+        jetstream_consumer_set_stream(dispatcher_at(node)->consumer, stream->config);
+}
+
+void jetstream_dispatcher_removed(struct jetstream_stream *stream, uint64_t seq)
+{
+    for (struct tree_node *node = tree_first(&stream->dispatchers); node; node = tree_next(node))
+        if (jetstream_consumer_removed(dispatcher_at(node)->consumer, seq))
+            jetstream_dispatcher_wake(dispatcher_at(node));
+}
+
+void jetstream_dispatcher_trimmed(struct jetstream_stream *stream, uint64_t seq)
+{
+    for (struct tree_node *node = tree_first(&stream->dispatchers); node; node = tree_next(node))
+        if (jetstream_consumer_trimmed(dispatcher_at(node)->consumer, seq))
+            jetstream_dispatcher_wake(dispatcher_at(node));
+}
+
+void jetstream_dispatcher_purged(struct jetstream_stream *stream, uint64_t seq)
+{
+    for (struct tree_node *node = tree_first(&stream->dispatchers); node; node = tree_next(node)) {
+        jetstream_consumer_purged(dispatcher_at(node)->consumer, seq);
+        jetstream_dispatcher_wake(dispatcher_at(node));
+    }
+}
+
+/* Wakes the dispatchers whose filters match the message. Returns false if no lookup is possible. */
+static bool wake_matching(struct jetstream_stream *stream, uint64_t seq)
+{
+    struct jetstream_message message;
+    const struct interest_match *match = NULL;
+    if (!jetstream_index_get(stream->index, seq, &message))
+        return true;
+    if (!jetstream_consumer_match_find(stream, message.subject, &match))
+        return false;
+    for (uint32_t i = 0; i < match->plain_count; i++) {
+        struct jetstream_dispatcher *dispatcher =
+            jetstream_consumer_match_dispatcher(match->plain[i]);
+        if (list_empty(&dispatcher->waiters))
+            continue;
+        list_remove(&dispatcher->waiters);
+        jetstream_dispatcher_wake(dispatcher);
+    }
+    return true;
+}
+
+void jetstream_dispatcher_notify(struct jetstream_stream *stream)
+{
+    struct list *node;
+    uint64_t seq = stream->notified_seq + 1;
+    stream->notified_seq = stream->durable_seq;
+    while (stream->matches && seq <= stream->durable_seq && wake_matching(stream, seq))
+        seq++;
+    while (seq <= stream->durable_seq && (node = list_pop_front(&stream->waiters)))
+        jetstream_dispatcher_wake(LIST_ENTRY(node, struct jetstream_dispatcher, waiters));
+}

@@ -1,0 +1,23 @@
+// The options with which the server opens JetStream.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/broker.h"
+#include "jetstream/stream/server_limits.h"
+#include "lib/bus/bus.h"
+
+struct jetstream_options {
+    struct reactor *reactor;
+    struct bus *bus;             /* must outlive JetStream, like the strings below */
+    struct slice server_name;    /* reported as the leader in responses */
+    struct slice view_prefix;    /* subject prefix of topic views; null if none */
+    struct slice domain;         /* null if none */
+    struct slice system_account; /* its users may purge other accounts; empty if none */
+    const char *data_dir;        /* for checkpoints and monitoring; may be NULL */
+    uint64_t disk_size;          /* size of its file system, for monitoring; 0 if unknown */
+    int64_t payload_size_max;    /* per message */
+    int64_t storage_size_max;    /* total of all file streams; -1 for no limit */
+    int64_t memory_size_max;     /* total of all memory streams; -1 for no limit */
+    bool has_journal_loss;       /* the last records of any topic may be missing */
+    struct jetstream_server_limits limits;
+};

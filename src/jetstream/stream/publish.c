@@ -1,0 +1,481 @@
+// Queues published messages, checks them and appends them to the stream's log.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/publish.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "broker/run_as.h"
+#include "jetstream/gocompat/time.h"
+#include "jetstream/index/memory.h"
+#include "jetstream/stream/account.h"
+#include "jetstream/stream/atomic_batch.h"
+#include "jetstream/stream/counters.h"
+#include "jetstream/stream/creator.h"
+#include "jetstream/stream/fast_batch.h"
+#include "jetstream/stream/limits.h"
+#include "jetstream/stream/prune.h"
+#include "jetstream/stream/publish_check.h"
+#include "jetstream/stream/source.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/subject.h"
+#include "lib/wire/nats_headers.h"
+
+#define NS_PER_S        INT64_C(1000000000)
+#define IDS_WAIT_NS_MIN UINT64_C(1000000000)
+#define INBOX_MIN       64
+
+/* --- pending publishes ------------------------------------------------------------------------ */
+
+static bool is_ready(const struct jetstream_stream *stream)
+{
+    return stream->stage == JETSTREAM_STAGE_OPEN && !jetstream_prune_is_busy(stream) &&
+           broker_keeper_is_ready(broker_partition_at(stream->topic, 0));
+}
+
+/* item must be zeroed or hold the previous message. Clearing its parsed headers every time would
+ * cost more than everything else here. */
+static void item_set(struct jetstream_batch_item *item, const struct jetstream_publish *publish)
+{
+    struct slice payload = buf_range_slice(publish->payload);
+    if (item->header_size > 0 || publish->header_size > 0)
+        jetstream_publish_headers_read(slice_make(payload.data, publish->header_size),
+                                       &item->headers);
+    item->subject = publish->subject;
+    item->reply = publish->reply;
+    item->header_size = publish->header_size;
+    item->payload_size = publish->payload.size - publish->header_size;
+    item->buf = publish->payload.buf;
+    item->content = payload.data;
+    item->seq = 0;
+    item->is_duplicate = false;
+    item->is_fast = jetstream_fast_batch_is_reply(publish->reply);
+    item->is_internal = publish->is_internal;
+}
+
+static void release(struct jetstream_publish *publish)
+{
+    if (publish->has_ref)
+        buf_unref(publish->payload.buf);
+    publish->has_ref = false;
+}
+
+/* Whether earlier messages of the batch could change the result of the checks. */
+static bool needs_order(const struct jetstream_stream *stream,
+                        const struct jetstream_batch_item *item)
+{
+    return jetstream_publish_headers_needs_order(&item->headers) ||
+           jetstream_limits_may_refuse(stream->config);
+}
+
+/* Whether the counter values that the message needs are in memory. */
+static bool has_counters(struct jetstream_stream *stream, const struct jetstream_batch_item *item)
+{
+    if (!stream->config->allow_counter)
+        return true;
+    return item->headers.batch.size > 0 && !item->is_fast
+               ? jetstream_atomic_batch_is_ready(stream, item)
+               : jetstream_counters_fetch(stream, item->subject);
+}
+
+/* The PubAck of a duplicate implies that its original is durable. An original in the same batch
+ * will be durable by then; if the original is in flight, the duplicate must wait. */
+static bool awaits_original(const struct jetstream_stream *stream,
+                            const struct jetstream_batch_item *item)
+{
+    if (item->headers.id.size == 0 || stream->durable_seq + 1 >= stream->next_seq)
+        return false;
+    uint64_t seq = jetstream_dedup_find(&stream->dedup, item->headers.id);
+    return seq > stream->durable_seq && seq < stream->next_seq;
+}
+
+/* Reports the outcome to the message's trace, if any. A NULL api_error means that it was stored. */
+static inline void report_trace(const struct jetstream_stream *stream,
+                                struct jetstream_publish *publish,
+                                const struct jetstream_api_error *api_error)
+{
+    struct bus_trace *trace = publish->trace;
+    publish->trace = NULL;
+    if (trace)
+        trace->done(trace,
+                    &(struct bus_store_result){
+                        .stream = stream->name,
+                        .subject = publish->subject,
+                        .reason = api_error ? slice_text(jetstream_api_error_description(api_error))
+                                            : SLICE_NULL,
+                        .lacks_interest = !jetstream_stream_keeps(stream, publish->subject),
+                    });
+}
+
+/* Checks the message and adds it to *batch. */
+static void add(struct jetstream_stream *stream, size_t at, struct jetstream_batch_item *item,
+                struct jetstream_batch **batch)
+{
+    struct jetstream_api_error api_error;
+    if (!jetstream_publish_check(stream, item, &(struct jetstream_staged){0}, &api_error)) {
+        if (item->is_fast)
+            jetstream_fast_batch_refuse(stream, item->reply, &api_error);
+        else
+            jetstream_batch_refuse(stream, item->reply, &api_error);
+        report_trace(stream, &stream->inbox[at], &api_error);
+        return;
+    }
+    if (!*batch) {
+        size_t left = stream->inbox_count - at;
+        *batch = jetstream_batch_new(
+            stream, (size_t)stream->topic->config->max_message_bytes,
+            needs_order(stream, item) ? 0 : MIN(left, (size_t)JETSTREAM_PUBLISH_BATCH_COUNT));
+    }
+    enum err err = *batch ? jetstream_batch_add(*batch, item) : ERR_NO_MEMORY;
+    if (err) {
+        jetstream_batch_fail(stream, item, err);
+    } else if (stream->config->allow_counter && !item->is_duplicate &&
+               jetstream_counters_cache(stream, item, stream->next_seq + (*batch)->stored - 1)) {
+        jetstream_batch_send(*batch);
+        *batch = NULL;
+    }
+}
+
+static void deny(struct jetstream_stream *stream, size_t at, const char *why)
+{
+    struct jetstream_api_error api_error;
+    jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s", why);
+    jetstream_batch_refuse(stream, stream->inbox[at].reply, &api_error);
+    report_trace(stream, &stream->inbox[at], &api_error);
+}
+
+static bool has_room(const struct jetstream_batch *batch, size_t size)
+{
+    return batch->stored < JETSTREAM_PUBLISH_BATCH_COUNT &&
+           batch->build.records.size + size <= JETSTREAM_PUBLISH_BATCH_SIZE;
+}
+
+/* Adds the message to *batch, which it may send first. Returns false if the message has to wait.
+ * The stream may capture its own replies and advisories, which can reallocate the inbox. */
+static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_batch_item *item,
+                 struct jetstream_batch **batch)
+{
+    struct slice payload = buf_range_slice(stream->inbox[at].payload);
+    item_set(item, &stream->inbox[at]);
+    if (*batch && (!has_room(*batch, payload.size) || needs_order(stream, item))) {
+        jetstream_batch_send(*batch);
+        *batch = NULL;
+    }
+    if (!is_ready(stream))
+        return false;
+    if (stream->inbox[at].is_denied) {
+        deny(stream, at, "the publisher may not write to the stream");
+        return true;
+    }
+    if (awaits_original(stream, item)) {
+        if (!broker_partition_is_offline(broker_partition_at(stream->topic, 0)))
+            return false;
+        deny(stream, at, err_text(ERR_OFFLINE));
+        return true;
+    }
+    if (!has_counters(stream, item))
+        return false;
+    if (item->headers.batch.size > 0 && !item->is_fast) {
+        jetstream_atomic_batch_receive(stream, item, payload);
+        return true;
+    }
+    if (item->is_fast && !jetstream_fast_batch_receive(stream, item))
+        return true;
+    add(stream, at, item, batch);
+    jetstream_batch_release(item);
+    return true;
+}
+
+/* After a message without headers has joined the batch, another one passes the same checks unless
+ * it is larger. Adds such messages starting at index at, and returns the index of the next one. */
+static size_t take_plain(struct jetstream_stream *stream, struct jetstream_batch *batch, size_t at)
+{
+    const struct jetstream_batch_entry *last = &batch->items[batch->count - 1];
+    if (last->header_size > 0 || jetstream_limits_may_refuse(stream->config))
+        return at;
+    batch->plain_size_max = MAX(batch->plain_size_max, last->payload_size);
+    for (; at < stream->inbox_count; at++) {
+        struct jetstream_publish *publish = &stream->inbox[at];
+        if (publish->header_size > 0 || publish->is_denied || publish->trace ||
+            publish->payload.size > batch->plain_size_max ||
+            !has_room(batch, publish->payload.size) ||
+            jetstream_fast_batch_is_reply(publish->reply) ||
+            !jetstream_batch_add_plain(batch, publish))
+            break;
+        stream->inbox_size -= publish->payload.size;
+        release(publish);
+    }
+    return at;
+}
+
+void jetstream_publish_expire(struct jetstream_stream *stream)
+{
+    int64_t window_ms = stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
+    jetstream_dedup_expire(&stream->dedup,
+                           window_ms > 0 ? core_wall_ms(stream->js->core) - window_ms : INT64_MAX);
+    /* The ids of an idle stream must not hold memory that other streams need. */
+    struct core *core = stream->js->core;
+    uint64_t wait_ns = MAX((uint64_t)stream->config->duplicate_window_ns / 4, IDS_WAIT_NS_MIN);
+    if (stream->dedup.size > 0 && !core_timer_is_set(&stream->ids_timer))
+        core_timer_set(core, &stream->ids_timer, core_now_ns(core) + wait_ns);
+}
+
+static void expire_ids(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, ids_timer);
+    if (stream->stage == JETSTREAM_STAGE_OPEN)
+        jetstream_publish_expire(stream);
+}
+
+static void publish_run(struct core *core, struct core_task *task)
+{
+    struct jetstream_stream *stream = CONTAINER_OF(task, struct jetstream_stream, publish_task);
+    struct bus *bus = stream->js->bus;
+    struct jetstream_batch *batch = NULL;
+    struct jetstream_batch_item item = {.header_size = 0};
+    size_t at = 0;
+    if (stream->stage == JETSTREAM_STAGE_BROKEN) {
+        struct jetstream_api_error api_error;
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_OFFLINE_REASON, "%s",
+                                   err_text(stream->failure));
+        jetstream_publish_refuse_all(stream, &api_error);
+        return;
+    }
+    core_wall_refresh(core);
+    jetstream_publish_expire(stream);
+    while (at < stream->inbox_count && take(stream, at, &item, &batch)) {
+        report_trace(stream, &stream->inbox[at], NULL);
+        stream->inbox_size -= stream->inbox[at].payload.size;
+        release(&stream->inbox[at++]);
+        if (batch && batch->count > 0)
+            at = take_plain(stream, batch, at);
+    }
+    if (batch)
+        jetstream_batch_send(batch);
+    if (stream->dedup.size > 0 && !core_timer_is_set(&stream->ids_timer))
+        jetstream_publish_expire(stream);
+    jetstream_account_count(stream);
+    stream->inbox_count -= at;
+    if (stream->inbox_count == 0)
+        jetstream_counters_trim(stream);
+    memmove(stream->inbox, stream->inbox + at, stream->inbox_count * sizeof(*stream->inbox));
+    bus->ops->flush(bus);
+}
+
+static bool inbox_reserve(struct jetstream_stream *stream)
+{
+    if (stream->inbox_count < stream->inbox_capacity)
+        return true;
+    size_t capacity = MAX(stream->inbox_capacity * 2, (size_t)INBOX_MIN);
+    size_t size = sizeof(*stream->inbox);
+    struct jetstream_publish *inbox = jetstream_memory_resize(
+        stream->js->budget, stream->inbox, stream->inbox_capacity * size, capacity * size);
+    if (!inbox)
+        return false;
+    stream->inbox = inbox;
+    stream->inbox_capacity = capacity;
+    return true;
+}
+
+/* The caller has reserved room. Consecutive messages in the same buffer share one reference. */
+static void inbox_add(struct jetstream_stream *stream, const struct jetstream_publish *publish)
+{
+    struct jetstream_publish *at = &stream->inbox[stream->inbox_count++];
+    *at = *publish;
+    if (!at->has_ref && at != stream->inbox && at[-1].has_ref &&
+        at[-1].payload.buf == at->payload.buf)
+        at[-1].has_ref = false;
+    else if (!at->has_ref)
+        buf_ref(at->payload.buf);
+    at->has_ref = true;
+    stream->inbox_size += at->payload.size;
+    jetstream_publish_resume(stream);
+}
+
+/* Copies the message to its own buffer, with a new subject. Returns false if out of memory. */
+static bool detach(struct jetstream_publish *publish, struct slice subject)
+{
+    struct slice payload = buf_range_slice(publish->payload);
+    struct buf *buf = buf_new(subject.size + publish->reply.size + payload.size);
+    if (!buf)
+        return false;
+    uint8_t *at = buf->data;
+    memcpy(at, subject.data, subject.size);
+    publish->subject = slice_make(at, subject.size);
+    at += subject.size;
+    if (publish->reply.data) {
+        memcpy(at, publish->reply.data, publish->reply.size);
+        publish->reply = slice_make(at, publish->reply.size);
+        at += publish->reply.size;
+    }
+    memcpy(at, payload.data, payload.size);
+    release(publish);
+    publish->payload = (struct buf_range){buf, (uint32_t)(at - buf->data), (uint32_t)payload.size};
+    publish->has_ref = true;
+    return true;
+}
+
+/* Applies the stream's subject transform. Returns false if out of memory. */
+static bool transform(struct jetstream_stream *stream, struct jetstream_publish *publish)
+{
+    if (!stream->has_transform || !subject_matches(publish->subject, stream->transform.source))
+        return true;
+    struct text subject;
+    text_init(&subject);
+    subject_transform_apply(&stream->transform, publish->subject, core_random(stream->js->core),
+                            &subject);
+    bool is_done = !subject.failed && detach(publish, text_slice(&subject));
+    text_deinit(&subject);
+    return is_done;
+}
+
+/* Removes a status, which clients would mistake for one from the server, and the header that a
+ * service import adds. Returns false if out of memory. */
+static bool clean_headers(struct jetstream_publish *publish)
+{
+    static const char version[] = "NATS/1.0";
+    static const char info[] = "Nats-Request-Info";
+    const size_t start = sizeof(version) - 1;
+    struct slice block = slice_make(buf_range_slice(publish->payload).data, publish->header_size);
+    if (block.size <= start || memcmp(block.data, version, start) != 0)
+        return true;
+    const uint8_t *line_end = memchr(block.data + start, '\r', block.size - start);
+    size_t status_size = line_end ? (size_t)(line_end - block.data) - start : 0;
+    bool has_info = memmem(block.data, block.size, info, sizeof(info) - 1) != NULL;
+    if (status_size == 0 && !has_info)
+        return true;
+    if (!detach(publish, publish->subject))
+        return false;
+    uint8_t *end = publish->payload.buf->data + publish->payload.offset + block.size;
+    size_t size = block.size - status_size;
+    uint8_t *at = end - size;
+    memcpy(at, version, start);
+    size = wire_nats_headers_strip(slice_make(at, size), slice_text(info), false, at);
+    memmove(end - size, at, size);
+    publish->payload.offset += (uint32_t)(block.size - size);
+    publish->payload.size -= (uint32_t)(block.size - size);
+    publish->header_size = (uint32_t)size;
+    return true;
+}
+
+bool jetstream_publish_internal(struct jetstream_stream *stream, const struct text *text,
+                                size_t subject_size, size_t header_size)
+{
+    struct buf *buf = text->failed || !inbox_reserve(stream) ? NULL : buf_new(text->size);
+    if (!buf)
+        return false;
+    memcpy(buf->data, text->data, text->size);
+    struct jetstream_publish publish = {
+        .payload = {buf, (uint32_t)subject_size, (uint32_t)(text->size - subject_size)},
+        .header_size = (uint32_t)header_size,
+        .subject = slice_make(buf->data, subject_size),
+        .has_ref = true,
+        .is_internal = true,
+    };
+    if (!transform(stream, &publish)) {
+        release(&publish);
+        return false;
+    }
+    inbox_add(stream, &publish);
+    return true;
+}
+
+void jetstream_publish_marker(struct jetstream_stream *stream, struct slice subject)
+{
+    struct text text;
+    text_init(&text);
+    text_add(&text, subject);
+    text_add_text(&text, "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: ");
+    jetstream_time_write_duration(&text, stream->config->marker_ttl_ns / NS_PER_S * NS_PER_S);
+    text_add_text(&text, "\r\nNats-Rollup: sub\r\n\r\n");
+    if (!jetstream_publish_internal(stream, &text, subject.size, text.size - subject.size))
+        metric_add(&stream->js->dropped, 1);
+    text_deinit(&text);
+}
+
+bool jetstream_publish_receive(struct bus_service *service, struct bus_message *message)
+{
+    struct jetstream_stream *stream = ((struct jetstream_subject_service *)service)->stream;
+    size_t size = stream->inbox_size + stream->in_flight_size;
+    if (message->reply.size > 0 && message->reply.data[0] == '$' &&
+        !jetstream_creator_may_capture(stream, message->reply))
+        return false;
+    message->is_full = size > JETSTREAM_PUBLISH_FULL_SIZE;
+    if (size > JETSTREAM_PUBLISH_SIZE_MAX || !inbox_reserve(stream)) {
+        metric_add(&stream->js->dropped, 1);
+        return false;
+    }
+    struct jetstream_publish publish = {
+        .payload = message->payload,
+        .header_size = message->header_size,
+        .subject = message->subject,
+        .reply = message->reply,
+        .trace = message->trace,
+        .is_denied = message->run_as.data &&
+                     !broker_run_as_may_write(stream->js->core, message->run_as,
+                                              stream->account->name, stream->topic->name),
+    };
+    if ((stream->has_transform && !transform(stream, &publish)) ||
+        (publish.header_size > 0 && !clean_headers(&publish))) {
+        release(&publish);
+        return false;
+    }
+    message->trace = NULL;
+    if (publish.trace && publish.trace->is_only) {
+        report_trace(stream, &publish, NULL);
+        release(&publish);
+        return true;
+    }
+    inbox_add(stream, &publish);
+    return true;
+}
+
+void jetstream_publish_resume(struct jetstream_stream *stream)
+{
+    if (stream->inbox_count > 0)
+        core_task_post(stream->js->core, &stream->publish_task);
+    jetstream_source_resume(stream);
+}
+
+void jetstream_publish_refuse_all(struct jetstream_stream *stream,
+                                  const struct jetstream_api_error *api_error)
+{
+    struct bus *bus = stream->js->bus;
+    for (size_t i = 0; i < stream->inbox_count; i++) {
+        jetstream_batch_refuse(stream, stream->inbox[i].reply, api_error);
+        report_trace(stream, &stream->inbox[i], api_error);
+        release(&stream->inbox[i]);
+    }
+    stream->inbox_count = 0;
+    stream->inbox_size = 0;
+    bus->ops->flush(bus);
+}
+
+void jetstream_publish_init(struct jetstream_stream *stream)
+{
+    core_task_init(&stream->publish_task, publish_run);
+    core_timer_init(&stream->ids_timer, expire_ids);
+    list_init(&stream->atomic_batches);
+    map_init(&stream->fast_batches, core_random(stream->js->core));
+    jetstream_counters_init(stream);
+}
+
+void jetstream_publish_deinit(struct jetstream_stream *stream)
+{
+    struct jetstream_api_error gone;
+    jetstream_api_error_set(&gone, JETSTREAM_ERROR_STREAM_NOT_FOUND);
+    for (size_t i = 0; i < stream->inbox_count; i++) {
+        report_trace(stream, &stream->inbox[i], &gone);
+        release(&stream->inbox[i]);
+    }
+    core_task_cancel(&stream->publish_task);
+    core_timer_cancel(stream->js->core, &stream->ids_timer);
+    jetstream_atomic_batch_close(stream);
+    jetstream_fast_batch_close(stream);
+    map_deinit(&stream->fast_batches);
+    jetstream_counters_deinit(stream);
+    (void)jetstream_memory_resize(stream->js->budget, stream->inbox,
+                                  stream->inbox_capacity * sizeof(*stream->inbox), 0);
+    stream->inbox_count = stream->inbox_capacity = 0;
+    stream->inbox = NULL;
+}

@@ -1,0 +1,93 @@
+// Finds where a purge ends, then removes the earlier messages over several turns.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/purge.h"
+
+#include "jetstream/index/filter.h"
+#include "jetstream/stream/prune.h"
+#include "jetstream/stream/source_batch.h"
+
+#define CLOCK_CHECK_EVERY 64 /* messages between clock checks */
+/* Limit on the sequences that one purge skips: the log writes one batch per 2^31 of them. */
+#define SKIP_MAX (UINT64_C(1) << 36)
+
+struct jetstream_purge {
+    int64_t created_ns; /* detects a recreated stream */
+    uint64_t keep;      /* messages to keep that remain to be counted, from the end */
+    uint64_t seq;       /* messages below this sequence are removed */
+    struct jetstream_prune prune;
+};
+
+/* Moves purge->seq backwards past the messages to keep. */
+static enum err find_end(struct jetstream_stream *stream, struct slice filter,
+                         struct jetstream_purge *purge)
+{
+    struct jetstream_filter *messages =
+        jetstream_filter_new(stream->index, &filter, filter.size > 0 ? 1 : 0);
+    bool is_late = false;
+    if (!messages)
+        return ERR_NO_MEMORY;
+    for (; purge->keep > 0 && purge->seq > 0 && !is_late; purge->keep--) {
+        purge->seq = jetstream_filter_last(messages, purge->seq - 1);
+        is_late = purge->keep % CLOCK_CHECK_EVERY == 0 && core_time_is_up(stream->js->core);
+    }
+    jetstream_filter_free(messages);
+    return is_late && purge->keep > 0 && purge->seq > 0 ? ERR_AGAIN : ERR_OK;
+}
+
+static struct jetstream_purge *begin(const struct jetstream_stream *stream,
+                                     struct jetstream_request *request,
+                                     const struct jetstream_request_purge *params)
+{
+    struct jetstream_purge *purge = request->purge;
+    struct jetstream_index_state state;
+    if (purge && purge->created_ns == stream->created_ns)
+        return purge;
+    request->purge = purge = arena_alloc_array(&request->arena, 1, sizeof(*purge));
+    jetstream_index_state(stream->index, &state);
+    uint64_t end = state.last_seq + 1;
+    if (!purge)
+        return NULL;
+    purge->created_ns = stream->created_ns;
+    purge->keep = params->keep;
+    purge->seq = params->seq > 0 && params->keep == 0 ? MIN(params->seq, end) : end;
+    purge->prune.keep = purge->prune.count = 0;
+    purge->prune.has_name = false;
+    return purge;
+}
+
+/* A mirror never skips, because its sequences are those of its origin. */
+static enum err skip_to(struct jetstream_stream *stream, uint64_t seq)
+{
+    if (seq <= stream->next_seq || stream->config->mirror_count > 0)
+        return ERR_OK;
+    if (seq - stream->next_seq > SKIP_MAX || seq > (uint64_t)INT64_MAX / 2)
+        return ERR_TOO_LARGE;
+    if (!broker_keeper_is_ready(broker_partition_at(stream->topic, 0)))
+        return ERR_BUSY;
+    return jetstream_source_batch_skip_to(stream, seq);
+}
+
+enum err jetstream_purge(struct jetstream_stream *stream, struct jetstream_request *request,
+                         const struct jetstream_request_purge *params, uint64_t *out_count)
+{
+    bool is_all = params->filter.size == 0 || slice_equal_text(params->filter, ">");
+    struct slice filter = is_all ? SLICE_NULL : params->filter;
+    enum err err = is_all && params->keep == 0 ? skip_to(stream, params->seq) : ERR_OK;
+    if (err)
+        return err;
+    struct jetstream_purge *purge = begin(stream, request, params);
+    if (!purge)
+        return ERR_NO_MEMORY;
+    err = purge->keep > 0 ? find_end(stream, filter, purge) : ERR_OK;
+    if (!err) {
+        struct jetstream_index_state state;
+        jetstream_index_state(stream->index, &state);
+        purge->keep = 0;
+        purge->seq = purge->prune.before = MAX(purge->seq, state.first_seq);
+        bool is_over = is_all ? jetstream_prune_below(stream, purge->seq, &purge->prune.count)
+                              : jetstream_prune_some(stream, filter, &purge->prune);
+        err = is_over ? ERR_OK : ERR_AGAIN;
+    }
+    *out_count = purge->prune.count;
+    return err;
+}

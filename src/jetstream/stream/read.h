@@ -1,0 +1,46 @@
+// Reads the messages of streams, and caches the most recent reads.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "jetstream/stream/record_iter.h"
+#include "jetstream/stream/state.h"
+
+#define JETSTREAM_READ_WINDOWS_MAX 64 /* for all streams together */
+#define JETSTREAM_READ_AHEAD_SIZE  ((size_t)256 << 10)
+
+struct jetstream_read_result {
+    struct jetstream_parts parts;
+    int64_t time_ms;
+};
+
+/* Reads the message with sequence seq once it is durable. is_ahead enables read-ahead.
+ * - ERR_OK: *out is valid until the next call for any stream.
+ * - ERR_AGAIN: wait->ready will be called.
+ * - ERR_NOT_FOUND: the message is deleted or damaged.
+ * - ERR_NO_MEMORY: it cannot be read now (no memory, no file descriptors, or a disk error). */
+NODISCARD enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
+                                      struct jetstream_wait *wait,
+                                      struct jetstream_read_result *out);
+/* Reads the message with the next sequence, which must be durable. Call it only directly after a
+ * successful _get or _next. If it returns false, use jetstream_read_get(). */
+NODISCARD bool jetstream_read_next(struct jetstream *js, struct jetstream_read_result *out);
+/* The records that follow the message just read and share its batch and timestamp, for a loop that
+ * parses them itself. A plain record (lib/record/plain.h) with a key is a message without headers:
+ * the key is the subject, and the value is the payload. */
+struct jetstream_record_run {
+    struct slice records;
+    int64_t offset_delta;       /* offset delta of the next message */
+    int64_t timestamp_delta_ms; /* delta of a record with the same timestamp */
+};
+/* Call it only directly after a successful _get or _next. Returns false if no records follow, or if
+ * they need a different conversion. */
+NODISCARD bool jetstream_read_run(struct jetstream *js, int64_t time_ms,
+                                  struct jetstream_record_run *out);
+/* Consumes count messages of the row; rest holds the remaining records. */
+void jetstream_read_run_consume(struct jetstream *js, struct slice rest, size_t count);
+/* Wakes the waiting readers when the stream's durable sequence advances. */
+void jetstream_read_durable(struct jetstream_stream *stream);
+/* Drops the cached reads of a stream that is being closed or has lost messages. */
+void jetstream_read_forget(struct jetstream_stream *stream);
+/* Call after the reactor has stopped. */
+void jetstream_read_close(struct jetstream *js);

@@ -1,0 +1,105 @@
+// Scans for messages that are no longer needed, a few in each turn.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/retention_scan.h"
+
+#include "jetstream/stream/dispatcher.h"
+#include "jetstream/stream/limits.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/endian.h"
+
+#define CLOCK_CHECK_EVERY 64                /* messages between clock checks */
+#define ALL_AT_FIRST      UINT64_C(1000000) /* streams up to this size open after a full scan */
+
+/* A message of a work queue, or of a backup without consumers, is kept until its first consumer. */
+bool jetstream_retention_scan_is_due(struct jetstream_stream *stream, uint64_t seq)
+{
+    struct jetstream_message message;
+    if (jetstream_dispatcher_any_needs(stream, seq))
+        return false;
+    return (stream->config->retention == JETSTREAM_RETENTION_INTEREST &&
+            seq > stream->scan.held_seq) ||
+           (jetstream_index_get(stream->index, seq, &message) &&
+            jetstream_dispatcher_any_matches(stream, message.subject));
+}
+
+static void open_gate(struct jetstream_stream *stream)
+{
+    if (stream->scan.gate == 0)
+        return;
+    stream->scan.gate = 0;
+    jetstream_stream_resume(stream);
+}
+
+static void run(struct core *core, struct core_task *task)
+{
+    struct jetstream_stream *stream = CONTAINER_OF(task, struct jetstream_stream, scan.task);
+    uint64_t seq = jetstream_index_next(stream->index, stream->scan.seq);
+    for (unsigned i = 1; seq > 0 && stream->config->retention != JETSTREAM_RETENTION_LIMITS; i++) {
+        if (seq >= stream->scan.gate)
+            open_gate(stream);
+        if (jetstream_retention_scan_is_due(stream, seq))
+            (void)jetstream_limits_remove(stream, seq);
+        if (i % CLOCK_CHECK_EVERY == 0 && core_time_is_up(core)) {
+            stream->scan.seq = seq + 1;
+            core_task_post_long(core, task);
+            return;
+        }
+        seq = jetstream_index_next(stream->index, seq + 1);
+    }
+    open_gate(stream);
+}
+
+void jetstream_retention_scan_start(struct jetstream_stream *stream)
+{
+    stream->scan.seq = 1;
+    core_task_cancel(&stream->scan.task);
+    run(stream->js->core, &stream->scan.task);
+}
+
+/* Returns a sequence from which no message has yet been delivered to all of its consumers. */
+static uint64_t first_needed(const struct jetstream_stream *stream)
+{
+    uint64_t last = 1;
+    uint64_t least = UINT64_MAX;
+    struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
+    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
+        uint64_t next = jetstream_consumer_next_seq(dispatcher->consumer);
+        last = MAX(last, next);
+        if (jetstream_consumer_config_of(dispatcher->consumer)->filter_count == 0)
+            least = MIN(least, next);
+    }
+    return MIN(last, least);
+}
+
+void jetstream_retention_scan_hold(struct jetstream_stream *stream, uint64_t last_seq,
+                                   jetstream_state_done_fn done, void *arg)
+{
+    uint8_t state[sizeof(last_seq)];
+    be64_put(state, last_seq);
+    struct jetstream_state_record record = {.name = SLICE_LITERAL(JETSTREAM_RETENTION_SCAN_RECORD),
+                                            .config = SLICE_LITERAL("{}"),
+                                            .state = slice_make(state, sizeof(state)),
+                                            .is_for_opening = true};
+    jetstream_state_store_put(stream, &record, done, arg);
+}
+
+void jetstream_retention_scan_open(struct jetstream_stream *stream)
+{
+    struct slice held =
+        jetstream_state_store_get(stream, SLICE_LITERAL(JETSTREAM_RETENTION_SCAN_RECORD));
+    stream->scan.held_seq = held.size == sizeof(uint64_t) ? be64_get(held.data) : 0;
+    struct jetstream_index_state state;
+    jetstream_index_state(stream->index, &state);
+    stream->scan.gate = state.messages > ALL_AT_FIRST ? first_needed(stream) : UINT64_MAX;
+    jetstream_retention_scan_start(stream);
+}
+
+void jetstream_retention_scan_init(struct jetstream_stream *stream)
+{
+    core_task_init(&stream->scan.task, run);
+}
+
+void jetstream_retention_scan_stop(struct jetstream_stream *stream)
+{
+    core_task_cancel(&stream->scan.task);
+}

@@ -1,0 +1,547 @@
+// Runs mirrors and sources: wakes when an origin stream grows, and copies its durable messages.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/source.h"
+
+#include <stdlib.h>
+
+#include "broker/run_as.h"
+#include "jetstream/gocompat/time.h"
+#include "jetstream/index/filter.h"
+#include "jetstream/stream/account.h"
+#include "jetstream/stream/creator.h"
+#include "jetstream/stream/dispatcher.h"
+#include "jetstream/stream/limits.h"
+#include "jetstream/stream/publish.h"
+#include "jetstream/stream/retention_scan.h"
+#include "jetstream/stream/source_batch.h"
+#include "jetstream/stream/source_position.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/subject.h"
+
+#define CLOCK_CHECK_EVERY   32                  /* messages between clock checks */
+#define RETRY_NS            UINT64_C(125000000) /* after the first error */
+#define RETRY_DOUBLINGS_MAX 3U
+
+static struct jetstream_source *source_at(struct list *node)
+{
+    return LIST_ENTRY(node, struct jetstream_source, node);
+}
+
+static struct jetstream_source *follower_at(const struct list *node)
+{
+    return LIST_ENTRY((struct list *)(uintptr_t)node, struct jetstream_source, following);
+}
+
+/* --- retention in the origin stream ----------------------------------------------------------- */
+
+/* Returns the last origin sequence that the destination has stored durably. */
+static uint64_t kept_seq(const struct jetstream_source *source)
+{
+    if (source->stream->stage != JETSTREAM_STAGE_OPEN)
+        return 0;
+    if (jetstream_source_is_mirror(source))
+        return source->stream->durable_seq;
+    return source->position ? source->position->kept_seq : 0;
+}
+
+static bool has_interest(const struct jetstream_source *source, struct slice subject)
+{
+    const struct jetstream_source_config *config = source->config;
+    if (config->filter.size > 0)
+        return subject_matches(subject, config->filter);
+    for (size_t i = 0; i < config->mapping_count; i++)
+        if (config->mappings[i].source.size == 0 ||
+            subject_matches(subject, config->mappings[i].source))
+            return true;
+    return config->mapping_count == 0;
+}
+
+bool jetstream_source_any_matches(const struct jetstream_stream *stream, struct slice subject)
+{
+    for (const struct list *node = stream->followers.next; node != &stream->followers;
+         node = node->next)
+        if (has_interest(follower_at(node), subject))
+            return true;
+    return false;
+}
+
+bool jetstream_source_any_needs(const struct jetstream_stream *stream, uint64_t seq)
+{
+    struct jetstream_message message;
+    for (const struct list *node = stream->followers.next; node != &stream->followers;
+         node = node->next)
+        if (seq > kept_seq(follower_at(node)) &&
+            jetstream_index_get(stream->index, seq, &message) &&
+            has_interest(follower_at(node), message.subject))
+            return true;
+    return false;
+}
+
+/* Removes durably copied messages from an interest or work-queue origin, unless they are still
+ * needed there. */
+static void release(struct jetstream_source *source)
+{
+    struct jetstream_stream *origin = source->origin;
+    uint64_t last = kept_seq(source);
+    if (!source->filter || origin->config->retention == JETSTREAM_RETENTION_LIMITS)
+        return;
+    uint64_t seq = jetstream_filter_next(source->filter, source->released_seq + 1);
+    for (; seq > 0 && seq <= last; seq = jetstream_filter_next(source->filter, seq + 1))
+        if (!jetstream_dispatcher_any_needs(origin, seq))
+            (void)jetstream_limits_remove(origin, seq);
+    source->released_seq = MAX(last, source->released_seq);
+}
+
+/* --- copying ---------------------------------------------------------------------------------- */
+
+static void wake(struct jetstream_source *source)
+{
+    /* If a read is pending, its completion wakes the source. */
+    if (source->filter && list_empty(&source->wait.node) && !core_timer_is_set(&source->retry))
+        core_task_post(source->stream->js->core, &source->task);
+}
+
+/* Returns the origin sequence to start from when nothing has been copied yet. */
+static uint64_t first_seq(const struct jetstream_source *source)
+{
+    const struct jetstream_source_config *config = source->config;
+    struct jetstream_index_state state;
+    jetstream_index_state(source->origin->index, &state);
+    uint64_t seq = config->start_seq;
+    if (seq == 0 && config->has_start) {
+        seq = jetstream_index_at_time(source->origin->index,
+                                      jetstream_time_start_ms(config->start_ns));
+        seq = seq > 0 ? seq : state.last_seq + 1;
+    }
+    return MAX(seq, state.first_seq);
+}
+
+static enum err begin_mirror(struct jetstream_source *source)
+{
+    source->next_seq = source->stream->next_seq;
+    if (source->next_seq > 1)
+        return ERR_OK;
+    uint64_t first = first_seq(source);
+    enum err err = first > 1 ? jetstream_source_batch_skip_to(source->stream, first) : ERR_OK;
+    source->next_seq = err ? 0 : first;
+    return err;
+}
+
+/* Whether the stored position belongs to an earlier stream of the same name. A stream restored from
+ * a backup has messages older than its creation, and counts as the same stream. */
+static bool is_new(const struct jetstream_stream *origin, const char *before, const char *now)
+{
+    struct jetstream_index_state state;
+    jetstream_index_state(origin->index, &state);
+    return before[0] && memcmp(before, now, JETSTREAM_IDENTITY_SIZE) != 0 &&
+           (state.messages == 0 || state.first_ms >= origin->created_ns / JETSTREAM_NS_PER_MS);
+}
+
+static enum err begin(struct jetstream_source *source)
+{
+    char identity[JETSTREAM_IDENTITY_SIZE];
+    if (jetstream_source_is_mirror(source))
+        return begin_mirror(source);
+    struct jetstream_source_position *position =
+        jetstream_source_position_get(source->stream, text_slice(&source->key));
+    if (!position)
+        return ERR_NO_MEMORY;
+    source->position = position;
+    jetstream_source_position_identify(source->origin, identity);
+    if (is_new(source->origin, position->identity, identity)) {
+        log_info(
+            core_logger(source->stream->js->core), "jetstream",
+            "the source stream was recreated; copying it from the start source=%.*s stream=%.*s",
+            (int)source->origin->name.size, (const char *)source->origin->name.data,
+            (int)source->stream->name.size, (const char *)source->stream->name.data);
+        position->seq = 0;
+        position->copy_count = 0;
+    }
+    memcpy(position->identity, identity, sizeof(identity));
+    if (position->seq == 0)
+        position->seq = position->kept_seq = first_seq(source) - 1;
+    source->next_seq = position->seq + 1;
+    return ERR_OK;
+}
+
+static bool has_room(const struct jetstream_stream *stream)
+{
+    return stream->stage != JETSTREAM_STAGE_STALE &&
+           stream->in_flight_size <= JETSTREAM_PUBLISH_FULL_SIZE &&
+           broker_keeper_is_ready(broker_partition_at(stream->topic, 0)) && !stream->js->drained;
+}
+
+static enum err send_batch(struct jetstream_source *source, struct jetstream_source_batch **batch)
+{
+    enum err err = *batch ? jetstream_source_batch_send(*batch) : ERR_OK;
+    *batch = NULL;
+    if (err)
+        source->next_seq = 0; /* recomputed from the log by the next run */
+    return err;
+}
+
+/* Checks the message against the destination's limits. Returns ERR_AGAIN if other messages must be
+ * removed first. */
+static enum err admit(struct jetstream_source *source, const struct jetstream_read_result *found)
+{
+    struct jetstream_stream *stream = source->stream;
+    const struct jetstream_stream_config *config = stream->config;
+    const struct jetstream_parts *parts = &found->parts;
+    size_t size = parts->header.size + parts->payload.size;
+    if (config->max_msg_size > 0 && size > (uint64_t)config->max_msg_size)
+        return ERR_TOO_LARGE;
+    if (!budget_admits(stream->js->budget))
+        return ERR_NO_MEMORY;
+    if (!jetstream_account_has_room(stream, size))
+        return ERR_DISK_FULL;
+    uint32_t share =
+        jetstream_stream_size(stream, parts->subject.size, parts->header.size, parts->payload.size);
+    bool is_full = config->sealed || jetstream_limits_refuse(stream, parts->subject, share, false,
+                                                             &(struct jetstream_staged){0}) != NULL;
+    source->is_blocked |= is_full;
+    return is_full ? ERR_AGAIN : ERR_OK;
+}
+
+/* Returns ERR_AGAIN if nothing more can be copied now. */
+static enum err copy_one(struct jetstream_source *source, struct jetstream_source_batch **batch)
+{
+    struct jetstream_read_result found;
+    /* With discard: new, each message must be appended before the next one is checked. */
+    enum err err = source->stream->config->discard == JETSTREAM_DISCARD_NEW
+                       ? send_batch(source, batch)
+                       : ERR_OK;
+    if (err)
+        return err;
+    if (!has_room(source->stream)) {
+        source->is_blocked = true;
+        return ERR_AGAIN;
+    }
+    uint64_t seq = jetstream_filter_next(source->filter, source->next_seq);
+    if (seq == 0 || seq > source->origin->durable_seq)
+        return ERR_AGAIN;
+    err = jetstream_read_get(source->origin, seq, true, &source->wait, &found);
+    if (!err)
+        err = admit(source, &found);
+    bool is_first = !*batch;
+    if (!err && is_first && !(*batch = jetstream_source_batch_new(source)))
+        err = ERR_NO_MEMORY;
+    if (!err)
+        err = jetstream_source_batch_add(*batch, seq, &found);
+    if (err == ERR_TOO_LARGE && !is_first)
+        return send_batch(source, batch); /* the message is read again afterwards */
+    if (err && err != ERR_NOT_FOUND)      /* a deleted or damaged message is skipped */
+        return err;
+    source->next_seq = seq + 1;
+    return ERR_OK;
+}
+
+/* The stream's creator must still be allowed to read the origin and to write to the stream. */
+static bool may_copy(const struct jetstream_source *source)
+{
+    struct jetstream_stream *stream = source->stream;
+    struct slice run_as = stream->config->run_as;
+    struct slice origin = source->origin->topic->name;
+    if (jetstream_creator_may_read(stream, run_as, origin, &stream->creator) &&
+        (run_as.size == 0 || broker_run_as_may_write(stream->js->core, run_as,
+                                                     stream->account->name, stream->topic->name)))
+        return true;
+    struct slice creator = jetstream_creator_name(run_as);
+    if (source->err != ERR_ACCESS)
+        log_warn(core_logger(stream->js->core), "jetstream",
+                 "copying has stopped: the stream's creator may not read the origin or write to "
+                 "the stream stream=%.*s origin=%.*s maker=%.*s",
+                 (int)stream->name.size, (const char *)stream->name.data, (int)origin.size,
+                 (const char *)origin.data, (int)creator.size, (const char *)creator.data);
+    return false;
+}
+
+/* The delay grows with each consecutive error. Only the first error is logged. */
+static void retry_later(struct jetstream_source *source, enum err err)
+{
+    const struct jetstream_stream *stream = source->stream;
+    struct core *core = stream->js->core;
+    if (source->failures == 0 && err != ERR_ACCESS)
+        log_warn(core_logger(core), "jetstream",
+                 "cannot copy messages from an origin stream, will retry stream=%.*s origin=%.*s "
+                 "error=%s",
+                 (int)stream->name.size, (const char *)stream->name.data,
+                 (int)source->config->name.size, (const char *)source->config->name.data,
+                 err_text(err));
+    uint64_t pause_ns = RETRY_NS << MIN(source->failures, RETRY_DOUBLINGS_MAX);
+    source->failures++;
+    core_task_cancel(&source->task);
+    core_timer_set(core, &source->retry, core_now_ns(core) + pause_ns);
+}
+
+static void source_run(struct core *core, struct core_task *task)
+{
+    struct jetstream_source *source = CONTAINER_OF(task, struct jetstream_source, task);
+    struct jetstream_source_batch *batch = NULL;
+    list_remove(&source->wait.node);
+    source->is_blocked = !has_room(source->stream);
+    if (!source->filter || source->is_blocked)
+        return;
+    release(source);
+    enum err err = may_copy(source) ? ERR_OK : ERR_ACCESS;
+    if (!err && source->next_seq == 0)
+        err = begin(source);
+    for (unsigned i = 1; !err; i++) {
+        err = copy_one(source, &batch);
+        if (!err && i % CLOCK_CHECK_EVERY == 0 && core_time_is_up(core)) {
+            core_task_post(core, task);
+            break;
+        }
+    }
+    enum err sent = send_batch(source, &batch);
+    if (!err || err == ERR_AGAIN)
+        err = sent;
+    source->err = err == ERR_BUSY ? ERR_OK : err;
+    if (err == ERR_BUSY || err == ERR_TOO_LARGE)
+        source->is_blocked = true; /* until the log or the configuration changes */
+    else if (err)
+        retry_later(source, err);
+    else if (list_empty(&source->wait.node)) /* otherwise a read is still pending */
+        source->failures = 0;
+    jetstream_account_count(source->stream);
+    source->polled_ns = jetstream_state_now_ns(source->stream->js);
+}
+
+static void retry_run(struct core *core, struct core_timer *timer)
+{
+    wake(CONTAINER_OF(timer, struct jetstream_source, retry));
+}
+
+static void message_ready(struct jetstream_wait *wait)
+{
+    struct jetstream_source *source = CONTAINER_OF(wait, struct jetstream_source, wait);
+    core_task_post(source->stream->js->core, &source->task);
+}
+
+/* --- lifecycle -------------------------------------------------------------------------------- */
+
+/* Starts copying if both streams are open. */
+static void attach(struct jetstream_source *source)
+{
+    const struct jetstream_source_config *config = source->config;
+    struct jetstream_stream *origin = source->origin;
+    struct slice filters[1] = {config->filter};
+    size_t count = config->filter.size > 0;
+    if (!origin || source->filter || origin->stage != JETSTREAM_STAGE_OPEN ||
+        source->stream->stage != JETSTREAM_STAGE_OPEN)
+        return;
+    struct slice *patterns = filters;
+    if (config->mapping_count > 0) {
+        patterns = arena_alloc_array(&source->arena, config->mapping_count, sizeof(*patterns));
+        count = patterns ? config->mapping_count : 0;
+    }
+    for (size_t i = 0; i < config->mapping_count && i < count; i++)
+        patterns[i] =
+            config->mappings[i].source.size > 0 ? config->mappings[i].source : SLICE_LITERAL(">");
+    source->filter = patterns ? jetstream_filter_new(origin->index, patterns, count) : NULL;
+    if (!source->filter) {
+        log_error(core_logger(origin->js->core), "jetstream",
+                  "out of memory for copying a stream from=%.*s to=%.*s", (int)origin->name.size,
+                  (const char *)origin->name.data, (int)source->stream->name.size,
+                  (const char *)source->stream->name.data);
+        return;
+    }
+    source->polled_ns = jetstream_state_now_ns(source->stream->js);
+    wake(source);
+}
+
+uint64_t jetstream_source_lag(const struct jetstream_source *source)
+{
+    return source->filter && source->next_seq > 0
+               ? jetstream_filter_count(source->filter, source->next_seq)
+               : source->lag;
+}
+
+static void detach(struct jetstream_source *source)
+{
+    source->lag = jetstream_source_lag(source);
+    list_remove(&source->wait.node);
+    core_task_cancel(&source->task);
+    core_timer_cancel(source->stream->js->core, &source->retry);
+    jetstream_filter_free(source->filter);
+    source->filter = NULL;
+    source->next_seq = 0;
+    source->released_seq = 0;
+}
+
+static void set_origin(struct jetstream_source *source, struct jetstream_stream *origin)
+{
+    list_remove(&source->following);
+    list_push_back(origin ? &origin->followers : &source->stream->js->orphans, &source->following);
+    source->origin = origin;
+    attach(source);
+}
+
+static bool build_transforms(struct jetstream_source *source)
+{
+    const struct jetstream_source_config *config = source->config;
+    source->transforms =
+        arena_alloc_array(&source->arena, config->mapping_count, sizeof(*source->transforms));
+    for (size_t i = 0; source->transforms && i < config->mapping_count; i++) {
+        const struct jetstream_transform *mapping = &config->mappings[i];
+        struct slice pattern = mapping->source.size > 0 ? mapping->source : SLICE_LITERAL(">");
+        if (mapping->target.size > 0 &&
+            subject_transform_make(&source->arena, pattern, mapping->target,
+                                   &source->transforms[i]))
+            return false;
+    }
+    return source->transforms != NULL;
+}
+
+static void source_free(struct jetstream_source *source)
+{
+    detach(source);
+    list_remove(&source->node);
+    list_remove(&source->following);
+    text_deinit(&source->key);
+    arena_deinit(&source->arena);
+    free(source);
+}
+
+static void source_new(struct jetstream_stream *stream,
+                       const struct jetstream_source_config *config)
+{
+    struct jetstream_source *source = calloc(1, sizeof(*source));
+    if (source) {
+        source->stream = stream;
+        source->config = config;
+        source->wait.ready = message_ready;
+        list_init(&source->wait.node);
+        list_init(&source->following);
+        text_init(&source->key);
+        arena_init(&source->arena, 0);
+        core_task_init(&source->task, source_run);
+        core_timer_init(&source->retry, retry_run);
+        list_push_back(&stream->sources, &source->node);
+        jetstream_source_config_key(config, &source->key);
+        if (!source->key.failed && build_transforms(source)) {
+            set_origin(source, jetstream_stream_find(stream->account, config->name));
+            return;
+        }
+        source_free(source);
+    }
+    log_error(core_logger(stream->js->core), "jetstream",
+              "out of memory for a mirror or source stream=%.*s", (int)stream->name.size,
+              (const char *)stream->name.data);
+}
+
+static struct jetstream_source *source_find(struct list *sources,
+                                            const struct jetstream_source_config *config)
+{
+    struct jetstream_source *found = NULL;
+    struct text key;
+    text_init(&key);
+    jetstream_source_config_key(config, &key);
+    list_for_each (node, sources)
+        if (slice_equal(text_slice(&source_at(node)->key), text_slice(&key)))
+            found = source_at(node);
+    text_deinit(&key);
+    return found;
+}
+
+static void create_sources(struct jetstream_stream *stream)
+{
+    const struct jetstream_stream_config *config = stream->config;
+    if (config->mirror_count > 0)
+        source_new(stream, config->mirror);
+    for (size_t i = 0; i < config->source_count; i++)
+        source_new(stream, &config->sources[i]);
+}
+
+/* Frees the source, and lets the origin remove the messages that only this source needed. */
+static void source_delete(struct jetstream_source *source)
+{
+    struct jetstream_stream *origin = source->origin;
+    source_free(source);
+    if (origin && origin->stage == JETSTREAM_STAGE_OPEN &&
+        origin->config->retention == JETSTREAM_RETENTION_INTEREST)
+        jetstream_retention_scan_start(origin);
+}
+
+void jetstream_source_start(struct jetstream_stream *stream)
+{
+    list_for_each_safe (node, following, &stream->js->orphans) {
+        struct jetstream_source *source = follower_at(node);
+        if (source->stream->account == stream->account &&
+            slice_equal(source->config->name, stream->name))
+            set_origin(source, stream);
+    }
+    create_sources(stream);
+}
+
+/* Keeps an existing source running under the new configuration. */
+static void source_reconfigure(struct jetstream_source *source,
+                               const struct jetstream_source_config *config)
+{
+    source->config = config;
+    arena_reset(&source->arena);
+    if (!build_transforms(source))
+        detach(source);
+    list_remove(&source->node);
+    list_push_back(&source->stream->sources, &source->node);
+}
+
+void jetstream_source_reconfigured(struct jetstream_stream *stream)
+{
+    const struct jetstream_stream_config *config = stream->config;
+    const struct jetstream_source_config *origins =
+        config->mirror_count > 0 ? config->mirror : config->sources;
+    size_t count = config->mirror_count + config->source_count;
+    struct list before;
+    struct list *node;
+    list_init(&before);
+    list_splice_back(&before, &stream->sources);
+    for (size_t i = 0; i < count; i++) {
+        struct jetstream_source *known = source_find(&before, &origins[i]);
+        if (known)
+            source_reconfigure(known, &origins[i]);
+        else
+            source_new(stream, &origins[i]);
+    }
+    while ((node = list_first(&before)))
+        source_delete(source_at(node));
+    jetstream_source_resume(stream); /* the limits may have been raised */
+}
+
+void jetstream_source_stop(struct jetstream_stream *stream)
+{
+    struct list *node;
+    while ((node = list_first(&stream->sources))) {
+        if (stream->is_deleted)
+            source_delete(source_at(node));
+        else
+            source_free(source_at(node));
+    }
+    while ((node = list_first(&stream->followers))) {
+        detach(follower_at(node));
+        set_origin(follower_at(node), NULL);
+    }
+}
+
+void jetstream_source_opened(struct jetstream_stream *stream)
+{
+    list_for_each (node, &stream->sources)
+        attach(source_at(node));
+    list_for_each (node, &stream->followers)
+        attach(follower_at(node));
+}
+
+void jetstream_source_notify(struct jetstream_stream *stream)
+{
+    list_for_each (node, &stream->followers)
+        wake(follower_at(node));
+    jetstream_source_position_durable(stream);
+    list_for_each (node, &stream->sources)
+        release(source_at(node));
+}
+
+void jetstream_source_resume(struct jetstream_stream *stream)
+{
+    list_for_each (node, &stream->sources)
+        if (source_at(node)->is_blocked)
+            wake(source_at(node));
+}

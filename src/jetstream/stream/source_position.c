@@ -1,0 +1,268 @@
+// Tracks a stream's source positions in memory, recovers them from its log, and stores them.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/source_position.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "jetstream/stream/account.h"
+#include "jetstream/stream/stream.h"
+#include "lib/wire/nats_headers.h"
+
+#define NAME "*sources" /* not a valid consumer name */
+
+static struct jetstream_source_position *position_at(struct list *node)
+{
+    return LIST_ENTRY(node, struct jetstream_source_position, node);
+}
+
+void jetstream_source_position_identify(const struct jetstream_stream *stream,
+                                        char out[JETSTREAM_IDENTITY_SIZE])
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    for (size_t i = 0; i < JETSTREAM_IDENTITY_SIZE; i++) {
+        const uint8_t *bytes = stream->topic->id.bytes;
+        out[i] = digits[(bytes[i] ^ bytes[i + JETSTREAM_IDENTITY_SIZE]) % (sizeof(digits) - 1)];
+    }
+}
+
+struct jetstream_source_position *jetstream_source_position_get(struct jetstream_stream *stream,
+                                                                struct slice key)
+{
+    list_for_each (node, &stream->positions) {
+        struct jetstream_source_position *position = position_at(node);
+        if (slice_equal(slice_make(position->key, position->key_size), key))
+            return position;
+    }
+    struct jetstream_source_position *position = calloc(1, sizeof(*position) + key.size);
+    if (!position)
+        return NULL;
+    memcpy(position->key, key.data, key.size);
+    position->key_size = key.size;
+    list_push_back(&stream->positions, &position->node);
+    return position;
+}
+
+void jetstream_source_position_advance(struct jetstream_stream *stream,
+                                       struct jetstream_source_position *position, uint64_t seq,
+                                       uint64_t own_seq)
+{
+    position->seq = seq;
+    stream->positions_version++;
+    /* If the array is full, the last entry is overwritten and the origin is notified a little
+     * later. */
+    position->copy_count = MIN(position->copy_count + 1, (size_t)JETSTREAM_COPIES_MAX);
+    position->copies[position->copy_count - 1].own_seq = own_seq;
+    position->copies[position->copy_count - 1].seq = seq;
+    jetstream_source_position_durable(stream);
+}
+
+void jetstream_source_position_durable(struct jetstream_stream *stream)
+{
+    list_for_each (node, &stream->positions) {
+        struct jetstream_source_position *position = position_at(node);
+        size_t count = 0;
+        while (count < position->copy_count &&
+               position->copies[count].own_seq <= stream->durable_seq)
+            position->kept_seq = position->copies[count++].seq;
+        position->copy_count -= count;
+        memmove(position->copies, position->copies + count,
+                position->copy_count * sizeof(*position->copies));
+    }
+}
+
+/* --- recovery from the log -------------------------------------------------------------------- */
+
+/* Returns the text before the separator, and removes both from *rest. */
+static struct slice next_word(struct slice *rest, char blank)
+{
+    const uint8_t *end = rest->size > 0 ? memchr(rest->data, blank, rest->size) : NULL;
+    size_t size = end ? (size_t)(end - rest->data) : rest->size;
+    struct slice word = slice_make(rest->data, size);
+    size += end != NULL;
+    *rest = slice_make(rest->data + size, rest->size - size);
+    return word;
+}
+
+static void set(struct jetstream_stream *stream, struct slice key, uint64_t seq,
+                struct slice identity)
+{
+    struct jetstream_source_position *position = jetstream_source_position_get(stream, key);
+    if (!position) {
+        log_error(core_logger(stream->js->core), "jetstream",
+                  "out of memory for a source position stream=%.*s", (int)stream->name.size,
+                  (const char *)stream->name.data);
+        return;
+    }
+    position->seq = position->kept_seq = seq;
+    memset(position->identity, 0, sizeof(position->identity));
+    if (identity.size == sizeof(position->identity))
+        memcpy(position->identity, identity.data, identity.size);
+}
+
+void jetstream_source_position_recover(struct jetstream_stream *stream, uint64_t own_seq,
+                                       struct slice header)
+{
+    struct slice words[6];
+    struct slice rest;
+    struct text key;
+    uint64_t seq;
+    if (own_seq <= stream->positions_seq ||
+        !wire_nats_headers_find(header, "Nats-Stream-Source", &rest))
+        return;
+    for (size_t i = 0; i < COUNT_OF(words); i++)
+        words[i] = next_word(&rest, ' ');
+    if (words[3].size == 0 || !text_parse_u64(words[1], &seq))
+        return;
+    text_init(&key);
+    text_add_format(&key, "%.*s %.*s %.*s", (int)words[0].size, (const char *)words[0].data,
+                    (int)words[2].size, (const char *)words[2].data, (int)words[3].size,
+                    (const char *)words[3].data);
+    if (!key.failed)
+        set(stream, text_slice(&key), seq, words[5]);
+    stream->positions_version++;
+    text_deinit(&key);
+}
+
+/* --- the stored record ------------------------------------------------------------------------ */
+
+void jetstream_source_position_read(struct jetstream_stream *stream, struct slice state)
+{
+    uint64_t own_seq;
+    if (!state.data || !text_parse_u64(next_word(&state, '\n'), &own_seq) ||
+        own_seq < stream->positions_seq)
+        return;
+    stream->positions_seq = own_seq;
+    while (state.size > 0) {
+        struct slice key = next_word(&state, '\n');
+        uint64_t seq;
+        bool is_good = text_parse_u64(next_word(&key, ' '), &seq);
+        struct slice identity = next_word(&key, ' ');
+        if (is_good && key.size > 0)
+            set(stream, key, seq, identity);
+    }
+}
+
+void jetstream_source_position_load(struct jetstream_stream *stream)
+{
+    jetstream_source_position_read(stream, jetstream_state_store_get(stream, SLICE_LITERAL(NAME)));
+}
+
+/* A pending write of the record. */
+struct storing {
+    struct jetstream_stream *stream; /* a reference */
+    uint64_t version;
+    jetstream_state_done_fn done;
+    void *arg;
+};
+
+static void stored(void *arg, enum err err)
+{
+    struct storing *storing = arg;
+    struct jetstream_stream *stream = storing->stream;
+    if (!err)
+        stream->positions_stored = MAX(stream->positions_stored, storing->version);
+    storing->done(storing->arg, err);
+    free(storing);
+    jetstream_stream_unref(stream);
+}
+
+static void add_position(const struct jetstream_source_position *position, struct text *out)
+{
+    bool is_known = position->identity[0];
+    text_add_format(out, "%" PRIu64 " %.*s ", position->kept_seq,
+                    is_known ? JETSTREAM_IDENTITY_SIZE : 1, is_known ? position->identity : "-");
+    text_add(out, slice_make(position->key, position->key_size));
+    text_add_text(out, "\n");
+}
+
+void jetstream_source_position_write(const struct jetstream_stream *stream, struct text *out)
+{
+    text_add_format(out, "%" PRIu64 "\n", stream->durable_seq);
+    list_for_each (node, &stream->positions)
+        add_position(position_at(node), out);
+}
+
+void jetstream_source_position_store(struct jetstream_stream *stream, jetstream_state_done_fn done,
+                                     void *arg)
+{
+    struct text state;
+    struct storing *storing =
+        stream->positions_stored < stream->positions_version ? calloc(1, sizeof(*storing)) : NULL;
+    if (!storing) {
+        done(arg, stream->positions_stored < stream->positions_version ? ERR_NO_MEMORY : ERR_OK);
+        return;
+    }
+    *storing = (struct storing){jetstream_stream_ref(stream), stream->positions_version, done, arg};
+    text_init(&state);
+    jetstream_source_position_write(stream, &state);
+    list_for_each (node, &stream->positions)
+        if (position_at(node)->copy_count > 0)
+            storing->version = 0; /* some copies are not durable yet: store again later */
+    struct jetstream_state_record record = {
+        .name = SLICE_LITERAL(NAME), .config = SLICE_LITERAL("{}"), .state = text_slice(&state)};
+    if (state.failed)
+        stored(storing, ERR_NO_MEMORY);
+    else
+        jetstream_state_store_put(stream, &record, stored, storing);
+    text_deinit(&state);
+}
+
+/* --- all streams ------------------------------------------------------------------------------ */
+
+struct storing_all {
+    struct jetstream *js;
+    size_t left;
+    void (*done)(struct jetstream *js);
+};
+
+static void one_is_stored(void *arg, enum err err)
+{
+    struct storing_all *storing = arg;
+    struct jetstream *js = storing->js;
+    if (err)
+        log_error(
+            core_logger(js->core), "jetstream",
+            "cannot store source positions; the next start recovers them from the logs error=%s",
+            err_text(err));
+    if (--storing->left > 0)
+        return;
+    storing->done(js);
+    free(storing);
+}
+
+void jetstream_source_position_store_all(struct jetstream *js, void (*done)(struct jetstream *js))
+{
+    struct storing_all *storing = calloc(1, sizeof(*storing));
+    if (!storing) {
+        done(js);
+        return;
+    }
+    *storing = (struct storing_all){.js = js, .left = 1, .done = done};
+    struct jetstream_account *account = jetstream_account_after(js, NULL);
+    for (; account; account = jetstream_account_after(js, account)) {
+        struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+        for (; stream; stream = jetstream_stream_after(account, stream->name)) {
+            if (stream->stage != JETSTREAM_STAGE_OPEN || stream->config->source_count == 0)
+                continue;
+            storing->left++;
+            stream->positions_version++; /* at least the covered sequence may have changed */
+            jetstream_source_position_store(stream, one_is_stored, storing);
+        }
+    }
+    one_is_stored(storing, ERR_OK);
+}
+
+static void erased(void *arg, enum err err)
+{
+}
+
+void jetstream_source_position_close(struct jetstream_stream *stream)
+{
+    struct jetstream_state_record record = {.name = SLICE_LITERAL(NAME)};
+    struct list *node;
+    if (stream->is_deleted && !list_empty(&stream->positions))
+        jetstream_state_store_put(stream, &record, erased, NULL);
+    while ((node = list_pop_front(&stream->positions)))
+        free(position_at(node));
+}

@@ -1,0 +1,294 @@
+// JetStream's state on core 0: accounts, streams, publishes, consumers and requests.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/keeper.h"
+#include "broker/statelog/statelog.h"
+#include "jetstream/consumer/ack_subject.h"
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/index/dedup.h"
+#include "jetstream/index/ttl.h"
+#include "jetstream/stream/options.h"
+#include "jetstream/stream/record.h"
+#include "lib/base/metrics.h"
+#include "lib/base/subject_transform.h"
+#include "lib/base/tree.h"
+#include "lib/bus/bus.h"
+
+#define JETSTREAM_NS_PER_MS INT64_C(1000000)
+#define JETSTREAM_API_LEVEL 5
+
+struct interest;
+struct jetstream_dispatcher;
+struct jetstream_checkpoint;
+
+/* A NATS account, which has its own streams. */
+struct jetstream_account {
+    struct list node;
+    struct jetstream *js;
+    struct bus_account limits; /* use the number and name below instead */
+    uint32_t number;           /* UINT32_MAX if the account is not configured */
+    struct slice name;
+    struct tree streams;    /* struct jetstream_stream, by name */
+    struct bus_service api; /* $JS.API.> */
+    struct bus_service acks;
+    struct bus_service flow;
+    uint64_t sizes[2]; /* total bytes of its streams, by enum jetstream_storage */
+    uint64_t request_count;
+    uint64_t error_count;
+    uint8_t text[]; /* storage for name */
+};
+
+/* The cached authorization of a creator (creator.h). All zeros means that nothing is cached. */
+struct jetstream_creator_cache {
+    uint64_t generation; /* users_generation at the last check */
+    int64_t until_ms;    /* wall-clock time of the next check */
+    bool is_authorized;
+};
+
+struct jetstream_request;
+struct jetstream_stream;
+
+/* The calls from streams up to the API and to restores. jetstream_open() sets them. */
+struct jetstream_upcall_ops {
+    bool (*api_receive)(struct bus_service *service, struct bus_message *message);
+    /* Sends an error response and frees the request. */
+    void (*api_refuse)(struct jetstream_request *request,
+                       const struct jetstream_api_error *api_error);
+    /* These three are described in jetstream/restore.h. */
+    bool (*restore_attach)(struct jetstream_stream *stream);
+    int64_t (*restore_first_offset)(const struct jetstream_stream *stream);
+    void (*restore_detach)(struct jetstream_stream *stream);
+    /* Reading the stored state of consumers has finished with this result. */
+    void (*state_loaded)(struct jetstream *js, enum err err);
+};
+
+struct jetstream {
+    struct jetstream_options options;
+    const struct jetstream_upcall_ops *upcalls;
+    struct core *core;
+    struct bus *bus;
+    struct budget *budget;
+    struct list accounts;             /* struct jetstream_account; $G comes first */
+    struct jetstream_account *global; /* $G */
+    struct core_task account_task;
+    uint64_t users_generation; /* incremented when accounts or users change */
+    struct list requests;      /* struct jetstream_request, in arrival order */
+    struct core_task begin_task;
+    unsigned begin_left; /* startup steps left before requests are served */
+    struct core_task request_task;
+    size_t waiting_count; /* requests without a response yet */
+    struct broker_topic_listener topics;
+    struct statelog log;          /* the state store: state_store.c */
+    struct map loaded;            /* records of streams that have not opened yet, by topic id */
+    uint64_t damage;              /* fingerprint of the unreadable records (damage.h); 0 if none */
+    struct core_timer load_timer; /* reloads the records after a temporary error */
+    enum err load_err;            /* that error; ERR_OK once they are read */
+    size_t holds;                 /* pending operations that a drain waits for */
+    void (*holds_released)(struct jetstream *js); /* NULL unless draining */
+    void (*drained)(void *arg);
+    void *drained_arg;
+    void (*saved)(struct jetstream *js); /* called when the final checkpoints are written */
+    size_t saves_left;
+    struct list restores;  /* restore.c */
+    struct list snapshots; /* snapshot.c */
+    struct list windows;   /* read.c */
+    struct list orphans;   /* struct jetstream_source whose origin does not exist */
+    size_t window_count;
+    struct map zones;                            /* time zones used by schedules: zones.h */
+    struct text scratch;                         /* backs the message that was read last */
+    struct jetstream_ack_subject ack_subject;    /* ack subject of the message sent last */
+    struct jetstream_dispatcher *ack_dispatcher; /* target of the last ack, or NULL */
+    struct build build;                          /* memory for the next batch */
+    bool is_ready;                               /* consumers are loaded and requests are served */
+    uint64_t sizes[2];                           /* total stream bytes, by enum jetstream_storage */
+    size_t atomic_count;                         /* open atomic batches of all streams */
+    size_t fast_count;
+    struct metric_counter dropped; /* publishes dropped for lack of room */
+};
+
+/* An API request, from its arrival until its response. */
+struct jetstream_request {
+    struct list node;
+    struct jetstream *js;
+    struct jetstream_account *account;
+    struct buf *buf; /* a reference; the slices below point into it */
+    struct slice subject;
+    struct slice reply;
+    struct slice header;
+    struct slice body;
+    struct slice client; /* client info as JSON; null if unknown */
+    struct slice run_as; /* run-as identity (broker/run_as.h); null if unrestricted */
+    const char *type;    /* response type; empty if the response is not JSON */
+    bool is_counted;
+    bool needs_newer_api;              /* the client requires a newer server */
+    struct jetstream_direct *direct;   /* state of a DIRECT.GET with several responses */
+    struct jetstream_restore *restore; /* a restore that waits for its topic */
+    struct jetstream_purge *purge;     /* a purge in progress */
+    struct jetstream_listing *listing; /* a subject listing in progress */
+    struct slice created;              /* name of the consumer that it created */
+    bool is_silent;                    /* send no response instead of an error */
+    bool is_restored;                  /* STREAM.CREATE: only reports a restored stream */
+    bool is_settled;                   /* jetstream_limits_settle() has finished, */
+    enum err settle_err;               /* with this result */
+    bool is_done;                      /* the operation is complete; only respond */
+    struct text out;                   /* the response */
+    struct arena arena;
+};
+
+enum jetstream_stage {
+    JETSTREAM_STAGE_COLD,    /* the log has not been read yet */
+    JETSTREAM_STAGE_LOADING, /* the log is being read */
+    JETSTREAM_STAGE_STALE,   /* the log lost messages and will be read again */
+    JETSTREAM_STAGE_OPEN,
+    JETSTREAM_STAGE_BROKEN, /* the log cannot be read; retried later */
+    JETSTREAM_STAGE_CLOSED,
+};
+
+/* A waiter for a message that must be read first (read.h). */
+struct jetstream_wait {
+    void (*ready)(struct jetstream_wait *wait); /* retry now; never called synchronously */
+    struct list node; /* list_init() it first; list_remove() cancels the wait */
+};
+
+/* The cached last values of a counter stream. */
+struct jetstream_counters {
+    struct map by_subject;
+    struct list used; /* most recently used first */
+    size_t size;      /* bytes */
+    struct jetstream_wait wait;
+};
+
+/* Message schedules of a stream: schedules.h. */
+struct jetstream_schedules {
+    struct map by_subject; /* struct schedule */
+    struct map by_seq;
+    struct tree due;
+    struct core_timer timer;
+    struct jetstream_wait wait;
+};
+
+/* A message that was published on a subject of the stream. */
+struct jetstream_publish {
+    struct buf_range payload;
+    uint32_t header_size;
+    bool has_ref; /* holds a reference to payload.buf; else a later inbox entry does */
+    struct slice subject;
+    struct slice reply;
+    bool is_internal;        /* published by the server, not by a client */
+    bool is_denied;          /* the publisher may not write to the stream */
+    struct bus_trace *trace; /* NULL if not traced */
+};
+
+/* Messages that were removed from the index but are still in the log. */
+struct jetstream_pending_deletes {
+    struct core_timer timer; /* triggers the next flush to the log */
+    int64_t *holes;          /* offsets */
+    size_t count;
+    size_t capacity;
+    size_t flushes;                 /* flushes in flight */
+    struct jetstream_flush *newest; /* a new flush completes after this one; may be NULL */
+    uint64_t trimmed_seq;           /* a trim below this sequence was sent to the log */
+};
+
+/* The scan for messages that are no longer needed (retention_scan.h). */
+struct jetstream_retention_scan {
+    struct core_task task;
+    uint64_t seq;      /* where the scan resumes */
+    uint64_t gate;     /* requests and consumers wait until the scan gets here; 0 if not */
+    uint64_t held_seq; /* last sequence of a backup without consumers; 0 if none */
+};
+
+/* The subscription for one subject of a stream. */
+struct jetstream_subject_service {
+    struct bus_service service;
+    struct jetstream_stream *stream;
+};
+
+struct jetstream_stream {
+    struct tree_node node;
+    struct slice name;
+    struct jetstream *js;
+    struct jetstream_account *account;
+    uint64_t size; /* its share of the account's sizes */
+    unsigned refs;
+    int64_t created_ns;
+    const struct broker_topic *topic; /* a reference */
+    struct jetstream_stream_config *config;
+    struct jetstream_record_context place;
+    struct subject_transform transform; /* valid if has_transform */
+    bool has_transform;
+    struct subject_transform republish; /* valid if has_republish */
+    bool has_republish;
+    struct list copies;                     /* to republish once their messages are durable */
+    bool is_republish_denied;               /* the stream's creator may not republish */
+    struct jetstream_creator_cache creator; /* cached authorization of the stream's creator */
+    uint8_t prefix[256 + 8];                /* storage for place.key_prefix */
+    struct jetstream_subject_service *subjects;
+    size_t subject_count;
+
+    struct broker_keeper keeper;
+    struct broker_keeper_set hook_set;
+    struct core_timer hook_timer;
+    struct core_timer reopen_timer;
+    uint64_t stale_ns;    /* time of the last failed write; 0 if none */
+    unsigned stale_count; /* writes that failed in close succession */
+    bool is_kept;         /* the hook is installed on the partition */
+    bool is_deleted;      /* the topic is being deleted */
+    bool is_new;          /* created during this run, so no record of it can be lost */
+    bool is_suspended;    /* consumer-based retention is suspended: damage.h */
+    uint64_t damage;      /* fingerprint of its consumers that cannot be restored */
+    unsigned failures;    /* consecutive failed attempts to read the log */
+    enum err failure;     /* error of the last attempt */
+    enum jetstream_stage stage;
+    struct jetstream_load *load; /* while it is loading */
+    struct jetstream_index *index;
+    int64_t applied;                         /* max_msgs_per_subject already enforced */
+    struct jetstream_checkpoint *checkpoint; /* NULL if none yet */
+    uint64_t checkpoint_at;                  /* next_seq at which one may be due */
+    struct jetstream_dedup dedup;            /* message ids */
+    struct core_timer ids_timer;             /* expires them while no messages arrive */
+    struct budget_overhead overhead;         /* the stream and its configuration */
+    uint64_t next_seq;                       /* sequence of the next message */
+    uint64_t durable_seq;                    /* messages up to here are durable */
+    struct list waiting;                     /* struct jetstream_request, until it opens */
+    struct list early; /* struct jetstream_wait for messages that are not durable */
+
+    struct jetstream_publish *inbox;
+    size_t inbox_count;
+    size_t inbox_capacity;
+    size_t inbox_size;          /* bytes of payload */
+    struct list atomic_batches; /* struct jetstream_atomic_batch: uncommitted batches */
+    size_t atomic_count;
+    struct map fast_batches; /* struct jetstream_fast_batch, by id */
+    struct jetstream_counters counters;
+    unsigned appends_in_flight;
+    size_t in_flight_size; /* bytes of messages that are not durable yet */
+    struct core_task publish_task;
+
+    struct jetstream_pending_deletes deletes;
+    struct jetstream_retention_scan scan;
+    struct list prunes; /* pending removal jobs: prune.h */
+    struct core_task prune_task;
+    struct jetstream_ttl ttl;
+    struct jetstream_schedules schedules;
+    struct map special;       /* sequence << 2 | enum jetstream_special, by sequence */
+    struct core_timer expiry; /* for the next message to expire by max_age or TTL */
+    int64_t expiry_ms;        /* wall-clock deadline of that timer, while it is set */
+
+    struct tree dispatchers;
+    struct list waiters;        /* dispatchers that wait for messages */
+    uint64_t notified_seq;      /* they were notified of messages up to here */
+    struct interest *matches;   /* consumer_match.h; NULL if there are few consumers */
+    struct list sources;        /* struct jetstream_source: mirror or sources */
+    struct list followers;      /* mirrors and sources that copy from this stream */
+    struct list positions;      /* struct jetstream_source_position: positions in sources */
+    uint64_t positions_seq;     /* last local sequence that the loaded positions cover */
+    uint64_t positions_version; /* version of the positions in memory */
+    uint64_t positions_stored;  /* version of the newest durable record */
+};
+
+static inline int64_t jetstream_state_now_ns(const struct jetstream *js)
+{
+    return core_wall_ms(js->core) * JETSTREAM_NS_PER_MS;
+}

@@ -1,0 +1,600 @@
+// Stores the records of consumers in an internal topic.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/state_store.h"
+
+#include <stdlib.h>
+
+#include "jetstream/stream/account.h"
+#include "jetstream/stream/damage.h"
+#include "jetstream/stream/drain.h"
+#include "jetstream/stream/limits.h"
+#include "jetstream/stream/removals.h"
+#include "jetstream/stream/retention_scan.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/endian.h"
+
+#define RECORD_VERSION 1
+#define KEY_SIZE_MIN   (1 + 16)
+#define VALUE_SIZE_MIN (1 + 4 + 8 + 4)
+#define WRITE_DELAY_NS UINT64_C(100000000)
+#define SEGMENT_BYTES  "67108864"
+
+/* A pending write of one record. */
+struct jetstream_state_write {
+    struct broker_call call;
+    struct broker_append append;
+    struct jetstream *js;
+    struct jetstream_dispatcher *dispatcher; /* NULL if it was closed, or for a deletion */
+    struct text key;
+    struct text value;
+    bool is_erased;
+    uint64_t version;
+    struct list waits; /* struct write_wait */
+};
+
+/* A callback that waits for the state to be durable. */
+struct write_wait {
+    struct list node;
+    jetstream_state_done_fn done;
+    void *arg;
+};
+
+/* A double acknowledgement whose reply waits for the state to be durable. */
+struct acked {
+    struct jetstream *js;
+    uint32_t account;
+    size_t size;
+    uint8_t reply[];
+};
+
+/* A loaded record, kept until its stream opens. */
+struct loaded {
+    struct slice name;
+    struct slice value;
+    uint8_t bytes[];
+};
+
+/* The records of one stream. */
+struct loaded_stream {
+    uint8_t topic[16];
+    struct map records; /* struct kept, by name */
+};
+
+static void write_start(struct jetstream_dispatcher *dispatcher);
+static enum err remember(struct jetstream *js, struct slice key, struct slice value);
+
+static void waits_end(struct list *waits, enum err err)
+{
+    struct list *node;
+    while ((node = list_pop_front(waits))) {
+        struct write_wait *wait = LIST_ENTRY(node, struct write_wait, node);
+        wait->done(wait->arg, err);
+        free(wait);
+    }
+}
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+bool jetstream_state_store_persists(const struct jetstream_stream *stream,
+                                    const struct jetstream_consumer_config *config)
+{
+    return config->is_durable || (!config->mem_storage && !config->is_direct &&
+                                  stream->config->storage == JETSTREAM_STORAGE_FILE);
+}
+
+static bool is_stored(const struct jetstream_dispatcher *dispatcher)
+{
+    return jetstream_state_store_persists(dispatcher->stream,
+                                          jetstream_consumer_config_of(dispatcher->consumer));
+}
+
+static bool has_changes(const struct jetstream_dispatcher *dispatcher)
+{
+    return is_stored(dispatcher) &&
+           jetstream_consumer_version(dispatcher->consumer) != dispatcher->version_stored;
+}
+
+static void write_free(struct jetstream_state_write *write)
+{
+    text_deinit(&write->key);
+    text_deinit(&write->value);
+    free(write);
+}
+
+static void write_done(struct broker_call *call)
+{
+    struct jetstream_state_write *write = CONTAINER_OF(call, struct jetstream_state_write, call);
+    struct jetstream_dispatcher *dispatcher = write->dispatcher;
+    struct jetstream *js = write->js;
+    enum err err = call->err;
+    if (err)
+        log_warn(core_logger(js->core), "jetstream",
+                 "cannot store the state of a consumer error=%s", err_name(err));
+    if (dispatcher) {
+        dispatcher->write = NULL;
+        if (!err)
+            dispatcher->version_stored = write->version;
+    }
+    waits_end(&write->waits, err);
+    js->bus->ops->flush(js->bus);
+    write_free(write);
+    bool is_last_chance = js->drained && !err;
+    if (dispatcher &&
+        (!list_empty(&dispatcher->acked) || (is_last_chance && has_changes(dispatcher))))
+        write_start(dispatcher);
+    else if (dispatcher)
+        jetstream_state_store_schedule(dispatcher);
+    jetstream_drain_release(js);
+}
+
+static void write_appended(struct broker_call *call)
+{
+    struct jetstream_state_write *write =
+        CONTAINER_OF(call, struct jetstream_state_write, append.call);
+    buf_unref(write->append.batch.buf);
+    broker_call_finish(write->js->core, &write->call, call->err);
+}
+
+static void write_serve(struct core *core, struct broker_call *call)
+{
+    struct jetstream_state_write *write = CONTAINER_OF(call, struct jetstream_state_write, call);
+    struct statelog_partition *partition;
+    if (statelog_enter(&write->js->log, call, text_slice(&write->key), true, &partition) ==
+        STATELOG_WAIT)
+        return;
+    struct build_record record = {
+        .timestamp_ms = core_wall_ms(core),
+        .key = text_slice(&write->key),
+        .value = write->is_erased ? SLICE_NULL : text_slice(&write->value),
+    };
+    write->append = (struct broker_append){.call.done = write_appended};
+    statelog_append(&write->js->log, partition->index, &record, &write->append);
+}
+
+static void add_key(const struct jetstream_stream *stream, struct slice name, struct text *out)
+{
+    uint8_t version = RECORD_VERSION;
+    text_add(out, slice_make(&version, 1));
+    text_add(out, slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes)));
+    text_add(out, name);
+}
+
+static void add_head(int64_t created_ns, size_t config_size, struct text *out)
+{
+    uint8_t head[VALUE_SIZE_MIN] = {RECORD_VERSION};
+    be64_put(head + 5, (uint64_t)created_ns);
+    be32_put(head + 13, (uint32_t)config_size);
+    text_add(out, slice_make(head, sizeof(head)));
+}
+
+static void add_value(const struct jetstream_dispatcher *dispatcher, struct text *out)
+{
+    struct text json;
+    text_init(&json);
+    jetstream_consumer_config_write(jetstream_consumer_config_of(dispatcher->consumer),
+                                    JETSTREAM_METADATA_OWN, &json);
+    add_head(dispatcher->created_ns, json.size, out);
+    text_add(out, text_slice(&json));
+    out->failed |= json.failed;
+    text_deinit(&json);
+    jetstream_consumer_encode(dispatcher->consumer, out);
+}
+
+/* Returns NULL if out of memory. */
+static struct jetstream_state_write *write_new_named(const struct jetstream_stream *stream,
+                                                     struct slice name)
+{
+    struct jetstream_state_write *write = calloc(1, sizeof(*write));
+    if (!write)
+        return NULL;
+    write->js = stream->js;
+    list_init(&write->waits);
+    text_init(&write->key);
+    text_init(&write->value);
+    add_key(stream, name, &write->key);
+    return write;
+}
+
+static struct jetstream_state_write *write_new(const struct jetstream_dispatcher *dispatcher)
+{
+    return write_new_named(dispatcher->stream, dispatcher->name);
+}
+
+static void write_send(struct jetstream_state_write *write)
+{
+    jetstream_drain_hold(write->js);
+    write->call.done = write_done;
+    if (write->key.failed || write->value.failed)
+        broker_call_fail(write->js->core, &write->call, ERR_NO_MEMORY);
+    else
+        broker_call_to_owner(write->js->core, &write->call, write_serve);
+}
+
+/* Writes the current state, for all callbacks that are waiting. */
+static void write_start(struct jetstream_dispatcher *dispatcher)
+{
+    struct jetstream_state_write *write = write_new(dispatcher);
+    core_timer_cancel(dispatcher->stream->js->core, &dispatcher->write_timer);
+    if (!write) {
+        waits_end(&dispatcher->acked, ERR_NO_MEMORY);
+        return;
+    }
+    write->dispatcher = dispatcher;
+    write->version = jetstream_consumer_version(dispatcher->consumer);
+    add_value(dispatcher, &write->value);
+    list_splice_back(&write->waits, &dispatcher->acked);
+    dispatcher->write = write;
+    write_send(write);
+}
+
+static void write_now(struct core *core, struct core_task *task)
+{
+    struct jetstream_dispatcher *dispatcher =
+        CONTAINER_OF(task, struct jetstream_dispatcher, write_task);
+    if (!dispatcher->write && !list_empty(&dispatcher->acked))
+        write_start(dispatcher);
+}
+
+void jetstream_state_store_write(struct jetstream_dispatcher *dispatcher,
+                                 jetstream_state_done_fn done, void *arg)
+{
+    if (!is_stored(dispatcher)) {
+        done(arg, ERR_OK);
+        return;
+    }
+    struct write_wait *wait = malloc(sizeof(*wait));
+    struct core *core = dispatcher->stream->js->core;
+    if (!wait) {
+        done(arg, ERR_NO_MEMORY);
+        return;
+    }
+    *wait = (struct write_wait){.done = done, .arg = arg};
+    list_push_back(&dispatcher->acked, &wait->node);
+    core_task_post_end(core, &dispatcher->write_task, 0); /* one write per turn */
+}
+
+static void write_timer(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_dispatcher *dispatcher =
+        CONTAINER_OF(timer, struct jetstream_dispatcher, write_timer);
+    if (!dispatcher->write)
+        write_start(dispatcher);
+}
+
+void jetstream_state_store_schedule(struct jetstream_dispatcher *dispatcher)
+{
+    struct core *core = dispatcher->stream->js->core;
+    if (!dispatcher->write && !core_timer_is_set(&dispatcher->write_timer) &&
+        has_changes(dispatcher))
+        core_timer_set(core, &dispatcher->write_timer, core_now_ns(core) + WRITE_DELAY_NS);
+}
+
+static void reply_to_ack(void *arg, enum err err)
+{
+    struct acked *acked = arg;
+    struct bus *bus = acked->js->bus;
+    struct bus_outbound_message outbound = {.account = acked->account,
+                                            .to = slice_make(acked->reply, acked->size),
+                                            .payload = SLICE_LITERAL("")};
+    if (!err) /* after an error, the client retries or the message is redelivered */
+        (void)bus->ops->publish(bus, &outbound);
+    free(acked);
+}
+
+void jetstream_state_store_acked(struct jetstream_dispatcher *dispatcher, struct slice reply)
+{
+    struct acked *acked = malloc(sizeof(*acked) + reply.size);
+    if (!acked)
+        return;
+    *acked =
+        (struct acked){dispatcher->stream->js, dispatcher->stream->account->number, reply.size};
+    memcpy(acked->reply, reply.data, reply.size);
+    const struct jetstream_stream_config *config = dispatcher->stream->config;
+    /* Without a record, the removal of the message is all that makes the ack durable. */
+    if (!is_stored(dispatcher) && config->retention != JETSTREAM_RETENTION_LIMITS &&
+        config->storage == JETSTREAM_STORAGE_FILE)
+        jetstream_limits_flush(dispatcher->stream, reply_to_ack, acked);
+    else
+        jetstream_state_store_write(dispatcher, reply_to_ack, acked);
+}
+
+void jetstream_state_store_erase(struct jetstream_dispatcher *dispatcher)
+{
+    struct jetstream_state_write *write = is_stored(dispatcher) ? write_new(dispatcher) : NULL;
+    if (!write)
+        return;
+    write->is_erased = true;
+    list_splice_back(&write->waits, &dispatcher->acked);
+    if (jetstream_state_store_has(dispatcher->stream,
+                                  dispatcher->name)) /* an unrestored consumer of that name */
+        (void)!remember(write->js, text_slice(&write->key), SLICE_NULL);
+    write_send(write);
+}
+
+void jetstream_state_store_init(struct jetstream_dispatcher *dispatcher)
+{
+    core_task_init(&dispatcher->write_task, write_now);
+    core_timer_init(&dispatcher->write_timer, write_timer);
+}
+
+void jetstream_state_store_deinit(struct jetstream_dispatcher *dispatcher)
+{
+    core_task_cancel(&dispatcher->write_task);
+    core_timer_cancel(dispatcher->stream->js->core, &dispatcher->write_timer);
+    waits_end(&dispatcher->acked, ERR_CANCELLED);
+    if (dispatcher->write)
+        dispatcher->write->dispatcher = NULL;
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+static struct jetstream *js_of(const struct statelog *log)
+{
+    return CONTAINER_OF((struct statelog *)log, struct jetstream, log);
+}
+
+static struct loaded_stream *loaded_stream_of(struct jetstream *js, const uint8_t *topic)
+{
+    struct loaded_stream *stream = map_get(&js->loaded, slice_make(topic, sizeof(stream->topic)));
+    if (stream)
+        return stream;
+    stream = calloc(1, sizeof(*stream));
+    if (!stream)
+        return NULL;
+    memcpy(stream->topic, topic, sizeof(stream->topic));
+    map_init(&stream->records, core_random(js->core));
+    if (map_put(&js->loaded, slice_make(stream->topic, sizeof(stream->topic)), stream, NULL))
+        return stream;
+    free(stream);
+    return NULL;
+}
+
+static void loaded_stream_free(struct loaded_stream *stream)
+{
+    struct loaded *loaded;
+    size_t position = 0;
+    while ((loaded = map_next(&stream->records, &position)) != NULL)
+        free(loaded);
+    map_deinit(&stream->records);
+    free(stream);
+}
+
+static enum err remember(struct jetstream *js, struct slice key, struct slice value)
+{
+    if (key.size <= KEY_SIZE_MIN || key.data[0] != RECORD_VERSION)
+        return ERR_CORRUPT;
+    struct loaded_stream *stream = loaded_stream_of(js, key.data + 1);
+    struct slice name = slice_make(key.data + KEY_SIZE_MIN, key.size - KEY_SIZE_MIN);
+    if (!stream)
+        return ERR_NO_MEMORY;
+    free(map_remove(&stream->records, name));
+    if (!value.data)
+        return ERR_OK;
+    struct loaded *loaded = malloc(sizeof(*loaded) + name.size + value.size);
+    if (!loaded)
+        return ERR_NO_MEMORY;
+    memcpy(loaded->bytes, name.data, name.size);
+    memcpy(loaded->bytes + name.size, value.data, value.size);
+    loaded->name = slice_make(loaded->bytes, name.size);
+    loaded->value = slice_make(loaded->bytes + name.size, value.size);
+    if (map_put(&stream->records, loaded->name, loaded, NULL))
+        return ERR_OK;
+    free(loaded);
+    return ERR_NO_MEMORY;
+}
+
+static enum err load_record(struct statelog_partition *partition, const struct batch_header *header,
+                            const struct record *record)
+{
+    struct jetstream *js = js_of(partition->statelog);
+    if (js->is_ready || header->attributes & BATCH_CONTROL)
+        return ERR_OK; /* written by this run */
+    return remember(js, record->key, record->value);
+}
+
+static void partition_init(struct statelog_partition *partition)
+{
+}
+
+static void partition_loaded(struct statelog_partition *partition, enum err err)
+{
+    js_of(partition->statelog)->damage = partition->damage;
+}
+
+static void all_loaded(struct statelog *log, enum err err)
+{
+    js_of(log)->upcalls->state_loaded(js_of(log), err);
+}
+
+static const struct statelog_ops log_ops = {
+    .topic = JETSTREAM_STATE_STORE_TOPIC,
+    .what = "state of JetStream consumers",
+    .segment_bytes = SEGMENT_BYTES,
+    .partition_size = sizeof(struct statelog_partition),
+    .init = partition_init,
+    .record = load_record,
+    .loaded = partition_loaded,
+    .loaded_all = all_loaded,
+};
+
+void jetstream_state_store_open(struct jetstream *js)
+{
+    map_init(&js->loaded, core_random(js->core));
+    statelog_init(&js->log, &log_ops, js->core, 1);
+}
+
+void jetstream_state_store_load(struct jetstream *js)
+{
+    statelog_load_all(&js->log);
+}
+
+static enum err restore_one(struct jetstream_stream *stream, const struct loaded *loaded)
+{
+    struct jetstream *js = stream->js;
+    struct slice value = loaded->value;
+    if (value.size < VALUE_SIZE_MIN || value.data[0] != RECORD_VERSION)
+        return ERR_CORRUPT;
+    size_t size = be32_get(value.data + 13);
+    if (size > value.size - VALUE_SIZE_MIN)
+        return ERR_CORRUPT;
+    struct jetstream_consumer_config *config =
+        jetstream_consumer_config_restore(slice_make(value.data + VALUE_SIZE_MIN, size));
+    if (!config)
+        return ERR_CORRUPT;
+    size += VALUE_SIZE_MIN;
+    struct jetstream_consumer_options options = {
+        .take_config = config,
+        .stream = stream->config,
+        .index = stream->index,
+        .budget = js->budget,
+        .account = stream->account->name,
+        .has_interest = jetstream_dispatcher_has_interest,
+        .interest_arg = stream,
+        .random = core_random(js->core),
+        .now_ns = jetstream_state_now_ns(js),
+    };
+    struct jetstream_consumer *consumer = jetstream_consumer_new(&options);
+    enum err err =
+        consumer ? jetstream_consumer_restore(
+                       consumer, slice_make(value.data + size, value.size - size), options.now_ns)
+                 : ERR_NO_MEMORY;
+    if (err) {
+        jetstream_consumer_free(consumer);
+        return err;
+    }
+    struct jetstream_dispatcher *dispatcher =
+        jetstream_dispatcher_new(stream, consumer, (int64_t)be64_get(value.data + 5));
+    if (!dispatcher)
+        return ERR_NO_MEMORY;
+    dispatcher->version_stored = jetstream_consumer_version(consumer);
+    return ERR_OK;
+}
+
+void jetstream_state_store_restore(struct jetstream_stream *stream)
+{
+    struct jetstream *js = stream->js;
+    struct slice topic = slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes));
+    struct loaded_stream *records = map_get(&js->loaded, topic);
+    if (!records)
+        return;
+    struct loaded *loaded;
+    size_t position = 0;
+    while ((loaded = map_next(&records->records, &position)) != NULL) {
+        bool is_consumer = jetstream_stream_config_is_name(loaded->name);
+        enum err err = is_consumer ? restore_one(stream, loaded) : ERR_OK;
+        if (!is_consumer)
+            jetstream_removals_erase_if_obsolete(stream, loaded->name);
+        if (err) {
+            jetstream_damage_add(stream, loaded->name);
+            log_error(core_logger(js->core), "jetstream",
+                      "a consumer cannot be restored stream=%.*s consumer=%.*s error=%s",
+                      (int)stream->config->name.size, (const char *)stream->config->name.data,
+                      (int)loaded->name.size, (const char *)loaded->name.data, err_name(err));
+        } else if (!slice_equal_text(loaded->name, JETSTREAM_DAMAGE_RECORD) &&
+                   !slice_equal_text(loaded->name, JETSTREAM_RETENTION_SCAN_RECORD)) {
+            free(map_remove(&records->records, loaded->name));
+        }
+    }
+    /* A reopened stream needs the remaining records again. */
+    if (records->records.count == 0)
+        loaded_stream_free(map_remove(&js->loaded, topic));
+}
+
+bool jetstream_state_store_stash(const struct jetstream_dispatcher *dispatcher)
+{
+    struct text key;
+    struct text value;
+    text_init(&key);
+    text_init(&value);
+    add_key(dispatcher->stream, dispatcher->name, &key);
+    add_value(dispatcher, &value);
+    bool is_kept = !key.failed && !value.failed &&
+                   remember(dispatcher->stream->js, text_slice(&key), text_slice(&value)) == ERR_OK;
+    text_deinit(&key);
+    text_deinit(&value);
+    return is_kept;
+}
+
+/* --- records without a dispatcher ------------------------------------------------------------- */
+
+bool jetstream_state_store_has(const struct jetstream_stream *stream, struct slice name)
+{
+    struct slice topic = slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes));
+    const struct loaded_stream *records = map_get(&stream->js->loaded, topic);
+    return records && map_get(&records->records, name);
+}
+
+struct slice jetstream_state_store_get(const struct jetstream_stream *stream, struct slice name)
+{
+    struct slice topic = slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes));
+    const struct loaded_stream *records = map_get(&stream->js->loaded, topic);
+    const struct loaded *loaded = records ? map_get(&records->records, name) : NULL;
+    if (!loaded || loaded->value.size < VALUE_SIZE_MIN || loaded->value.data[0] != RECORD_VERSION)
+        return SLICE_NULL;
+    size_t size = be32_get(loaded->value.data + 13);
+    struct slice rest =
+        slice_make(loaded->value.data + VALUE_SIZE_MIN, loaded->value.size - VALUE_SIZE_MIN);
+    return size > rest.size ? SLICE_NULL : slice_make(rest.data + size, rest.size - size);
+}
+
+void jetstream_state_store_put(struct jetstream_stream *stream,
+                               const struct jetstream_state_record *record,
+                               jetstream_state_done_fn done, void *arg)
+{
+    struct jetstream *js = stream->js;
+    struct jetstream_state_write *write = write_new_named(stream, record->name);
+    struct write_wait *wait = malloc(sizeof(*wait));
+    if (!write || !wait) {
+        if (write)
+            write_free(write);
+        free(wait);
+        done(arg, ERR_NO_MEMORY);
+        return;
+    }
+    *wait = (struct write_wait){.done = done, .arg = arg};
+    list_push_back(&write->waits, &wait->node);
+    write->is_erased = !record->config.data || record->is_transient;
+    add_head(jetstream_state_now_ns(js), record->config.size, &write->value);
+    text_add(&write->value, record->config);
+    text_add(&write->value, record->state);
+    if (record->is_for_opening && !write->value.failed && !write->key.failed &&
+        remember(js, text_slice(&write->key), text_slice(&write->value)))
+        write->value.failed = true;
+    write_send(write);
+}
+
+/* --- shutdown --------------------------------------------------------------------------------- */
+
+/* Also flushes removals: if the next run has higher limits, removed messages must not reappear. */
+static void drain_stream(struct jetstream_stream *stream)
+{
+    struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
+    if (stream->stage == JETSTREAM_STAGE_OPEN && core_timer_is_set(&stream->deletes.timer))
+        jetstream_limits_flush(stream, NULL, NULL);
+    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name))
+        if (!dispatcher->write && has_changes(dispatcher))
+            write_start(dispatcher);
+}
+
+void jetstream_state_store_drain(struct jetstream *js, void (*done)(struct jetstream *js))
+{
+    js->holds_released = done;
+    jetstream_drain_hold(js); /* delays done until all writes are started */
+    struct jetstream_account *account = jetstream_account_after(js, NULL);
+    for (; account; account = jetstream_account_after(js, account)) {
+        struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+        for (; stream; stream = jetstream_stream_after(account, stream->name))
+            drain_stream(stream);
+    }
+    jetstream_drain_release(js);
+}
+
+void jetstream_state_store_close(struct jetstream *js)
+{
+    struct loaded_stream *stream;
+    size_t position = 0;
+    while ((stream = map_next(&js->loaded, &position)) != NULL)
+        loaded_stream_free(stream);
+    map_deinit(&js->loaded);
+    statelog_deinit(&js->log);
+}

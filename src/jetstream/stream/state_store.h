@@ -1,0 +1,58 @@
+// The durable state store: the latest configuration and state of each consumer, in a topic.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Key: version u8 (1), topic id of the stream (16), name of the consumer. Value (null for a
+// deletion): version u8 (1), u32 (0), created i64 (ns), size u32 and JSON of the configuration,
+// state (consumer.h).
+#pragma once
+
+#include "jetstream/stream/dispatcher.h"
+
+#define JETSTREAM_STATE_STORE_TOPIC "__jetstream"
+
+void jetstream_state_store_init(struct jetstream_dispatcher *dispatcher);
+void jetstream_state_store_deinit(struct jetstream_dispatcher *dispatcher);
+/* Whether a consumer with this configuration has a record, and so survives a restart. */
+bool jetstream_state_store_persists(const struct jetstream_stream *stream,
+                                    const struct jetstream_consumer_config *config);
+/* Writes the record; done is called when it is durable, or when the consumer's deletion is. For a
+ * consumer without a record, done is called inside the call. */
+typedef void (*jetstream_state_done_fn)(void *arg, enum err err);
+void jetstream_state_store_write(struct jetstream_dispatcher *dispatcher,
+                                 jetstream_state_done_fn done, void *arg);
+/* Schedules a write of the record if the state has changed. */
+void jetstream_state_store_schedule(struct jetstream_dispatcher *dispatcher);
+/* Replies to a double acknowledgement once the state is durable. */
+void jetstream_state_store_acked(struct jetstream_dispatcher *dispatcher, struct slice reply);
+/* Erases the record of a deleted consumer. */
+void jetstream_state_store_erase(struct jetstream_dispatcher *dispatcher);
+
+void jetstream_state_store_open(struct jetstream *js);
+/* Reads all records, then calls upcalls->state_loaded. */
+void jetstream_state_store_load(struct jetstream *js);
+/* Saves the consumer in memory, to be restored when its stream reopens. Returns false if out of
+ * memory. */
+NODISCARD bool jetstream_state_store_stash(const struct jetstream_dispatcher *dispatcher);
+/* Restores the consumers of a stream that has opened. */
+void jetstream_state_store_restore(struct jetstream_stream *stream);
+/* A record without a dispatcher: a consumer to restore when its stream opens, or other per-stream
+ * state. */
+struct jetstream_state_record {
+    struct slice name;
+    struct slice config; /* JSON; null erases the record */
+    struct slice state;  /* in the format of jetstream_consumer_encode() */
+    bool is_for_opening;
+    bool is_transient; /* used when the stream opens, but not stored */
+};
+void jetstream_state_store_put(struct jetstream_stream *stream,
+                               const struct jetstream_state_record *record,
+                               jetstream_state_done_fn done, void *arg);
+/* Whether a record with this name was loaded from the previous run. */
+bool jetstream_state_store_has(const struct jetstream_stream *stream, struct slice name);
+/* Returns that record's state, or null. Records are kept until the stream opens; a damage
+ * confirmation is kept permanently. */
+struct slice jetstream_state_store_get(const struct jetstream_stream *stream, struct slice name);
+/* Writes all changed state, then calls done. */
+void jetstream_state_store_drain(struct jetstream *js, void (*done)(struct jetstream *js));
+/* Call after the reactor has stopped. */
+void jetstream_state_store_close(struct jetstream *js);

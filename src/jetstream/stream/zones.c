@@ -1,0 +1,89 @@
+// Reads each time zone once from the system's files; they are few and small.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/zones.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ZONE_DIR      "/usr/share/zoneinfo/"
+#define NAME_SIZE_MAX 64
+#define FILE_SIZE_MAX 65536
+
+struct entry {
+    struct jetstream_zone *zone;
+    size_t name_size;
+    uint8_t name[NAME_SIZE_MAX];
+};
+
+/* Allows one spelling per file: letters, digits, "_", "+", "-", and single slashes between them. */
+static bool is_name(struct slice name)
+{
+    for (size_t i = 0; i < name.size; i++) {
+        uint8_t byte = name.data[i];
+        bool is_letter = (byte | 0x20) >= 'a' && (byte | 0x20) <= 'z';
+        bool is_slash = byte == '/' && i > 0 && i + 1 < name.size && name.data[i - 1] != '/';
+        if (!is_letter && !is_slash && !(byte >= '0' && byte <= '9') &&
+            !(byte && strchr("_+-", byte)))
+            return false;
+    }
+    return name.size > 0 && name.size <= NAME_SIZE_MAX;
+}
+
+/* Blocks instead of using a worker thread: a publish cannot be checked without its zone, and each
+ * file is read only once. */
+static struct jetstream_zone *read_file(struct os *os, const char *path)
+{
+    struct jetstream_zone *zone = NULL;
+    uint8_t *bytes = malloc(FILE_SIZE_MAX);
+    int fd = bytes ? os->ops->open(os, path, OS_OPEN_READ) : -1;
+    ssize_t size = fd >= 0 ? os->ops->pread(os, fd, bytes, FILE_SIZE_MAX, 0) : -1;
+    if (size > 0)
+        zone = jetstream_zone_new(slice_make(bytes, (size_t)size));
+    if (fd >= 0)
+        (void)os->ops->close(os, fd);
+    free(bytes);
+    return zone;
+}
+
+/* "Local" is the system's zone, which is UTC if none is set. */
+static struct jetstream_zone *read_zone(struct os *os, struct slice name)
+{
+    char path[sizeof(ZONE_DIR) + NAME_SIZE_MAX];
+    if (slice_equal_text(name, "Local")) {
+        struct jetstream_zone *zone = read_file(os, "/etc/localtime");
+        return zone ? zone : read_file(os, ZONE_DIR "UTC");
+    }
+    (void)snprintf(path, sizeof(path), ZONE_DIR "%.*s", (int)name.size, (const char *)name.data);
+    return read_file(os, path);
+}
+
+const struct jetstream_zone *jetstream_zones_get(struct jetstream *js, struct slice name)
+{
+    struct entry *entry = map_get(&js->zones, name);
+    if (entry)
+        return entry->zone;
+    struct jetstream_zone *zone = is_name(name) ? read_zone(core_os(js->core), name) : NULL;
+    entry = zone ? calloc(1, sizeof(*entry)) : NULL;
+    if (entry) {
+        entry->zone = zone;
+        entry->name_size = name.size;
+        memcpy(entry->name, name.data, name.size);
+    }
+    if (entry && map_put(&js->zones, slice_make(entry->name, name.size), entry, NULL))
+        return zone;
+    free(entry);
+    jetstream_zone_free(zone);
+    return NULL;
+}
+
+void jetstream_zones_close(struct jetstream *js)
+{
+    struct entry *entry;
+    size_t position = 0;
+    while ((entry = map_next(&js->zones, &position)) != NULL) {
+        (void)map_remove(&js->zones, slice_make(entry->name, entry->name_size));
+        jetstream_zone_free(entry->zone);
+        free(entry);
+    }
+    map_deinit(&js->zones);
+}

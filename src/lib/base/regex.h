@@ -1,0 +1,37 @@
+// Regular expressions in the syntax of RE2, matched in linear time.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/err.h"
+#include "lib/base/slice.h"
+
+/* Limits on an expression: length, nesting, and program steps with expanded repetitions. */
+#define REGEX_SIZE_MAX   8192
+#define REGEX_DEPTH_MAX  200
+#define REGEX_STEPS_MAX  20000
+#define REGEX_VISITS_MAX 100000 /* of nodes, during expansion */
+#define REGEX_REPEAT_MAX 1000
+#define REGEX_GROUPS_MAX 10 /* including the whole text */
+
+/* Matches bytes: literals match non-ASCII text, classes are ASCII only, and '.' matches one byte.
+ * No back references and no lookaround, as in RE2. */
+struct regex;
+
+/* ERR_INVALID with a message, ERR_NO_MEMORY. */
+NODISCARD enum err regex_new(struct slice text, struct regex **out, struct diag *diag);
+/* The same for regex_groups(). ERR_INVALID also for more than nine groups or a very large
+ * expression. */
+NODISCARD enum err regex_new_with_groups(struct slice text, struct regex **out, struct diag *diag);
+void regex_delete(struct regex *regex);
+/* Whether the whole text matches. Takes time proportional to the text's size times the expression's
+ * steps. */
+bool regex_matches(struct regex *regex, struct slice text);
+/* The number of groups, without the whole text. */
+unsigned regex_group_count(const struct regex *regex);
+/* Whether the whole text matches, and the text of each group: out[0] is text, out[1] the first
+ * group; null: the group did not take part. Chooses the same match as Perl and Java. */
+bool regex_groups(struct regex *regex, struct slice text, struct slice out[REGEX_GROUPS_MAX]);
+/* Allows further matching steps of a few nanoseconds each; the first call introduces the limit.
+ * Once they are used up, nothing matches. */
+void regex_allow(struct regex *regex, uint64_t steps);
+bool regex_is_spent(const struct regex *regex);

@@ -1,0 +1,24 @@
+// Subject transforms in nats-server's syntax, e.g. "orders.*" to "sorted.{{partition(3,1)}}.$1".
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/arena.h"
+#include "lib/base/text.h"
+
+struct subject_transform_part;
+
+/* Immutable; allocated in an arena. */
+struct subject_transform {
+    struct slice source;                        /* a subject filter */
+    const struct subject_transform_part *parts; /* one for each token of the target */
+    size_t part_count;
+    size_t tail; /* 1-based index of the first source token that ">" copies; 0 if there is no ">" */
+};
+
+/* Parses a transform. source and target must outlive *out. Returns NULL on success, or the reason
+ * why the target is invalid. */
+NODISCARD const char *subject_transform_make(struct arena *arena, struct slice source,
+                                             struct slice target, struct subject_transform *out);
+/* Appends the transformed subject, which must match the source. random feeds {{random(n)}}. */
+void subject_transform_apply(const struct subject_transform *transform, struct slice subject,
+                             uint64_t random, struct text *out);

@@ -1,0 +1,172 @@
+// The bus: lets internal services subscribe and publish through the NATS front end.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/buf.h"
+#include "lib/base/err.h"
+#include "lib/base/list.h"
+#include "lib/base/slice.h"
+
+/* All calls, and all callbacks to services, run on core 0. */
+struct bus;
+struct bus_service;
+
+/* The outcome of storing a traced message. */
+struct bus_store_result {
+    struct slice stream;
+    struct slice subject;
+    struct slice reason; /* why it was not stored; empty if it is or will be stored */
+    bool lacks_interest; /* not stored because no consumer has interest */
+};
+
+/* Requests a report of a message's outcome (message tracing). */
+struct bus_trace {
+    bool is_only; /* trace only: do not store the message */
+    void (*done)(struct bus_trace *trace, const struct bus_store_result *stored);
+};
+
+/* A message delivered to a service's subscription. All its slices point into payload.buf. */
+struct bus_message {
+    uint32_t account; /* account of the subject; 0 is $G */
+    struct slice subject;
+    struct slice reply;   /* null if there is no reply subject */
+    uint32_t header_size; /* header bytes at the start of payload; 0 if none */
+    struct slice client;  /* JSON client info, if events need it; null if unknown */
+    /* The run-as identity (broker/run_as.h) of a client that starts background work or publishes
+     * to streams governed by ACLs. Null if not needed. */
+    struct slice run_as;
+    struct buf_range payload; /* headers and payload, followed in the buffer by "\r\n" */
+    bool is_forwarded;        /* also delivered to a service in another account, which may reply */
+    bool is_full; /* out: the service is congested; the publisher should pause briefly */
+    /* NULL if the message is not traced. A service that takes over the trace sets this to NULL
+     * immediately and calls done exactly once. */
+    struct bus_trace *trace;
+};
+
+/* A service's subscription. Its owner sets account and receive. */
+struct bus_service {
+    uint32_t account;
+    /* Delivers a message, which is valid during the call; reference payload.buf to keep it. Must
+     * not subscribe, unsubscribe or publish. Returns false to decline the message. */
+    bool (*receive)(struct bus_service *service, struct bus_message *message);
+    bool handles_trace; /* the service handles bus_message.trace */
+    void *sub;          /* owned by the bus; NULL if not subscribed */
+    struct list node;
+};
+
+/* A message published by a service. It follows exports and imports like a client's message. */
+struct bus_outbound_message {
+    uint32_t account;
+    struct slice to;      /* subject used for routing */
+    struct slice subject; /* subject that subscribers see; null means `to` */
+    struct slice reply;   /* null if there is no reply subject */
+    struct slice header;  /* whole header block including the empty line; empty if none */
+    struct slice payload;
+    bool is_last;    /* the final reply to its request */
+    bool is_request; /* may target the JetStream API: the sender has authorized the client */
+};
+
+/* Writes a run of messages directly into the output buffer of a client on this core. The sender
+ * writes them in wire format, including the protocol lines (lib/wire/nats_line.h). */
+struct bus_direct_writer {
+    void *sub;          /* owned by the bus */
+    struct slice sid;   /* subscription id for the MSG lines */
+    bool takes_headers; /* the client accepts messages with headers */
+    /* If nonzero, the writer also serves subjects that consist of the same first start_size bytes
+     * and any one final token. */
+    size_t start_size;
+    uint8_t *at;       /* write position of the next message; NULL if closed */
+    uint8_t *end;      /* end of the reserved space */
+    uint64_t messages; /* messages written since the writer was opened */
+    uint64_t bytes;    /* header and payload bytes of these messages */
+};
+
+/* Notifies its owner when a subject gains its first subscriber or loses its last. Spurious
+ * notifications are possible. The owner sets account, subject and changed. */
+struct bus_watch {
+    uint32_t account;
+    struct slice subject;                     /* no wildcards */
+    void (*changed)(struct bus_watch *watch); /* must not call into the bus */
+    struct list node;
+};
+
+/* A configured account other than $G. */
+struct bus_account {
+    uint32_t number;
+    struct slice name; /* valid during the turn */
+    bool has_jetstream;
+    bool has_tiers; /* the limits come from tier R1 of the account's JWT */
+    /* In the following limits, -1 means unlimited. */
+    int64_t memory_size_max;
+    int64_t storage_size_max;
+    int64_t streams_max;
+    int64_t consumers_max;
+    int64_t ack_pending_max;    /* unacknowledged messages per consumer; 0 is also unlimited */
+    int64_t memory_stream_max;  /* bytes per memory stream; 0 is also unlimited */
+    int64_t storage_stream_max; /* bytes per file stream; 0 is also unlimited */
+    bool needs_stream_max;      /* every stream must set a byte limit */
+};
+
+/* Returns an account without limits. */
+static inline struct bus_account bus_account_unlimited(void)
+{
+    return (struct bus_account){.memory_size_max = -1,
+                                .storage_size_max = -1,
+                                .streams_max = -1,
+                                .consumers_max = -1,
+                                .ack_pending_max = -1,
+                                .memory_stream_max = -1,
+                                .storage_stream_max = -1};
+}
+
+struct bus_ops {
+    /* Returns ERR_INVALID if the filter is invalid, or ERR_NO_MEMORY. */
+    enum err (*subscribe)(struct bus *bus, struct slice filter, struct bus_service *service);
+    /* No effect on a service that is not subscribed. */
+    void (*unsubscribe)(struct bus *bus, struct bus_service *service);
+    /* Returns false if there is no subscriber. Call flush after the last message of a series. */
+    bool (*publish)(struct bus *bus, const struct bus_outbound_message *outbound);
+    void (*flush)(struct bus *bus);
+    /* Finds a closed direct writer for the only client that receives the subject. It is valid until
+     * the next publish or the end of the turn. Returns false if the caller must use publish
+     * instead. */
+    bool (*writer_find)(struct bus *bus, uint32_t account, struct slice to,
+                        struct bus_direct_writer *out);
+    /* Reserves at least size bytes. Only one writer may be open at a time, and no other operation
+     * may be called while it is. Returns false if the caller must use publish. */
+    bool (*writer_open)(struct bus *bus, struct bus_direct_writer *writer, size_t size);
+    /* Sends the written messages. */
+    void (*writer_close)(struct bus *bus, struct bus_direct_writer *writer);
+    /* Returns whether the ACLs allow the run-as user to publish to a subject of the account. */
+    bool (*may_publish)(struct bus *bus, struct slice account, struct slice run_as,
+                        struct slice subject);
+    /* Returns whether the run-as user's subject permissions allow reading, writing and deleting the
+     * topic with this stored name. Without a run-as identity, this is allowed only if the server
+     * has no authentication and no ACLs. */
+    bool (*may_adopt)(struct bus *bus, struct slice account, struct slice run_as,
+                      struct slice topic);
+    /* Returns the wall-clock time in ms until which the creator of background work is authorized,
+     * unless accounts_changed is called earlier. Returns 0 if the creator is not authorized now. */
+    int64_t (*authorized_until)(struct bus *bus, struct slice account, struct slice run_as);
+    /* Returns whether the literal subject has a subscriber on any core, including through exports
+     * and imports. */
+    bool (*has_interest)(struct bus *bus, uint32_t account, struct slice subject);
+    /* The same, but ignores wildcard subscriptions: a client's subscription to all its inboxes does
+     * not show that it still uses a particular one. */
+    bool (*has_literal_interest)(struct bus *bus, uint32_t account, struct slice subject);
+    /* Checks for interest among the members of the queue group only or, with a null queue, only
+     * among subscribers outside queue groups. */
+    bool (*has_queue_interest)(struct bus *bus, uint32_t account, struct slice subject,
+                               struct slice queue);
+    void (*watch)(struct bus *bus, struct bus_watch *watch);
+    void (*unwatch)(struct bus *bus, struct bus_watch *watch);
+    /* Iterates over the current accounts in no order. Start at position 0; false at the end. */
+    bool (*account_next)(struct bus *bus, size_t *position, struct bus_account *out);
+};
+
+struct bus {
+    const struct bus_ops *ops;
+    /* Optional callback, set by a service, for changes of accounts or their users. */
+    void (*accounts_changed)(void *arg);
+    void *arg;
+};

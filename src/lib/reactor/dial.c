@@ -1,0 +1,267 @@
+// Opens outgoing connections: resolves the name on a worker thread, then tries each address.
+// SPDX-License-Identifier: Apache-2.0
+#include "lib/reactor/dial.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+
+#include "lib/reactor/conn_tls.h"
+
+struct dial {
+    struct core *core;
+    struct dial_options options; /* options.host points to host below */
+    SSL_CTX *context;            /* owned reference; NULL for plaintext */
+    struct dns_cache_wait name;  /* the pending name lookup */
+    bool is_over;                /* completed or cancelled */
+    struct sockaddr_storage addresses[DNS_CACHE_ADDRESSES_MAX];
+    int address_count; /* 0 until the name is resolved */
+    int address_next;
+    struct core_watch watch; /* the connecting socket; fd is -1 if there is none */
+    struct core_timer timer;
+    uint64_t deadline_ns;
+    struct conn *conn; /* the connection whose handshake is in progress, or NULL */
+    struct diag why;
+    char host[DNS_CACHE_HOST_SIZE_MAX + 1];
+};
+
+/* --- completion ------------------------------------------------------------------------------- */
+
+static void socket_close(struct dial *dial)
+{
+    if (dial->watch.fd < 0)
+        return;
+    core_watch_remove(dial->core, &dial->watch);
+    dial->core->os->ops->close(dial->core->os, dial->watch.fd);
+    dial->watch.fd = -1;
+}
+
+static void dial_free(struct dial *dial)
+{
+    SSL_CTX_free(dial->context);
+    free(dial);
+}
+
+/* Ends the attempt. If a connection still refers to the struct, on_close frees it. */
+static void dial_leave(struct dial *dial)
+{
+    dial->is_over = true;
+    core_timer_cancel(dial->core, &dial->timer);
+    dns_cache_cancel(&dial->name);
+    socket_close(dial);
+    if (!dial->conn)
+        dial_free(dial);
+}
+
+static void dial_finish(struct dial *dial, struct conn *conn)
+{
+    struct dial_options options = dial->options;
+    struct diag why = dial->why;
+    dial_leave(dial);
+    options.done(options.arg, conn, conn ? NULL : why.text);
+}
+
+static void dial_fail(struct dial *dial, const char *message)
+{
+    if (message)
+        diag_set(&dial->why, "%s", message);
+    dial_finish(dial, NULL);
+}
+
+void dial_cancel(struct dial *dial)
+{
+    struct conn *conn = dial->conn;
+    dial_leave(dial);
+    if (conn)
+        conn_abort(conn, CONN_CLOSED_BY_US);
+}
+
+/* --- the handshake ---------------------------------------------------------------------------- */
+
+static void on_secure(struct conn *conn)
+{
+    struct dial *dial = conn->state;
+    conn->tls->why = NULL;
+    conn->ops = dial->options.ops;
+    conn->state = NULL;
+    dial->conn = NULL;
+    dial_finish(dial, conn);
+}
+
+static void on_close(struct conn *conn, enum conn_close_reason reason)
+{
+    struct dial *dial = conn->state;
+    dial->conn = NULL;
+    if (dial->is_over)
+        dial_free(dial);
+    else if (dial->why.text[0])
+        dial_fail(dial, NULL);
+    else
+        dial_fail(dial, reason == CONN_CLOSED_TLS       ? "the TLS handshake timed out"
+                        : reason == CONN_CLOSED_MEMORY  ? "out of memory"
+                        : reason == CONN_CLOSED_BY_PEER ? "the server closed the connection"
+                                                        : "the connection was lost");
+}
+
+static struct conn_taken on_input(struct conn *conn, struct buf_range range)
+{
+    return (struct conn_taken){0, 0};
+}
+
+static const struct conn_ops handshake_ops = {
+    .on_input = on_input, .on_secure = on_secure, .on_close = on_close};
+
+static uint64_t left_ms(const struct dial *dial)
+{
+    uint64_t now_ns = dial->core->now_ns;
+    return dial->deadline_ns > now_ns ? (dial->deadline_ns - now_ns) / CONN_NS_PER_MS : 0;
+}
+
+/* Hands the connected socket over to a new connection. */
+static void dial_connected(struct dial *dial)
+{
+    struct core *core = dial->core;
+    const struct sockaddr_storage *peer = &dial->addresses[dial->address_next - 1];
+    bool is_secure = dial->context != NULL;
+    int fd = dial->watch.fd;
+    core_watch_remove(core, &dial->watch);
+    dial->watch.fd = -1;
+    core_timer_cancel(core, &dial->timer);
+    struct conn *conn = conn_open_out(
+        core, fd, peer, is_secure ? &handshake_ops : dial->options.ops, dial->options.limits);
+    if (!conn)
+        core->os->ops->close(core->os, fd);
+    if (!conn || !is_secure) {
+        if (!conn)
+            diag_set(&dial->why, "out of memory");
+        dial_finish(dial, conn);
+        return;
+    }
+    conn->state = dial;
+    dial->conn = conn;
+    SSL_CTX_up_ref(dial->context);
+    conn_secure(conn, dial->context, (unsigned)left_ms(dial));
+    (void)conn_tls_connect(conn, dial->host, &dial->why); /* on failure, on_close is called */
+}
+
+/* --- the connection --------------------------------------------------------------------------- */
+
+static void connect_next(struct dial *dial);
+
+static void connect_failed(struct dial *dial, int error)
+{
+    socket_close(dial);
+    diag_set(&dial->why, "cannot connect: %s", strerrordesc_np(error));
+    connect_next(dial);
+}
+
+static void connect_run(struct core *core, struct core_watch *watch, uint32_t events)
+{
+    struct dial *dial = CONTAINER_OF(watch, struct dial, watch);
+    int error = 0;
+    socklen_t size = sizeof(error);
+    int result =
+        core->os->ops->sockopt_get(core->os, watch->fd, SOL_SOCKET, SO_ERROR, &error, &size);
+    if (result != 0 || error != 0)
+        connect_failed(dial, result != 0 ? -result : error);
+    else
+        dial_connected(dial);
+}
+
+static void set_port(struct sockaddr_storage *address, uint16_t port)
+{
+    if (address->ss_family == AF_INET6)
+        ((struct sockaddr_in6 *)address)->sin6_port = htons(port);
+    else
+        ((struct sockaddr_in *)address)->sin_port = htons(port);
+}
+
+static int connect_begin(struct dial *dial, struct sockaddr_storage *address)
+{
+    struct os *os = dial->core->os;
+    int fd = os->ops->socket(os, address->ss_family, SOCK_STREAM);
+    if (fd < 0)
+        return fd;
+    set_port(address, dial->options.port);
+    int error = os->ops->connect(os, fd, (const struct sockaddr *)address,
+                                 address->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6)
+                                                                : sizeof(struct sockaddr_in));
+    dial->watch = (struct core_watch){connect_run, fd, 0};
+    if (error == 0 || error == -EINPROGRESS)
+        error = core_watch_add(dial->core, &dial->watch, EPOLLOUT) == ERR_OK ? 0 : -ENOMEM;
+    if (error != 0) {
+        os->ops->close(os, fd);
+        dial->watch.fd = -1;
+    }
+    return error;
+}
+
+/* Each address gets an equal share of the remaining time. */
+static void connect_next(struct dial *dial)
+{
+    while (dial->address_next < dial->address_count && left_ms(dial) > 0) {
+        uint64_t share = (uint64_t)(dial->address_count - dial->address_next);
+        int error = connect_begin(dial, &dial->addresses[dial->address_next++]);
+        if (error == 0) {
+            core_timer_set(dial->core, &dial->timer,
+                           dial->core->now_ns + left_ms(dial) / share * CONN_NS_PER_MS);
+            return;
+        }
+        diag_set(&dial->why, "cannot connect: %s", strerrordesc_np(-error));
+    }
+    dial_fail(dial, dial->why.text[0] ? NULL : "timed out");
+}
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct dial *dial = CONTAINER_OF(timer, struct dial, timer);
+    if (dial->address_count == 0)
+        dial_fail(dial, "the host name lookup timed out");
+    else
+        connect_failed(dial, ETIMEDOUT);
+}
+
+/* --- name lookup ------------------------------------------------------------------------------ */
+
+static void name_found(struct dns_cache_wait *wait, const struct sockaddr_storage *addresses,
+                       int count)
+{
+    struct dial *dial = CONTAINER_OF(wait, struct dial, name);
+    if (atomic_load(&dial->core->reactor->over)) {
+        dial_fail(dial, "the server is stopping");
+    } else if (count > 0) {
+        memcpy(dial->addresses, addresses, sizeof(*addresses) * (size_t)count);
+        dial->address_count = count;
+        connect_next(dial);
+    } else {
+        dial_fail(dial, count == -EAGAIN ? "the host name lookup failed temporarily"
+                                         : "the host name is unknown");
+    }
+}
+
+struct dial *dial_start(struct core *core, const struct dial_options *options)
+{
+    struct dial *dial = calloc(1, sizeof(*dial));
+    if (!dial) {
+        SSL_CTX_free(options->take_context);
+        return NULL;
+    }
+    CHECK(strlen(options->host) <= DNS_CACHE_HOST_SIZE_MAX);
+    memcpy(dial->host, options->host, strlen(options->host));
+    dial->core = core;
+    dial->options = *options;
+    dial->options.host = dial->host;
+    dial->watch.fd = -1;
+    dial->deadline_ns = core->now_ns + options->timeout_ms * CONN_NS_PER_MS;
+    dial->context = options->take_context;
+    core_timer_init(&dial->timer, timer_run);
+    core_timer_set(core, &dial->timer, dial->deadline_ns);
+    dial->name.done = name_found;
+    if (dns_cache_resolve(core, dial->host, &dial->name))
+        return dial;
+    core_timer_cancel(core, &dial->timer);
+    dial_free(dial);
+    return NULL;
+}

@@ -1,0 +1,29 @@
+// Outgoing connections: name lookup, connect and TLS handshake within one deadline.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/reactor/conn.h"
+#include "lib/reactor/dns_cache.h"
+
+struct dial; /* one connection attempt */
+
+struct dial_options {
+    const char *host; /* a name or an address; must match the server's certificate */
+    uint16_t port;
+    /* TLS context with the trusted CAs, or NULL for plaintext. One reference is consumed, even on
+     * failure. */
+    struct ssl_ctx_st *take_context;
+    unsigned timeout_ms;              /* for lookup, connect and handshake together */
+    const struct conn_ops *ops;       /* for the connection; on_open is not called */
+    const struct conn_limits *limits; /* like ops, must outlive the connection */
+    /* Called once on the calling core, never from within dial_start(). On success conn is
+     * connected, with TLS if a context was given; call conn_set_state here. On failure conn is NULL
+     * and why describes the error. */
+    void (*done)(void *arg, struct conn *conn, const char *why);
+    void *arg;
+};
+
+/* Returns NULL if out of memory. Never falls back from TLS to plaintext. */
+struct dial *dial_start(struct core *core, const struct dial_options *options);
+/* Cancels an attempt whose done has not been called yet; done will not be called. */
+void dial_cancel(struct dial *dial);

@@ -1,0 +1,361 @@
+// Reads tokens into trees of claims and verifies their signatures.
+// SPDX-License-Identifier: Apache-2.0
+#include "lib/security/jwt.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "lib/base/base64.h"
+#include "lib/base/text.h"
+
+#define DAY_S 86400
+
+static const char no_memory[] = "out of memory";
+
+/* --- claims ----------------------------------------------------------------------------------- */
+
+static const char *parse(struct slice json, struct arena *arena, const struct security_claim **out)
+{
+    const struct security_claim **ends[WIRE_NATS_JSON_DEPTH_MAX + 2];
+    struct wire_nats_json_token token;
+    struct wire_nats_json reader;
+    struct slice key = SLICE_NULL;
+    unsigned depth = 0;
+    enum err err;
+    *out = NULL;
+    ends[0] = out;
+    wire_nats_json_init(&reader, json);
+    while ((err = wire_nats_json_next(&reader, &token)) == ERR_OK &&
+           token.kind != WIRE_NATS_JSON_DONE) {
+        struct slice text = token.raw;
+        if (token.kind == WIRE_NATS_JSON_END) {
+            depth--;
+            continue;
+        }
+        if (token.kind == WIRE_NATS_JSON_STRING &&
+            wire_nats_json_unescape(&token, arena, &text) != ERR_OK)
+            return no_memory;
+        if (token.kind == WIRE_NATS_JSON_STRING && token.is_key) {
+            key = text;
+            continue;
+        }
+        struct security_claim *claim = arena_alloc_array(arena, 1, sizeof(*claim));
+        if (!claim)
+            return no_memory;
+        *claim = (struct security_claim){.kind = token.kind, .key = key, .text = text};
+        key = SLICE_NULL;
+        *ends[depth] = claim;
+        ends[depth] = &claim->next;
+        if (token.kind == WIRE_NATS_JSON_OBJECT || token.kind == WIRE_NATS_JSON_ARRAY) {
+            CHECK(depth <= WIRE_NATS_JSON_DEPTH_MAX);
+            ends[++depth] = &claim->first;
+        }
+    }
+    return err || !*out || (*out)->kind != WIRE_NATS_JSON_OBJECT ? "the token is not valid JSON"
+                                                                 : NULL;
+}
+
+const struct security_claim *security_jwt_get(const struct security_claim *object, const char *key)
+{
+    const struct security_claim *member = object ? object->first : NULL;
+    while (member && !(member->key.data && slice_equal_text(member->key, key)))
+        member = member->next;
+    return member;
+}
+
+struct slice security_jwt_text(const struct security_claim *object, const char *key)
+{
+    const struct security_claim *member = security_jwt_get(object, key);
+    return member && member->kind == WIRE_NATS_JSON_STRING ? member->text : SLICE_NULL;
+}
+
+int64_t security_jwt_number(const struct security_claim *object, const char *key)
+{
+    const struct security_claim *member = security_jwt_get(object, key);
+    int64_t number;
+    return member && member->kind == WIRE_NATS_JSON_NUMBER && text_parse_i64(member->text, &number)
+               ? number
+               : 0;
+}
+
+bool security_jwt_flag(const struct security_claim *object, const char *key)
+{
+    const struct security_claim *member = security_jwt_get(object, key);
+    return member && member->kind == WIRE_NATS_JSON_TRUE;
+}
+
+bool security_jwt_has(const struct security_claim *array, struct slice text)
+{
+    const struct security_claim *item = array ? array->first : NULL;
+    while (item && !slice_equal(item->text, text))
+        item = item->next;
+    return item != NULL;
+}
+
+/* --- tokens ----------------------------------------------------------------------------------- */
+
+/* Decodes the next part of a JWT. Returns a null slice for invalid base64 or if out of memory. */
+static struct slice next_part(struct slice *rest, struct arena *arena)
+{
+    const uint8_t *dot = rest->size > 0 ? memchr(rest->data, '.', rest->size) : NULL;
+    struct slice part = slice_make(rest->data, dot ? (size_t)(dot - rest->data) : rest->size);
+    uint8_t *bytes = arena_alloc(arena, part.size + 2);
+    size_t size;
+    *rest = dot ? slice_make(dot + 1, rest->size - part.size - 1) : SLICE_NULL;
+    return bytes && part.size > 0 && base64_read(part, BASE64_URL, bytes, &size)
+               ? slice_make(bytes, size)
+               : SLICE_NULL;
+}
+
+static const char *check_header(struct slice header, struct arena *arena)
+{
+    const struct security_claim *claims;
+    const char *why = parse(header, arena, &claims);
+    if (why)
+        return why;
+    struct slice algorithm = security_jwt_text(claims, "alg");
+    return slice_equal_text(algorithm, "ed25519-nkey") || slice_equal_text(algorithm, "ed25519")
+               ? NULL
+               : "the token has an unsupported algorithm";
+}
+
+/* Version 1 tokens have their type outside "nats", and their signature covers only the claims. */
+static bool is_old(const struct security_claim *claims)
+{
+    return security_jwt_text(claims, "type").size > 0;
+}
+
+/* Moves the top-level fields of version 1 into "nats". Absent limits become unlimited. */
+static const char *modernize(const struct security_claim *claims, struct arena *arena,
+                             const struct security_claim **out)
+{
+    static const char *const moved[] = {"type", "tags", "issuer_account"};
+    static const char *const limits[] = {"subs", "data", "payload"};
+    const struct security_claim *nats = security_jwt_get(claims, "nats");
+    struct security_claim *members =
+        arena_alloc_array(arena, 1 + COUNT_OF(moved) + COUNT_OF(limits), sizeof(*members));
+    if (!members)
+        return no_memory;
+    members[0] =
+        (struct security_claim){.kind = WIRE_NATS_JSON_OBJECT, .first = nats ? nats->first : NULL};
+    struct security_claim *next = members + 1;
+    for (size_t i = 0; i < COUNT_OF(moved) + COUNT_OF(limits); i++) {
+        bool is_limit = i >= COUNT_OF(moved);
+        const char *key = is_limit ? limits[i - COUNT_OF(moved)] : moved[i];
+        const struct security_claim *member = security_jwt_get(is_limit ? nats : claims, key);
+        if (is_limit == (member != NULL))
+            continue;
+        *next = member ? *member
+                       : (struct security_claim){.kind = WIRE_NATS_JSON_NUMBER,
+                                                 .key = slice_text(key),
+                                                 .text = SLICE_LITERAL("-1")};
+        next->next = members[0].first;
+        members[0].first = next++;
+    }
+    *out = members;
+    return NULL;
+}
+
+static const char *read_claims(const struct security_claim *claims, enum security_jwt_type type,
+                               struct arena *arena, struct security_jwt *out)
+{
+    static const enum security_nkey_kind kinds[] = {SECURITY_NKEY_OPERATOR, SECURITY_NKEY_ACCOUNT,
+                                                    SECURITY_NKEY_USER, SECURITY_NKEY_USER};
+    static const char *const types[] = {"operator", "account", "user", "authorization_response"};
+    *out = (struct security_jwt){
+        .issuer = security_jwt_text(claims, "iss"),
+        .subject = security_jwt_text(claims, "sub"),
+        .audience = security_jwt_text(claims, "aud"),
+        .name = security_jwt_text(claims, "name"),
+        .issued_s = security_jwt_number(claims, "iat"),
+        .starts_s = security_jwt_number(claims, "nbf"),
+        .expires_s = security_jwt_number(claims, "exp"),
+        .nats = security_jwt_get(claims, "nats"),
+    };
+    const char *why = is_old(claims) ? modernize(claims, arena, &out->nats) : NULL;
+    if (why)
+        return why;
+    if (!slice_equal_text(security_jwt_text(out->nats, "type"), types[type]))
+        return "the token has the wrong type";
+    if (!is_old(claims) && type != SECURITY_JWT_RESPONSE &&
+        security_jwt_number(out->nats, "version") != 2)
+        return "the token has an unsupported version";
+    if (!security_nkey_decode(out->subject, kinds[type], out->key))
+        return "the token's subject is not a valid key";
+    return NULL;
+}
+
+const char *security_jwt_decode(struct slice token, enum security_jwt_type type,
+                                bool checks_signature, struct arena *arena,
+                                struct security_jwt *out)
+{
+    enum security_nkey_kind issuer = type == SECURITY_JWT_USER || type == SECURITY_JWT_RESPONSE
+                                         ? SECURITY_NKEY_ACCOUNT
+                                         : SECURITY_NKEY_OPERATOR;
+    const struct security_claim *claims;
+    uint8_t key[SECURITY_NKEY_BYTES];
+    uint8_t signature[SECURITY_NKEY_SIGNATURE_BYTES];
+    struct slice rest = token;
+    if (token.size > SECURITY_JWT_SIZE_MAX)
+        return "the token is too long";
+    struct slice header = next_part(&rest, arena);
+    size_t header_size = token.size - rest.size; /* with its dot */
+    struct slice body = next_part(&rest, arena);
+    if (!header.data || !body.data || !rest.data || memchr(rest.data, '.', rest.size))
+        return "the token does not have three parts in base64";
+    struct slice signed_part = slice_make(token.data, token.size - rest.size - 1);
+    const char *why = check_header(header, arena);
+    if (!why)
+        why = parse(body, arena, &claims);
+    if (!why)
+        why = read_claims(claims, type, arena, out);
+    if (why)
+        return why;
+    if (is_old(claims)) {
+        signed_part.data += header_size;
+        signed_part.size -= header_size;
+    }
+    if (!security_nkey_decode(out->issuer, issuer, key) ||
+        !security_nkey_signature_decode(rest, signature))
+        return "the token's issuer or signature is not valid";
+    if (checks_signature && !security_nkey_verify(key, signed_part, signature))
+        return "the token's signature is wrong";
+    return NULL;
+}
+
+static void add_part(struct text *out, struct slice bytes)
+{
+    uint8_t *letters = malloc(base64_size(bytes.size) + 1);
+    if (letters)
+        text_add(out, slice_make(letters, base64_write(bytes, BASE64_URL, letters)));
+    out->failed |= !letters;
+    free(letters);
+}
+
+bool security_jwt_sign(struct slice claims, const uint8_t secret[SECURITY_NKEY_BYTES],
+                       struct text *out)
+{
+    uint8_t signature[SECURITY_NKEY_SIGNATURE_BYTES];
+    size_t start = out->size;
+    add_part(out, SLICE_LITERAL("{\"typ\":\"JWT\",\"alg\":\"ed25519-nkey\"}"));
+    text_add_text(out, ".");
+    add_part(out, claims);
+    if (out->failed ||
+        !security_nkey_sign(secret, slice_make(out->data + start, out->size - start), signature))
+        return false;
+    text_add_text(out, ".");
+    add_part(out, slice_make(signature, sizeof(signature)));
+    return !out->failed;
+}
+
+/* --- address and time restrictions ------------------------------------------------------------ */
+
+/* Parses an IP address and returns its size, 4 or 16, or 0 if it is invalid. */
+static size_t read_address(const char *text, uint8_t out[16])
+{
+    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
+    if (inet_pton(AF_INET, text, out) == 1)
+        return 4;
+    if (inet_pton(AF_INET6, text, out) != 1)
+        return 0;
+    if (memcmp(out, mapped, sizeof(mapped)) != 0)
+        return 16;
+    memmove(out, out + 12, 4);
+    return 4;
+}
+
+static bool contains(struct slice network, const char *address)
+{
+    char text[64];
+    uint8_t a[16], b[16];
+    uint64_t bits;
+    const uint8_t *slash = network.size > 0 ? memchr(network.data, '/', network.size) : NULL;
+    if (!slash || (size_t)(slash - network.data) >= sizeof(text))
+        return false;
+    snprintf(text, sizeof(text), "%.*s", (int)(slash - network.data), (const char *)network.data);
+    size_t size = read_address(text, a);
+    struct slice count = slice_make(slash + 1, (size_t)(network.data + network.size - slash) - 1);
+    if (size == 0 || read_address(address, b) != size || !text_parse_u64(count, &bits) ||
+        bits > size * 8)
+        return false;
+    unsigned left = bits % 8;
+    return memcmp(a, b, bits / 8) == 0 &&
+           (left == 0 || (a[bits / 8] ^ b[bits / 8]) >> (8 - left) == 0);
+}
+
+bool security_jwt_networks_contain(struct slice networks, const char *address)
+{
+    const uint8_t *end = networks.data + networks.size;
+    for (const uint8_t *at = networks.data, *comma; at < end; at = comma + 1) {
+        comma = memchr(at, ',', (size_t)(end - at));
+        comma = comma ? comma : end;
+        const uint8_t *last = comma;
+        while (at < last && *at == ' ')
+            at++;
+        while (at < last && last[-1] == ' ')
+            last--;
+        if (contains(slice_make(at, (size_t)(last - at)), address))
+            return true;
+    }
+    return false;
+}
+
+bool security_jwt_allows_source(const struct security_claim *claims, const char *address)
+{
+    const struct security_claim *networks = security_jwt_get(claims, "src");
+    const struct security_claim *item = networks ? networks->first : NULL;
+    if (networks && networks->text.size > 0 && networks->kind == WIRE_NATS_JSON_STRING)
+        return security_jwt_networks_contain(networks->text, address);
+    if (!item)
+        return true;
+    while (item && !contains(item->text, address))
+        item = item->next;
+    return item != NULL;
+}
+
+/* Returns seconds since midnight, or -1 if text is not a time of day. */
+static int64_t time_of_day(struct slice text)
+{
+    uint64_t hour, minute, second;
+    if (text.size != strlen("15:04:05") || text.data[2] != ':' || text.data[5] != ':' ||
+        !text_parse_u64(slice_make(text.data, 2), &hour) ||
+        !text_parse_u64(slice_make(text.data + 3, 2), &minute) ||
+        !text_parse_u64(slice_make(text.data + 6, 2), &second) || hour > 23 || minute > 59 ||
+        second > 59)
+        return -1;
+    return (int64_t)(hour * 3600 + minute * 60 + second);
+}
+
+bool security_jwt_allows_time(const struct security_claim *claims, int64_t now_ms,
+                              int64_t *out_until_ms)
+{
+    const struct security_claim *times = security_jwt_get(claims, "times");
+    struct slice place = security_jwt_text(claims, "times_location");
+    time_t now_s = (time_t)(now_ms / 1000);
+    struct tm date;
+    *out_until_ms = 0;
+    if (!times || !times->first)
+        return true;
+    if (place.size == 0 || slice_equal_text(place, "Local"))
+        localtime_r(&now_s, &date);
+    else if (slice_equal_text(place, "UTC"))
+        gmtime_r(&now_s, &date);
+    else
+        return false;
+    int64_t now = date.tm_hour * 3600 + date.tm_min * 60 + date.tm_sec;
+    for (const struct security_claim *range = times->first; range; range = range->next) {
+        int64_t start = time_of_day(security_jwt_text(range, "start"));
+        int64_t end = time_of_day(security_jwt_text(range, "end"));
+        if (start < 0 || end < 0)
+            return false;
+        bool is_over_midnight = end < start;
+        bool is_now = is_over_midnight ? now >= start || now < end : now >= start && now < end;
+        int64_t left_s = end - now + (end <= now ? DAY_S : 0);
+        int64_t until_ms = (now_ms / 1000 + left_s) * 1000;
+        if (is_now && until_ms > *out_until_ms)
+            *out_until_ms = until_ms;
+    }
+    return *out_until_ms > 0;
+}

@@ -1,0 +1,20 @@
+// OCSP stapling: sends clients the issuer-signed status of the server's certificate.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/security/ocsp.h"
+#include "lib/security/tls.h"
+
+struct ssl_ctx_st;
+
+/* Returns whether the certificate has the must-staple extension (RFC 7633). */
+bool security_staple_is_required(struct security_tls *tls);
+/* security_ocsp_url() and security_ocsp_read() for the server's own certificate. */
+NODISCARD enum err security_staple_url(struct security_tls *tls, struct slice responder,
+                                       struct text *out, struct diag *diag);
+NODISCARD enum err security_staple_read(struct security_tls *tls, struct slice der,
+                                        struct security_ocsp_status *out, struct diag *diag);
+
+/* For tls.c. Staples the response for clients that request it; it must live as long as the context.
+ * Returns false if it is not for the context's certificate. */
+bool security_staple_use(struct ssl_ctx_st *context, const struct slice *der);

@@ -1,0 +1,104 @@
+// TLS contexts for listeners and outgoing connections, built from certificates and keys.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/text.h"
+
+struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
+struct ssl_st;
+
+enum security_tls_limit {
+    SECURITY_TLS_KEYS_MAX = 64,
+    SECURITY_TLS_PIN_SIZE = 32,
+    SECURITY_TLS_1_2 = 0x0303,
+    SECURITY_TLS_1_3 = 0x0304,
+};
+
+/* Whether clients must present a certificate. */
+enum security_tls_clients {
+    SECURITY_TLS_CLIENTS_ANY,       /* no certificate is requested */
+    SECURITY_TLS_CLIENTS_REQUESTED, /* optional, but an invalid one is rejected */
+    SECURITY_TLS_CLIENTS_REQUIRED,
+};
+
+/* The policy for OCSP checks of client certificates. */
+struct security_tls_peer {
+    bool is_on;
+    bool only_warns;         /* log failures but reject no client */
+    bool allows_unknown;     /* accept the status "unknown" */
+    bool allows_unreachable; /* accept if the responder is unreachable, unless known revoked */
+    unsigned timeout_ms;     /* per OCSP request */
+    unsigned skew_s;         /* allowed clock skew */
+    unsigned life_s;         /* lifetime of a response without nextUpdate */
+};
+
+/* PEM data, or certificates and key together in PKCS#12. */
+struct security_tls_key {
+    const char *name;          /* file or setting name, for messages */
+    struct slice certificates; /* the server's certificate first, then its issuers */
+    struct slice key;          /* null if the key is included in certificates */
+    const char *password;      /* may be NULL */
+};
+
+struct security_tls_options {
+    /* For client connections. keys then holds at most one client certificate, and trusted holds the
+     * CAs for servers (null: the system trust store). */
+    bool is_outgoing;
+    bool skips_host_check;               /* outgoing: do not verify the server's host name */
+    const struct security_tls_key *keys; /* the first is the default without SNI */
+    size_t key_count;
+    enum security_tls_clients clients;
+    struct security_tls_key trusted; /* certificates only: the CAs for clients */
+    struct security_tls_peer peer;
+    int version_min;
+    int version_max;
+    const char *ciphers; /* comma-separated IANA names; NULL for OpenSSL's default */
+    const char *curves;  /* colon-separated OpenSSL names; NULL for its default */
+    const uint8_t (*pins)[SECURITY_TLS_PIN_SIZE]; /* SHA-256 of the allowed client public keys */
+    size_t pin_count;                             /* 0 disables pinning */
+    struct slice
+        staple; /* OCSP response for the first certificate (lib/security/staple.h), or null */
+    struct slice rules; /* user name mapping (lib/security/mapping.h); empty uses the subject */
+};
+
+/* Immutable and reference-counted across cores. */
+struct security_tls;
+
+/* Takes a few milliseconds. Returns ERR_INVALID with a message in diag, or ERR_NO_MEMORY. */
+NODISCARD enum err security_tls_new(const struct security_tls_options *options,
+                                    struct security_tls **out, struct diag *diag);
+struct security_tls *security_tls_ref(struct security_tls *tls);
+void security_tls_unref(struct security_tls *tls); /* NULL is allowed */
+/* Returns a new reference for conn_secure. tls must live until the handshake is complete. */
+struct ssl_ctx_st *security_tls_context(struct security_tls *tls);
+/* Maps the client's certificate to a user name and appends it to out; appends nothing without a
+ * certificate. Returns ERR_NOT_FOUND if no rule matches. Call it on core 0, where the handshakes of
+ * Kafka clients run. */
+NODISCARD enum err security_tls_user(struct security_tls *tls, const struct ssl_st *ssl,
+                                     struct text *out);
+
+/* Returns the OCSP policy of an accepted connection, valid as long as its context. */
+const struct security_tls_peer *security_tls_peer(const struct ssl_st *ssl);
+
+/* The ways in which a replacement certificate may differ from the old one. */
+struct security_tls_changes {
+    bool subject; /* another distinguished name */
+    bool hosts;   /* fewer alternative names */
+};
+
+struct security_tls_info {
+    const char *version; /* "1.3" */
+    const char *cipher;  /* IANA's name */
+};
+/* Describes a connection whose handshake is complete. */
+void security_tls_describe(const struct ssl_st *ssl, struct security_tls_info *out);
+/* Validates that the new server certificate keeps the names of the old one, so that clients can
+ * still verify them. Returns ERR_INVALID with a message in diag. */
+NODISCARD enum err security_tls_check_replacement(const struct security_tls *before,
+                                                  const struct security_tls *after,
+                                                  const struct security_tls_changes *allowed,
+                                                  struct diag *diag);
+/* Returns whether an OCSP response is stapled. */
+bool security_tls_has_staple(const struct security_tls *tls);
+/* Returns the earliest expiry of its certificates, in milliseconds since 1970. */
+int64_t security_tls_ends_ms(const struct security_tls *tls);

@@ -1,0 +1,182 @@
+// Parses PEM (also on one line) and PKCS#12; rejects JKS with instructions for converting it.
+// SPDX-License-Identifier: Apache-2.0
+#include "lib/security/tls_keys.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/pkcs12.h>
+#include <string.h>
+
+#include "lib/security/pem.h"
+
+#define ASN1_SEQUENCE 0x30
+
+static const uint8_t jks_magic[] = {0xfe, 0xed, 0xfe, 0xed};
+
+static enum err invalid(const struct security_tls_key *from, struct diag *diag, const char *reason)
+{
+    diag_set(diag, "%s: %s", from->name, reason);
+    return ERR_INVALID;
+}
+
+/* Password callback, so that OpenSSL does not prompt on the terminal. */
+static int give_password(char *out, int size, int is_writing, void *arg)
+{
+    const char *password = arg;
+    size_t length = password ? strlen(password) : 0;
+    if (length == 0 || length > (size_t)size)
+        return -1;
+    memcpy(out, password, length);
+    return (int)length;
+}
+
+/* --- PEM -------------------------------------------------------------------------------------- */
+
+static enum err read_key(const struct security_tls_key *from, struct slice text,
+                         struct tls_keys *out, struct diag *diag)
+{
+    char *password = (char *)(uintptr_t)from->password;
+    BIO *bio = BIO_new_mem_buf(text.data, (int)text.size);
+    if (!bio)
+        return ERR_NO_MEMORY;
+    ERR_clear_error();
+    out->key = PEM_read_bio_PrivateKey(bio, NULL, give_password, password);
+    BIO_free(bio);
+    if (out->key)
+        return ERR_OK;
+    if (ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE)
+        return invalid(from, diag, "no private key in PEM (-----BEGIN PRIVATE KEY-----)");
+    return invalid(from, diag,
+                   memmem(text.data, text.size, "ENCRYPTED", 9)
+                       ? (password ? "wrong password for the private key"
+                                   : "the private key is encrypted and no password is given "
+                                     "(ssl.key.password)")
+                       : "the private key is damaged");
+}
+
+static enum err read_certificates(const struct security_tls_key *from, struct slice text,
+                                  struct tls_keys *out, struct diag *diag)
+{
+    BIO *bio = BIO_new_mem_buf(text.data, (int)text.size);
+    X509 *certificate;
+    if (!bio)
+        return ERR_NO_MEMORY;
+    ERR_clear_error();
+    while ((certificate = PEM_read_bio_X509(bio, NULL, give_password, NULL)) != NULL) {
+        if (sk_X509_push(out->certificates, certificate) > 0)
+            continue;
+        X509_free(certificate);
+        BIO_free(bio);
+        return ERR_NO_MEMORY;
+    }
+    BIO_free(bio);
+    if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
+        return invalid(from, diag, "a certificate is damaged");
+    if (sk_X509_num(out->certificates) == 0)
+        return invalid(from, diag, "no certificate in PEM (-----BEGIN CERTIFICATE-----)");
+    return ERR_OK;
+}
+
+static enum err read_pem(const struct security_tls_key *from, bool wants_key, struct tls_keys *out,
+                         struct diag *diag)
+{
+    struct text certificates, key;
+    text_init(&certificates);
+    text_init(&key);
+    security_pem_lines(from->certificates, &certificates);
+    security_pem_lines(from->key.data ? from->key : from->certificates, &key);
+    enum err err = certificates.failed || key.failed ? ERR_NO_MEMORY : ERR_OK;
+    if (!err)
+        err = read_certificates(from, text_slice(&certificates), out, diag);
+    if (!err && wants_key)
+        err = read_key(from, text_slice(&key), out, diag);
+    if (key.data)
+        OPENSSL_cleanse(key.data, key.size);
+    text_deinit(&certificates);
+    text_deinit(&key);
+    return err;
+}
+
+/* --- PKCS#12 ---------------------------------------------------------------------------------- */
+
+static enum err take_bag(PKCS12 *store, const struct security_tls_key *from, struct tls_keys *out,
+                         struct diag *diag)
+{
+    X509 *own = NULL;
+    STACK_OF(X509) *others = NULL;
+    const char *locked = from->password ? "wrong password"
+                                        : "it needs a password (ssl.keystore.password, "
+                                          "ssl.truststore.password)";
+    /* The MAC is optional, but OpenSSL 3.0 requires one with a password, so add one to this
+     * copy. */
+    bool has_mac = PKCS12_mac_present(store);
+    if (!has_mac && !PKCS12_set_mac(store, from->password, -1, NULL, 0, 1, NULL))
+        return invalid(from, diag, "this kind of PKCS#12 file is not supported");
+    bool has_password = PKCS12_verify_mac(store, from->password ? from->password : "", -1) == 1;
+    if (!has_password && !PKCS12_verify_mac(store, NULL, 0))
+        return invalid(from, diag, locked);
+    if (!PKCS12_parse(store, from->password, &out->key, &own, &others))
+        return invalid(
+            from, diag,
+            !has_mac ? locked
+                     : "its encryption is too old for OpenSSL 3: write it again with 'keytool "
+                       "-importkeystore' of Java 17 or later, or convert it to PEM");
+    bool is_kept = !own || sk_X509_push(out->certificates, own) > 0;
+    if (!is_kept)
+        X509_free(own);
+    while (is_kept && others && sk_X509_num(others) > 0) {
+        X509 *next = sk_X509_shift(others);
+        is_kept = sk_X509_push(out->certificates, next) > 0;
+        if (!is_kept)
+            X509_free(next);
+    }
+    sk_X509_pop_free(others, X509_free);
+    return is_kept ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err read_pkcs12(const struct security_tls_key *from, bool wants_key,
+                            struct tls_keys *out, struct diag *diag)
+{
+    const uint8_t *at = from->certificates.data;
+    PKCS12 *store = d2i_PKCS12(NULL, &at, (long)from->certificates.size);
+    if (!store)
+        return invalid(from, diag, "it is neither PEM nor PKCS#12");
+    enum err err = take_bag(store, from, out, diag);
+    PKCS12_free(store);
+    if (err)
+        return err;
+    if (sk_X509_num(out->certificates) == 0)
+        return invalid(from, diag, "it holds no certificate");
+    return wants_key && !out->key ? invalid(from, diag, "it holds no private key") : ERR_OK;
+}
+
+/* ---------------------------------------------------------------------------------------------- */
+
+enum err security_tls_keys_read(const struct security_tls_key *from, bool wants_key,
+                                struct tls_keys *out, struct diag *diag)
+{
+    struct slice bytes = from->certificates;
+    *out = (struct tls_keys){.certificates = sk_X509_new_null()};
+    if (!out->certificates)
+        return ERR_NO_MEMORY;
+    if (bytes.size >= sizeof(jks_magic) && memcmp(bytes.data, jks_magic, sizeof(jks_magic)) == 0) {
+        diag_set(diag,
+                 "%s: the JKS format is not supported, convert it with: keytool -importkeystore "
+                 "-srckeystore %.120s -destkeystore new.p12 -deststoretype PKCS12",
+                 from->name, from->name);
+        return ERR_INVALID;
+    }
+    enum err err = bytes.size > 0 && bytes.data[0] == ASN1_SEQUENCE
+                       ? read_pkcs12(from, wants_key, out, diag)
+                       : read_pem(from, wants_key, out, diag);
+    if (err || !wants_key || X509_check_private_key(sk_X509_value(out->certificates, 0), out->key))
+        return err;
+    return invalid(from, diag, "the private key does not match the first certificate");
+}
+
+void security_tls_keys_free(struct tls_keys *keys)
+{
+    EVP_PKEY_free(keys->key);
+    sk_X509_pop_free(keys->certificates, X509_free);
+    *keys = (struct tls_keys){NULL, NULL};
+}

@@ -1,0 +1,39 @@
+// Exports and imports between accounts, independent of how they are configured.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "nats/auth/config.h"
+
+#define NATS_ACCOUNT_THRESHOLD_MS 120000 /* nats-server's default response threshold */
+
+/* A subject that an account exports. */
+struct nats_export {
+    struct nats_export *next;
+    const struct nats_account *account;
+    struct slice subject;
+    bool is_service;
+    bool is_streamed;        /* a service that may send several replies */
+    bool is_private;         /* only the listed importers may import it */
+    struct slice *importers; /* account names */
+    size_t importer_count;
+    unsigned threshold_ms;
+};
+
+/* A subject imported from another account. */
+struct nats_import {
+    struct slice account;
+    struct slice subject; /* in the exporting account */
+    struct slice local;   /* in the importing account; null means the same subject */
+    struct slice prefix;  /* prefix of the local subject, or null */
+    bool is_service;
+    bool is_shared; /* the service sees the requesting client's details */
+};
+
+/* Adds an export that lives as long as the configuration. */
+void nats_account_add_export(struct nats_config *config, struct nats_export *export);
+/* Connects an import to its export. All accounts and exports must already be added. Returns
+ * ERR_INVALID with a message in diag if no export allows the import. The import's strings must live
+ * as long as the configuration. */
+NODISCARD enum err nats_account_add_import(struct nats_config *config,
+                                           struct nats_account *importer,
+                                           struct nats_import *import, struct diag *diag);

@@ -1,0 +1,54 @@
+// The claims of an account JWT, shared by configurations and by the account's users.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/arena.h"
+#include "lib/base/budget.h"
+#include "lib/base/err.h"
+#include "lib/security/jwt.h"
+#include "nats/auth/login.h"
+
+/* Immutable and reference-counted across cores. Strings are allocated in the arena. */
+struct nats_claims {
+    _Atomic uint32_t refs;
+    struct arena arena;
+    struct budget *budget; /* charged for the arena; may be NULL */
+    struct slice token;
+    struct security_jwt jwt;
+    const struct security_claim *signing_keys;
+    const struct security_claim *revocations;
+    bool disallows_bearer;
+    const struct security_permissions *default_permissions; /* NULL allows everything */
+    const struct nats_callout *callout;                     /* may be NULL */
+};
+
+/* Memory owned by the principal of a JWT user. */
+struct nats_claims_user {
+    struct arena arena;
+    struct nats_claims *claims; /* the account's claims; NULL if not found yet or it has no JWT */
+    struct nats_config *config; /* set only if the account has no JWT */
+    struct slice token;
+};
+
+/* Parses an account JWT and verifies its signature, in about 0.2 ms. operator.h decides whether the
+ * issuer is trusted. budget may be NULL. Returns ERR_INVALID with a message in diag, or
+ * ERR_NO_MEMORY. */
+NODISCARD enum err nats_claims_new(struct slice token, struct budget *budget,
+                                   struct nats_claims **out, struct diag *diag);
+struct nats_claims *nats_claims_ref(struct nats_claims *claims);
+void nats_claims_unref(struct nats_claims *claims); /* NULL is allowed */
+/* Sets diag to "token of A...: message" and returns ERR_INVALID. */
+enum err nats_claims_error(struct diag *diag, const struct security_jwt *jwt, const char *reason);
+
+/* Copies the token. Returns NULL if out of memory. */
+struct nats_claims_user *nats_claims_user_new(struct slice token);
+void nats_claims_user_free(void *user);
+/* Checks the connection against the restrictions in a user JWT. Returns NULL, or the reason for the
+ * log. out_until_ms is the end of the permitted time window, or 0 if there is none. */
+const char *nats_claims_check(const struct security_claim *rules,
+                              const struct nats_credentials *given, enum nats_kind kind,
+                              int64_t *out_until_ms);
+/* Returns a limit from a JWT, or -1 if it is absent. */
+int64_t nats_claims_limit(const struct security_claim *limits, const char *key);
+/* Returns the lower of two limits, where -1 means unlimited. */
+int64_t nats_claims_lower(int64_t a, int64_t b);

@@ -1,0 +1,152 @@
+// The defaults of a NATS server, and who its users are.
+// SPDX-License-Identifier: Apache-2.0
+#include "nats/auth/config.h"
+
+#include <stdlib.h>
+
+#include "lib/security/tls.h"
+#include "nats/auth/claims.h"
+
+/* Names of users come from the configuration alone: nobody outside can make them collide. */
+#define USERS_SEED UINT64_C(0x6c6561745f6e6174)
+
+struct nats_config *nats_config_new(void)
+{
+    struct nats_config *config = malloc(sizeof(*config));
+    if (!config)
+        return NULL;
+    *config = (struct nats_config){
+        .refs = 1,
+        .kind = NATS_KIND_STANDARD,
+        .view_prefix = SLICE_LITERAL("kafka"),
+        .control_line_size_max = 4096,
+        .payload_size_max = (size_t)1 << 20,
+        .pending_size_max = (size_t)64 << 20,
+        .connections_max = 65536,
+        .closed_clients_max = 10000,
+        .ping_max = 2,
+        .ping_interval_ms = 120000,
+        .write_deadline_ms = 10000,
+        .auth_timeout_ms = 2000,
+        .lame_duck_ms = 120000,
+        .lame_duck_grace_ms = 10000,
+        .tls = {.timeout_ms = 2000},
+        .websocket = {.tls = {.timeout_ms = 2000}, .handshake_timeout_ms = 5000},
+    };
+    arena_init(&config->arena, NATS_CONFIG_TREE_SIZE_MAX);
+    map_init(&config->users, USERS_SEED);
+    map_init(&config->accounts, USERS_SEED);
+    return config;
+}
+
+static void copy_settings(struct nats_config *to, const struct nats_config *from)
+{
+    const size_t start = offsetof(struct nats_config, kind); /* others count references */
+    memcpy((uint8_t *)to + start, (const uint8_t *)from + start, sizeof(*to) - start);
+    atomic_init(&to->refs, 1);
+}
+
+struct nats_config *nats_config_copy(struct nats_config *origin)
+{
+    struct nats_config *config = malloc(sizeof(*config));
+    if (!config)
+        return NULL;
+    CHECK(!origin->origin && origin->users.count == 0);
+    copy_settings(config, origin);
+    config->websocket_view = NULL;
+    config->origin = nats_config_ref(origin);
+    config->exports = NULL;
+    config->resolver_tls = NULL;
+    arena_init(&config->arena, NATS_CONFIG_TREE_SIZE_MAX);
+    map_init(&config->users, USERS_SEED);
+    map_init(&config->accounts, USERS_SEED);
+    return config;
+}
+
+struct nats_config *nats_config_add_view(struct nats_config *config)
+{
+    struct nats_config *view = malloc(sizeof(*view));
+    CHECK(!config->base && !config->websocket_view);
+    if (!view)
+        return NULL;
+    copy_settings(view, config);
+    view->base = config;
+    view->origin = config->origin ? config->origin : config;
+    config->websocket_view = view;
+    return view;
+}
+
+void nats_config_forget_users(struct nats_config *view)
+{
+    CHECK(view->base && !view->has_own_users);
+    map_init(&view->users, USERS_SEED);
+    view->has_own_users = true;
+    view->user_count = 0;
+    view->has_nkeys = false;
+}
+
+bool nats_config_is_akin(const struct nats_config *a, const struct nats_config *b)
+{
+    return (a->origin ? a->origin : a) == (b->origin ? b->origin : b);
+}
+
+void nats_config_unref(struct nats_config *config)
+{
+    const struct nats_account *account;
+    size_t position = 0;
+    config = config && config->base ? config->base : config;
+    if (!config || atomic_fetch_sub(&config->refs, 1) > 1)
+        return;
+    if (config->websocket_view && config->websocket_view->has_own_users)
+        map_deinit(&config->websocket_view->users);
+    free(config->websocket_view);
+    while ((account = map_next(&config->accounts, &position)) != NULL)
+        nats_claims_unref(account->claims);
+    security_tls_unref(config->resolver_tls);
+    nats_config_unref(config->origin);
+    map_deinit(&config->users);
+    map_deinit(&config->accounts);
+    arena_deinit(&config->arena);
+    free(config);
+}
+
+bool nats_config_needs_login(const struct nats_config *config)
+{
+    return config->user_count > 0 || config->token.data || config->has_operator;
+}
+
+enum err nats_config_add_user(struct nats_config *config, struct nats_user *user)
+{
+    if (nats_config_user(config, user->name))
+        return ERR_EXISTS;
+    if (!map_put(&config->users, user->name, user, NULL))
+        return ERR_NO_MEMORY;
+    config->user_count++;
+    config->has_nkeys |= user->is_nkey;
+    return ERR_OK;
+}
+
+enum err nats_config_add_account(struct nats_config *config, struct nats_account *account)
+{
+    if (nats_config_account(config, account->name))
+        return ERR_EXISTS;
+    return map_put(&config->accounts, account->name, account, NULL) ? ERR_OK : ERR_NO_MEMORY;
+}
+
+void nats_config_drop_users(struct nats_config *config)
+{
+    map_deinit(&config->users);
+    map_init(&config->users, USERS_SEED);
+    config->user_count = 0;
+    config->has_nkeys = false;
+}
+
+struct nats_account *nats_config_account(const struct nats_config *config, struct slice name)
+{
+    return map_get(&config->accounts, name);
+}
+
+const struct nats_user *nats_config_user(const struct nats_config *config, struct slice name)
+{
+    return name.data ? map_get(&config->users, name) : NULL;
+}

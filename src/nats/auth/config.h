@@ -1,0 +1,225 @@
+// The configuration of the NATS server: an immutable snapshot shared by all cores.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include <stdatomic.h>
+
+#include "lib/base/arena.h"
+#include "lib/base/err.h"
+#include "lib/base/map.h"
+#include "lib/base/subject_transform.h"
+#include "lib/bus/bus.h"
+#include "lib/security/nkey.h"
+#include "lib/security/principal.h"
+#include "lib/websocket/request.h"
+
+enum nats_config_limit {
+    NATS_CONFIG_TREE_SIZE_MAX = 1 << 30,
+    NATS_CONFIG_PAYLOAD_MAX = 64 << 20, /* upper limit of max_payload */
+    NATS_CONFIG_CONTROL_LINE_MAX = 1 << 20,
+};
+
+/* How clients come. */
+enum nats_kind {
+    NATS_KIND_STANDARD = 1,
+    NATS_KIND_WEBSOCKET = 2,
+};
+
+struct nats_user {
+    struct slice name;                              /* for an NKey user: the public key */
+    struct slice password;                          /* plain or a bcrypt hash */
+    uint8_t nkey[SECURITY_NKEY_BYTES];              /* if is_nkey */
+    bool is_nkey;                                   /* authenticates by a signature */
+    unsigned kept_out;                              /* enum nats_kind: may not come so */
+    const struct security_permissions *permissions; /* NULL: everything is allowed */
+    const struct nats_account *account;             /* NULL: $G */
+};
+
+struct nats_destination {
+    struct slice target;
+    struct subject_transform transform;
+    unsigned upto;  /* percent: of this destination and of those before it */
+    bool is_source; /* the subject stays */
+};
+
+/* What is published on subjects that match `source` is delivered on others; see mapping.c. */
+struct nats_mapping {
+    struct nats_mapping *next;
+    struct slice source;
+    const struct nats_destination *destinations;
+    size_t destination_count;
+};
+
+/* A key whose signature on accounts is trusted. */
+struct nats_operator_key {
+    const struct nats_operator_key *next;
+    struct slice key;
+};
+
+/* A service beside the server that decides who may come in; see callout.h. */
+struct nats_callout {
+    struct slice issuer;          /* key of the account that signs its answers */
+    struct slice account;         /* where it listens */
+    const struct slice *users;    /* who log in without it, as the service itself does */
+    const struct slice *accounts; /* whose users it decides on; operator mode: where it may let
+                                     users in, besides its own account */
+    size_t user_count;
+    size_t account_count; /* 0: users of every account; operator mode: none */
+    bool has_xkey;        /* requests and answers are sealed */
+    uint8_t xkey[SECURITY_NKEY_BYTES];
+};
+
+struct security_tls;
+struct nats_account_shared;
+struct nats_claims;
+struct nats_account;
+struct nats_export;
+
+/* Messages of one account that are delivered in another one: a stream that it exports, or requests
+ * to a service that it imports. */
+struct nats_import_route {
+    const struct nats_import_route *next;
+    const struct nats_account *from;
+    const struct nats_account *to;
+    struct slice from_filter;
+    struct slice to_filter; /* has the wildcards of from_filter in the same order */
+    bool is_service;
+    bool is_shared;        /* a service that sees the details of the client that asks */
+    bool is_streamed;      /* a service with several answers, the last of which is empty */
+    unsigned threshold_ms; /* of a service: time to answer */
+};
+
+/* An account other than $G. */
+struct nats_account {
+    struct slice name;
+    struct nats_account_shared *shared;            /* set by nats_account_state_attach() */
+    const struct nats_import_route *import_routes; /* whose `from` is this account */
+    struct nats_mapping *mappings;
+    struct nats_claims *claims; /* operator mode: a reference; NULL: of the file */
+    int64_t connections_max;    /* INT64_MAX: no limit */
+    const struct security_permissions *default_permissions; /* of users without permissions */
+    struct security_limits limits;                          /* of each connection */
+    struct bus_account jetstream; /* whether it has that, and how much of it */
+};
+
+/* INFO is sent after the handshake only. */
+#define NATS_CONFIG_TLS_FIRST UINT32_MAX
+
+/* How clients start TLS; nats_tls_set() provides the certificates. */
+struct nats_config_tls {
+    unsigned timeout_ms; /* of the handshake */
+    unsigned
+        first_ms; /* time in which clients may start TLS before INFO is sent; 0: INFO comes first */
+    bool is_optional; /* also admits clients without TLS */
+    bool verifies;    /* requires a client certificate */
+    bool maps;        /* the certificate names the user */
+};
+
+/* The block `websocket`; null or 0: as for other clients. */
+struct nats_config_websocket {
+    bool is_on;
+    struct websocket_rules rules;
+    unsigned handshake_timeout_ms;
+    struct nats_config_tls tls;
+    unsigned ping_interval_ms;
+    unsigned auth_timeout_ms;
+    struct slice token;
+    struct nats_user user;
+    struct slice no_auth_name;
+    struct slice advertise;
+};
+
+/* Texts and arrays are in its arena. */
+struct nats_config {
+    _Atomic uint32_t refs;
+    enum nats_kind kind;      /* of the clients that see it */
+    struct nats_config *base; /* this one is a view of it, and lives as long; NULL: it is none */
+    struct nats_config *websocket_view; /* what WebSocket clients see; NULL: there are none */
+    bool has_own_users;                 /* a view */
+    struct nats_config *origin; /* a reference: this one is the same with the accounts that the
+                                   resolver has found; NULL: it comes from a file */
+    struct arena arena;
+    struct slice view_prefix; /* first token of topics as subjects; null: no view; a reload does not
+                                 change it */
+    struct slice domain;      /* of JetStream; null: none; a reload does not change it */
+    struct slice server_name; /* null: the server's id */
+
+    size_t control_line_size_max;
+    size_t payload_size_max;
+    size_t pending_size_max;
+    unsigned connections_max;         /* 0: no limit */
+    unsigned subscriptions_max;       /* per connection; 0: no limit */
+    unsigned subscription_tokens_max; /* 0: no limit */
+    unsigned closed_clients_max;      /* kept for /connz */
+    unsigned ping_max;
+    unsigned ping_interval_ms;
+    unsigned write_deadline_ms;
+    unsigned auth_timeout_ms;
+    unsigned lame_duck_ms;
+    unsigned lame_duck_grace_ms;
+    bool has_jetstream; /* INFO says so */
+    bool no_headers;
+    bool no_stall; /* drop messages to slow consumers instead of stalling their producers */
+
+    struct nats_config_tls tls;
+    struct nats_config_websocket websocket;
+
+    struct slice token; /* null: none */
+    size_t user_count;
+    bool has_nkeys;         /* among the users */
+    bool account_users;     /* an account other than $G has users */
+    bool has_authorization; /* the block, even if it is empty */
+    bool is_open;           /* clients without credentials have all rights in $G */
+    const struct nats_user
+        *single_user;    /* the user of `authorization { user, password }` or NULL */
+    struct map users;    /* struct nats_user by name */
+    struct map accounts; /* struct nats_account by name, without $G */
+    /* The same by the number of their tenant, with gaps; set by nats_account_state_attach(). */
+    const struct nats_account **numbered;
+    uint32_t numbered_count;
+    struct nats_mapping *mappings; /* of $G */
+    bool has_operator;             /* every login needs a token */
+    const struct nats_operator_key *operator_keys;
+    struct slice operator_url; /* resolver that the operator's token names; null: none */
+    struct slice resolver_url; /* ends with '/'; tokens of accounts lie there; null: none */
+    struct security_tls
+        *resolver_tls;           /* for it: a reference; NULL: whom the system trusts, or http */
+    struct slice skipped;        /* lines about accounts that are left out; null: none */
+    struct nats_export *exports; /* used while the configuration is read */
+    struct slice system_account;
+    struct slice no_auth_name;
+    const struct nats_user *no_auth_user; /* for clients without credentials; NULL: none */
+    struct nats_callout *callout;         /* NULL: none, or those of accounts with tokens */
+};
+
+/* nats-server's defaults and one reference; NULL: out of memory. */
+struct nats_config *nats_config_new(void);
+/* The same settings without accounts and users, and one reference; NULL: out of memory. */
+struct nats_config *nats_config_copy(struct nats_config *origin);
+/* A view of the same settings, users and accounts for clients that come by WebSocket; NULL: out of
+ * memory. After the last change to config. */
+struct nats_config *nats_config_add_view(struct nats_config *config);
+/* The view has no users any more; config keeps them. */
+void nats_config_forget_users(struct nats_config *view);
+/* Whether the two differ in their accounts alone. */
+bool nats_config_is_akin(const struct nats_config *a, const struct nats_config *b);
+static inline struct nats_config *nats_config_ref(struct nats_config *config)
+{
+    atomic_fetch_add_explicit(&(config->base ? config->base : config)->refs, 1,
+                              memory_order_relaxed);
+    return config;
+}
+/* Any core. NULL is allowed. */
+void nats_config_unref(struct nats_config *config);
+/* Whether clients must authenticate. */
+bool nats_config_needs_login(const struct nats_config *config);
+/* Adds a user that lives as long as the configuration. ERR_EXISTS: duplicate name;
+ * ERR_NO_MEMORY. Call before other cores see the configuration. */
+NODISCARD enum err nats_config_add_user(struct nats_config *config, struct nats_user *user);
+/* The same for an account. */
+NODISCARD enum err nats_config_add_account(struct nats_config *config,
+                                           struct nats_account *account);
+void nats_config_drop_users(struct nats_config *config);
+/* NULL: $G, or none of that name. */
+struct nats_account *nats_config_account(const struct nats_config *config, struct slice name);
+const struct nats_user *nats_config_user(const struct nats_config *config, struct slice name);

@@ -1,0 +1,190 @@
+// Authenticates clients by token, password or NKey.
+// SPDX-License-Identifier: Apache-2.0
+#include "nats/auth/login.h"
+
+#include "lib/security/password.h"
+#include "nats/auth/callout_policy.h"
+#include "nats/auth/operator.h"
+
+static void release_config(void *config)
+{
+    nats_config_unref(config);
+}
+
+static const struct security_principal *
+admit(struct nats_config *config, const struct nats_user *user, enum security_login login)
+{
+    const struct nats_account *account = user->account;
+    return security_principal_new(&(struct security_principal_options){
+        .login = login,
+        .account = account ? account->name : SLICE_NULL,
+        .is_system = account && slice_equal(account->name, config->system_account),
+        .name = user->name,
+        .limits = account ? &account->limits : NULL,
+        .permissions = user->permissions,
+        .take_owner = nats_config_ref(config),
+        .release = release_config,
+    });
+}
+
+static const struct security_principal *admit_token(void)
+{
+    return security_principal_new(&(struct security_principal_options){
+        .login = SECURITY_LOGIN_TOKEN,
+        .name = SLICE_LITERAL("token"),
+    });
+}
+
+static bool has_no_credentials(const struct nats_credentials *given)
+{
+    return given->user.size == 0 && given->pass.size == 0 && given->auth_token.size == 0 &&
+           given->nkey.size == 0;
+}
+
+/* Like nats-server, looks up the nkey if one is given and the user name otherwise. Returns NULL if
+ * the credentials name no known user. */
+static const struct nats_user *user_of(const struct nats_config *config,
+                                       const struct nats_credentials *given)
+{
+    bool by_nkey = config->has_nkeys && given->nkey.size > 0;
+    const struct nats_user *user = nats_config_user(config, by_nkey ? given->nkey : given->user);
+    return user && user->is_nkey == by_nkey && !(user->kept_out & config->kind) ? user : NULL;
+}
+
+bool nats_login_is_slow(const struct nats_config *config, const struct nats_credentials *given)
+{
+    if (config->has_operator)
+        return given->jwt.size > 0;
+    const struct nats_user *user = user_of(config, given);
+    if (has_no_credentials(given) || (!user && !config->token.data))
+        return false;
+    return user && user->is_nkey ? given->sig.size > 0
+                                 : security_password_is_hash(user ? user->password : config->token);
+}
+
+static bool has_signed(const struct nats_user *user, const struct nats_credentials *given)
+{
+    uint8_t signature[SECURITY_NKEY_SIGNATURE_BYTES];
+    return security_nkey_signature_decode(given->sig, signature) &&
+           security_nkey_verify(user->nkey, given->nonce, signature);
+}
+
+const struct security_principal *nats_login_authenticate(struct nats_config *config,
+                                                         const struct nats_credentials *given)
+{
+    if (!nats_config_needs_login(config))
+        return &security_principal_anonymous;
+    if (config->has_operator)
+        return nats_operator_authenticate(config, given, false).principal;
+    if (has_no_credentials(given) && config->no_auth_user)
+        return nats_login_no_auth_user(config);
+    const struct nats_user *user = user_of(config, given);
+    if (user && user->is_nkey) /* no_auth_user needs no signature */
+        return user == config->no_auth_user || has_signed(user, given)
+                   ? admit(config, user, SECURITY_LOGIN_NKEY)
+                   : NULL;
+    if (user && user->password.size == 0 && config->tls.maps)
+        return NULL; /* this user must authenticate by certificate */
+    if (user)
+        return security_password_check(user->password, given->pass)
+                   ? admit(config, user, SECURITY_LOGIN_PASSWORD)
+                   : NULL;
+    if (config->token.data && security_password_check(config->token, given->auth_token))
+        return admit_token();
+    return NULL;
+}
+
+struct search {
+    const struct nats_config *config;
+    const struct nats_user *user;
+};
+
+static bool find_user(void *arg, struct slice name)
+{
+    struct search *search = arg;
+    const struct nats_user *user = nats_config_user(search->config, name);
+    if (user && !user->is_nkey && !(user->kept_out & search->config->kind))
+        search->user = user;
+    return search->user != NULL;
+}
+
+static void find_like(struct search *search, const struct text *subject,
+                      bool (*is_like)(struct slice a, struct slice b))
+{
+    const struct nats_user *user;
+    size_t position = 0;
+    while (!search->user && !subject->failed &&
+           (user = map_next(&search->config->users, &position)) != NULL)
+        if (is_like(user->name, text_slice(subject)))
+            (void)find_user(search, user->name);
+}
+
+/* Tries the full subject first: exactly, then spelled differently, then in another order. */
+static void find_subject(struct search *search, const struct ssl_st *ssl)
+{
+    static const enum security_certificate_form forms[] = {
+        SECURITY_CERTIFICATE_NAMED, SECURITY_CERTIFICATE_SHORT_DC, SECURITY_CERTIFICATE_SHORT};
+    struct text subject;
+    text_init(&subject);
+    if (security_certificate_name(ssl, &subject) && !subject.failed)
+        (void)find_user(search, text_slice(&subject));
+    find_like(search, &subject, security_certificate_is_equal);
+    find_like(search, &subject, security_certificate_is_same);
+    for (size_t i = 0; i < COUNT_OF(forms) && !search->user && !subject.failed; i++) {
+        text_clear(&subject);
+        security_certificate_form(ssl, forms[i], &subject);
+        find_like(search, &subject, security_certificate_is_equal);
+        if (forms[i] == SECURITY_CERTIFICATE_NAMED)
+            find_like(search, &subject, security_certificate_is_same);
+    }
+    text_deinit(&subject);
+}
+
+const struct security_principal *
+nats_login_certificate(struct nats_config *config, const struct ssl_st *ssl, struct slice password)
+{
+    struct search search = {.config = config};
+    if (!security_certificate_find(ssl, find_user, &search))
+        find_subject(&search, ssl);
+    return search.user && security_password_check(search.user->password, password)
+               ? admit(config, search.user, SECURITY_LOGIN_CERTIFICATE)
+               : NULL;
+}
+
+const struct security_principal *nats_login_no_auth_user(struct nats_config *config)
+{
+    const struct nats_user *user = config->no_auth_user;
+    return user && !(user->kept_out & config->kind) ? admit(config, user, SECURITY_LOGIN_NONE)
+                                                    : NULL;
+}
+
+bool nats_login_has_moved(const struct security_principal *principal,
+                          const struct nats_config *config)
+{
+    if (principal->login == SECURITY_LOGIN_CALLOUT)
+        return false;
+    if (!config->has_operator && nats_callout_policy_select(config, principal, principal->name))
+        return true;
+    const struct nats_user *user = nats_config_user(config, principal->name);
+    struct slice account =
+        user && user->account ? user->account->name : SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
+    return user && !slice_equal(principal->account, account);
+}
+
+const struct security_principal *nats_login_renew(const struct security_principal *principal,
+                                                  const struct nats_config *old,
+                                                  struct nats_config *config)
+{
+    if (!nats_config_needs_login(config))
+        return &security_principal_anonymous;
+    if (config->token.data)
+        return old->token.data && slice_equal(old->token, config->token) ? admit_token() : NULL;
+    if (principal->login == SECURITY_LOGIN_NONE && principal != &security_principal_anonymous)
+        return config->no_auth_user ? nats_login_no_auth_user(config) : NULL;
+    const struct nats_user *before = nats_config_user(old, principal->name);
+    const struct nats_user *after = nats_config_user(config, principal->name);
+    if (!before || !after || before->is_nkey != after->is_nkey || (after->kept_out & config->kind))
+        return NULL;
+    return slice_equal(before->password, after->password) ? admit(config, after, principal->login)
+                                                          : NULL;
+}

@@ -1,0 +1,510 @@
+// Loads operator and account JWTs, and validates user JWTs.
+// SPDX-License-Identifier: Apache-2.0
+#include "nats/auth/operator.h"
+
+#include <stdlib.h>
+
+#include "lib/security/jwt.h"
+#include "lib/security/nkey.h"
+#include "nats/auth/account.h"
+#include "nats/auth/callout_policy.h"
+#include "nats/auth/mapping_table.h"
+
+#define TARGETS_MAX 100 /* per mapping */
+
+/* --- operators -------------------------------------------------------------------------------- */
+
+static bool add_trusted(struct nats_config *config, struct slice key)
+{
+    struct nats_operator_key *added = arena_alloc_array(&config->arena, 1, sizeof(*added));
+    if (!added)
+        return false;
+    *added = (struct nats_operator_key){.next = config->operator_keys, .key = key};
+    config->operator_keys = added;
+    return true;
+}
+
+/* nsc publishes accounts under the accounts/ path of the operator's account server URL. */
+static bool keep_server(struct nats_config *config, struct slice server)
+{
+    struct text text;
+    text_init(&text);
+    text_add(&text, server);
+    text_add_text(&text, server.data[server.size - 1] == '/' ? "accounts/" : "/accounts/");
+    config->operator_url = text.failed ? SLICE_NULL : arena_copy(&config->arena, text_slice(&text));
+    text_deinit(&text);
+    return config->operator_url.data != NULL;
+}
+
+enum err nats_operator_trust(struct nats_config *config, struct slice token, struct diag *diag)
+{
+    struct security_jwt jwt = {0};
+    const char *why = security_jwt_decode(token, SECURITY_JWT_OPERATOR, true, &config->arena, &jwt);
+    if (!why && !slice_equal(jwt.issuer, jwt.subject))
+        why = "it is not self-signed";
+    if (why)
+        return nats_claims_error(diag, &jwt, why);
+    const struct security_claim *keys = security_jwt_get(jwt.nats, "signing_keys");
+    bool is_added =
+        security_jwt_flag(jwt.nats, "strict_signing_key_usage") || add_trusted(config, jwt.subject);
+    for (const struct security_claim *key = keys ? keys->first : NULL; key; key = key->next)
+        is_added &= add_trusted(config, key->text);
+    config->has_operator = true;
+    struct slice server = security_jwt_text(jwt.nats, "account_server_url");
+    if (server.size > 4 && memcmp(server.data, "http", 4) == 0 && !keep_server(config, server))
+        return ERR_NO_MEMORY;
+    struct slice system = security_jwt_text(jwt.nats, "system_account");
+    if (system.size > 0 && !config->system_account.data)
+        config->system_account = system;
+    else if (system.size > 0 && !slice_equal(system, config->system_account))
+        return nats_claims_error(diag, &jwt,
+                                 "system_account in config and operator JWT must be identical");
+    return is_added ? ERR_OK : ERR_NO_MEMORY;
+}
+
+enum err nats_operator_trust_key(struct nats_config *config, struct slice key, struct diag *diag)
+{
+    uint8_t bytes[SECURITY_NKEY_BYTES];
+    if (!security_nkey_decode(key, SECURITY_NKEY_OPERATOR, bytes)) {
+        diag_set(diag, "a trusted key must be the public NKey of an operator, which begins with O");
+        return ERR_INVALID;
+    }
+    struct slice copy = arena_copy(&config->arena, key);
+    config->has_operator = true;
+    return copy.data && add_trusted(config, copy) ? ERR_OK : ERR_NO_MEMORY;
+}
+
+bool nats_operator_trusts(const struct nats_config *config, struct slice issuer)
+{
+    const struct nats_operator_key *key = config->operator_keys;
+    while (key && !slice_equal(key->key, issuer))
+        key = key->next;
+    return key != NULL;
+}
+
+/* --- accounts --------------------------------------------------------------------------------- */
+
+static enum err add_mappings(struct nats_config *config, struct nats_account *account,
+                             struct diag *diag)
+{
+    const struct security_jwt *jwt = &account->claims->jwt;
+    const struct security_claim *mappings = security_jwt_get(jwt->nats, "mappings");
+    for (const struct security_claim *at = mappings ? mappings->first : NULL; at; at = at->next) {
+        struct nats_mapping_target targets[TARGETS_MAX + 1] = {0};
+        size_t count = 0;
+        struct diag why = {0};
+        for (const struct security_claim *to = at->first; to; to = to->next) {
+            int64_t weight = security_jwt_number(to, "weight");
+            if (security_jwt_text(to, "cluster").size > 0)
+                continue; /* cluster-scoped; this server is not in a NATS cluster */
+            if (count == TARGETS_MAX)
+                return nats_claims_error(diag, jwt, "a mapping has too many destinations");
+            targets[count++] = (struct nats_mapping_target){
+                .subject = security_jwt_text(to, "subject"), .weight = weight ? weight : 100};
+        }
+        enum err err = nats_mapping_table_add(config, &account->mappings, at->key, targets, &why);
+        if (err)
+            return err == ERR_INVALID ? nats_claims_error(diag, jwt, why.text) : err;
+    }
+    return ERR_OK;
+}
+
+static bool has_storage(const struct security_claim *limits)
+{
+    return security_jwt_number(limits, "mem_storage") != 0 ||
+           security_jwt_number(limits, "disk_storage") != 0;
+}
+
+static int64_t positive_limit(const struct security_claim *limits, const char *key)
+{
+    int64_t limit = security_jwt_number(limits, key);
+    return limit > 0 ? limit : -1;
+}
+
+/* With tiered limits, tier R1 applies to a single server. */
+static struct bus_account read_jetstream(const struct security_claim *limits)
+{
+    const struct security_claim *tier =
+        security_jwt_get(security_jwt_get(limits, "tiered_limits"), "R1");
+    bool has_tiers = tier && !has_storage(limits);
+    if (has_tiers)
+        limits = tier;
+    return (struct bus_account){
+        .has_jetstream = has_storage(limits),
+        .has_tiers = has_tiers,
+        .memory_size_max = security_jwt_number(limits, "mem_storage"),
+        .storage_size_max = security_jwt_number(limits, "disk_storage"),
+        .streams_max = nats_claims_limit(limits, "streams"),
+        .consumers_max = nats_claims_limit(limits, "consumer"),
+        .ack_pending_max = positive_limit(limits, "max_ack_pending"),
+        .memory_stream_max = positive_limit(limits, "mem_max_stream_bytes"),
+        .storage_stream_max = positive_limit(limits, "disk_max_stream_bytes"),
+        .needs_stream_max = security_jwt_flag(limits, "max_bytes_required"),
+    };
+}
+
+enum err nats_operator_add(struct nats_config *config, struct nats_claims *claims,
+                           struct diag *diag)
+{
+    const struct security_jwt *jwt = &claims->jwt;
+    if (!nats_operator_trusts(config, jwt->issuer))
+        return nats_claims_error(diag, jwt, "it is not signed by a trusted operator");
+    struct nats_account *account = arena_alloc_array(&config->arena, 1, sizeof(*account));
+    if (!account)
+        return ERR_NO_MEMORY;
+    const struct security_claim *limits = security_jwt_get(jwt->nats, "limits");
+    int64_t conn_max = nats_claims_limit(limits, "conn");
+    account->name = jwt->subject;
+    account->claims = claims;
+    account->connections_max = conn_max < 0 ? INT64_MAX : conn_max;
+    account->default_permissions = claims->default_permissions;
+    account->limits =
+        (struct security_limits){.subscriptions_max = nats_claims_limit(limits, "subs"),
+                                 .payload_size_max = nats_claims_limit(limits, "payload")};
+    account->jetstream = read_jetstream(limits);
+    enum err err = add_mappings(config, account, diag);
+    if (!err)
+        err = nats_config_add_account(config, account);
+    if (!err)
+        nats_claims_ref(claims);
+    return err == ERR_EXISTS ? nats_claims_error(diag, jwt, "duplicate account") : err;
+}
+
+static enum err add_exports(struct nats_config *config, const struct nats_account *account)
+{
+    const struct security_claim *exports = security_jwt_get(account->claims->jwt.nats, "exports");
+    for (const struct security_claim *at = exports ? exports->first : NULL; at; at = at->next) {
+        struct nats_export *export = arena_alloc_array(&config->arena, 1, sizeof(*export));
+        struct slice responses = security_jwt_text(at, "response_type");
+        int64_t threshold_ms = security_jwt_number(at, "response_threshold") / 1000000;
+        if (!export)
+            return ERR_NO_MEMORY;
+        *export = (struct nats_export){
+            .account = account,
+            .subject = security_jwt_text(at, "subject"),
+            .is_service = slice_equal_text(security_jwt_text(at, "type"), "service"),
+            .is_streamed =
+                slice_equal_text(responses, "Stream") || slice_equal_text(responses, "Chunked"),
+            .is_private = security_jwt_flag(at, "token_req") ||
+                          security_jwt_number(at, "account_token_position") > 0,
+            .threshold_ms = threshold_ms > 0 && threshold_ms < INT32_MAX
+                                ? (unsigned)threshold_ms
+                                : NATS_ACCOUNT_THRESHOLD_MS,
+        };
+        if (export->subject.size > 0)
+            nats_account_add_export(config, export);
+    }
+    return ERR_OK;
+}
+
+/* An import that no export allows adds a line to skipped, or is an error if skipped is NULL. */
+static enum err add_imports(struct nats_config *config, struct nats_account *account,
+                            struct text *skipped, struct diag *diag)
+{
+    const struct security_claim *imports = security_jwt_get(account->claims->jwt.nats, "imports");
+    for (const struct security_claim *at = imports ? imports->first : NULL; at; at = at->next) {
+        struct slice local = security_jwt_text(at, "local_subject");
+        struct nats_import import = {
+            .account = security_jwt_text(at, "account"),
+            .subject = security_jwt_text(at, "subject"),
+            .local = local.size > 0 ? local : SLICE_NULL,
+            .is_service = slice_equal_text(security_jwt_text(at, "type"), "service"),
+            .is_shared = security_jwt_flag(at, "share"),
+        };
+        /* The older claim `to` is a stream's prefix, or a service's subject in its own account. */
+        struct slice to = local.size > 0 ? SLICE_NULL : security_jwt_text(at, "to");
+        if (to.size > 0 && import.is_service) {
+            import.local = import.subject;
+            import.subject = to;
+        } else if (to.size > 0) {
+            import.prefix = slice_make(to.data, to.size - (to.data[to.size - 1] == '.'));
+        }
+        struct diag why = {0};
+        enum err err = nats_account_add_import(config, account, &import, &why);
+        if (err == ERR_INVALID && skipped)
+            text_add_format(skipped, "account %.*s: %s\n", (int)account->name.size,
+                            (const char *)account->name.data, why.text);
+        else if (err == ERR_INVALID)
+            return nats_claims_error(diag, &account->claims->jwt, why.text);
+        else if (err)
+            return err;
+    }
+    return ERR_OK;
+}
+
+static bool any_has(const struct security_claim *list, const char *key)
+{
+    const struct security_claim *at = list ? list->first : NULL;
+    while (at && !security_jwt_get(at, key))
+        at = at->next;
+    return at != NULL;
+}
+
+void nats_operator_list_ignored(const struct nats_config *config, struct text *out)
+{
+    const struct nats_account *account;
+    for (size_t position = 0; (account = map_next(&config->accounts, &position)) != NULL;) {
+        const struct security_claim *claims = account->claims->jwt.nats;
+        const struct security_claim *exports = security_jwt_get(claims, "exports");
+        const struct security_claim *tiers =
+            security_jwt_get(security_jwt_get(claims, "limits"), "tiered_limits");
+        const struct {
+            bool is_there;
+            const char *reason;
+        } ignored[] = {
+            {tiers && tiers->first && !account->jetstream.has_jetstream,
+             "JetStream is off because tiered_limits has no storage for the tier R1"},
+            {any_has(exports, "service_latency"), "service_latency is not supported"},
+            {any_has(exports, "allow_trace") ||
+                 any_has(security_jwt_get(claims, "imports"), "allow_trace"),
+             "allow_trace is not supported"},
+            {security_jwt_get(claims, "trace") != NULL, "a trace destination is not supported"},
+        };
+        for (size_t i = 0; i < COUNT_OF(ignored); i++)
+            if (ignored[i].is_there)
+                text_add_format(out, "account %.*s: %s\n", (int)account->name.size,
+                                (const char *)account->name.data, ignored[i].reason);
+    }
+}
+
+enum err nats_operator_finish(struct nats_config *config, struct text *skipped, struct diag *diag)
+{
+    struct nats_account *account;
+    enum err err = ERR_OK;
+    size_t position = 0;
+    while (!err && (account = map_next(&config->accounts, &position)) != NULL)
+        err = add_exports(config, account);
+    position = 0;
+    while (!err && (account = map_next(&config->accounts, &position)) != NULL)
+        err = add_imports(config, account, skipped, diag);
+    return err;
+}
+
+/* --- users ------------------------------------------------------------------------------------ */
+
+struct slice nats_operator_token(const struct security_principal *principal)
+{
+    return ((const struct nats_claims_user *)principal->owner)->token;
+}
+
+/* Finds a signing key and sets *out to its scope; *out stays NULL for an unscoped key. Returns
+ * false if the account does not have the key. */
+static bool find_signer(const struct nats_account *account, struct slice issuer,
+                        const struct security_claim **out)
+{
+    const struct security_claim *keys = account->claims->signing_keys;
+    if (slice_equal(issuer, account->name))
+        return true;
+    for (const struct security_claim *key = keys ? keys->first : NULL; key; key = key->next) {
+        bool is_scope = key->kind == WIRE_NATS_JSON_OBJECT;
+        if (!slice_equal(is_scope ? security_jwt_text(key, "key") : key->text, issuer))
+            continue;
+        *out = is_scope ? security_jwt_get(key, "template") : NULL;
+        return !is_scope || *out;
+    }
+    return false;
+}
+
+bool nats_operator_has_signer(const struct nats_account *account, struct slice key)
+{
+    const struct security_claim *scope = NULL;
+    return find_signer(account, key, &scope);
+}
+
+/* A user signed by a scoped key must not have its own permissions or limits. */
+static bool has_own_rules(const struct security_claim *claims)
+{
+    static const char *const lists[] = {"src", "times", "allowed_connection_types", "resp"};
+    static const char *const sides[] = {"pub", "sub"};
+    for (size_t i = 0; i < COUNT_OF(lists); i++) {
+        const struct security_claim *list = security_jwt_get(claims, lists[i]);
+        if (list && list->first)
+            return true;
+    }
+    for (size_t i = 0; i < COUNT_OF(sides); i++) {
+        const struct security_claim *side = security_jwt_get(claims, sides[i]);
+        const struct security_claim *allow = security_jwt_get(side, "allow");
+        const struct security_claim *deny = security_jwt_get(side, "deny");
+        if ((allow && allow->first) || (deny && deny->first))
+            return true;
+    }
+    return security_jwt_number(claims, "subs") != 0 || security_jwt_number(claims, "data") != 0 ||
+           security_jwt_number(claims, "payload") != 0 ||
+           security_jwt_text(claims, "times_location").size > 0 ||
+           security_jwt_flag(claims, "bearer_token") || security_jwt_flag(claims, "proxy_required");
+}
+
+static bool is_revoked(const struct nats_account *account, const struct security_jwt *user)
+{
+    const struct security_claim *at = account->claims->revocations;
+    for (at = at ? at->first : NULL; at; at = at->next) {
+        int64_t until_s;
+        if ((slice_equal(at->key, user->subject) || slice_equal_text(at->key, "*")) &&
+            text_parse_i64(at->text, &until_s) && until_s >= user->issued_s)
+            return true;
+    }
+    return false;
+}
+
+static bool is_signed(const struct security_jwt *user, const struct nats_credentials *given)
+{
+    uint8_t signature[SECURITY_NKEY_SIGNATURE_BYTES];
+    return security_nkey_signature_decode(given->sig, signature) &&
+           security_nkey_verify(user->key, given->nonce, signature);
+}
+
+struct attempt {
+    const struct nats_config *config;
+    struct nats_claims_user *owner;
+    const struct nats_credentials *given;
+    struct slice name;                  /* the account's name; null until it is parsed */
+    const struct nats_account *account; /* NULL if the account is unknown or expired */
+    struct security_jwt user;
+    const struct security_claim *rules; /* from the user JWT, or from its signing key's scope */
+    const struct security_permissions *permissions;
+    int64_t expires_ms;
+    unsigned trusts; /* enum nats_operator_trust */
+};
+
+/* Validates the chain of trust from the account to the user. */
+static const char *check_chain(struct attempt *attempt, enum nats_error *out_error)
+{
+    struct security_jwt *user = &attempt->user;
+    int64_t now_s = attempt->given->now_ms / 1000;
+    const struct security_claim *scope = NULL;
+    const char *why =
+        security_jwt_decode(attempt->owner->token, SECURITY_JWT_USER,
+                            !(attempt->trusts & NATS_OPERATOR_KNOWN), &attempt->owner->arena, user);
+    if (why)
+        return why;
+    struct slice name = security_jwt_text(user->nats, "issuer_account");
+    attempt->name = name.size > 0 ? name : user->issuer;
+    attempt->account = nats_config_account(attempt->config, attempt->name);
+    *out_error = NATS_ERROR_ACCOUNT_EXPIRED;
+    if (!attempt->account)
+        return "the account is not known";
+    attempt->owner->claims = nats_claims_ref(attempt->account->claims);
+    const struct security_jwt *account = &attempt->account->claims->jwt;
+    if (account->expires_s > 0 && account->expires_s <= now_s) {
+        attempt->account = NULL;
+        return "the account has expired";
+    }
+    if (account->starts_s > now_s)
+        return "the account's token is not valid yet";
+    *out_error = NATS_ERROR_USER_EXPIRED;
+    if ((user->expires_s > 0 && user->expires_s <= now_s) || user->starts_s > now_s)
+        return "the token is not valid at this time";
+    *out_error = NATS_ERROR_AUTHORIZATION;
+    if (!find_signer(attempt->account, user->issuer, &scope))
+        return "the account does not have the key that signed the token";
+    if (scope && has_own_rules(user->nats))
+        return "scoped users require no permissions or limits set";
+    attempt->rules = scope ? scope : user->nats;
+    struct security_jwt_names names = {.user = user, .account = account};
+    why = security_jwt_permissions(attempt->rules, scope ? &names : NULL, &attempt->owner->arena,
+                                   &attempt->permissions);
+    *out_error = is_revoked(attempt->account, user) ? NATS_ERROR_USER_REVOKED : *out_error;
+    return why ? why : *out_error == NATS_ERROR_USER_REVOKED ? "the user is revoked" : NULL;
+}
+
+/* Checks the connection against the user's restrictions. */
+static const char *check_rules(struct attempt *attempt)
+{
+    const struct security_claim *rules = attempt->rules;
+    bool is_bearer = security_jwt_flag(rules, "bearer_token");
+    int64_t until_ms;
+    if (is_bearer && attempt->account->claims->disallows_bearer)
+        return "the account does not allow bearer tokens";
+    if (!is_bearer && !attempt->trusts && !is_signed(&attempt->user, attempt->given))
+        return "the signature of the nonce is missing or wrong";
+    const char *why = nats_claims_check(rules, attempt->given, attempt->config->kind, &until_ms);
+    if (why)
+        return why;
+    const int64_t ends_ms[] = {attempt->user.expires_s * 1000,
+                               attempt->account->claims->jwt.expires_s * 1000, until_ms};
+    for (size_t i = 0; i < COUNT_OF(ends_ms); i++)
+        if (ends_ms[i] > 0 && (attempt->expires_ms == 0 || ends_ms[i] < attempt->expires_ms))
+            attempt->expires_ms = ends_ms[i];
+    return NULL;
+}
+
+/* Returns whether the resolver may be able to supply the missing account. */
+static bool may_be_fetched(const struct attempt *attempt)
+{
+    uint8_t key[SECURITY_NKEY_BYTES];
+    return attempt->config->resolver_url.data && attempt->name.data && !attempt->account &&
+           security_nkey_decode(attempt->name, SECURITY_NKEY_ACCOUNT, key);
+}
+
+/* In a JWT issued by a callout, an absent limit means unlimited. */
+static int64_t limit_of(const struct attempt *attempt, const char *key)
+{
+    return attempt->trusts & NATS_OPERATOR_BY_CALLOUT ? nats_claims_limit(attempt->rules, key)
+                                                      : security_jwt_number(attempt->rules, key);
+}
+
+/* Takes over the attempt's owner. Returns NULL, or the reason for the log. */
+static const char *admit(struct attempt *attempt, const struct security_principal **out)
+{
+    const struct nats_account *account = attempt->account;
+    const struct nats_callout *callout = account->claims->callout;
+    const struct security_jwt *user = &attempt->user;
+    struct security_limits limits = {
+        .subscriptions_max =
+            nats_claims_lower(limit_of(attempt, "subs"), account->limits.subscriptions_max),
+        .payload_size_max =
+            nats_claims_lower(limit_of(attempt, "payload"), account->limits.payload_size_max),
+    };
+    const struct security_permissions *permissions =
+        attempt->permissions ? attempt->permissions : account->default_permissions;
+    if (callout)
+        permissions = nats_callout_policy_permissions(callout, permissions, user->subject,
+                                                      &attempt->owner->arena);
+    bool has_name = attempt->trusts & NATS_OPERATOR_BY_CALLOUT && user->name.size > 0;
+    const char *why = NULL;
+    if (callout && !permissions)
+        why = "out of memory";
+    else if (has_name && !security_principal_name_is_valid(user->name))
+        why = "the user's name is not valid";
+    if (why) {
+        nats_claims_user_free(attempt->owner);
+        return why;
+    }
+    *out = security_principal_new(&(struct security_principal_options){
+        .login = attempt->trusts & NATS_OPERATOR_BY_CALLOUT ? SECURITY_LOGIN_CALLOUT
+                                                            : SECURITY_LOGIN_JWT,
+        .account = account->name,
+        .is_system = slice_equal(account->name, attempt->config->system_account),
+        .name = has_name ? user->name : user->subject,
+        .permissions = permissions,
+        .limits = &limits,
+        .expires_ms = attempt->expires_ms,
+        .take_owner = attempt->owner,
+        .release = nats_claims_user_free,
+    });
+    return *out ? NULL : "out of memory";
+}
+
+struct nats_auth_result nats_operator_authenticate(const struct nats_config *config,
+                                                   const struct nats_credentials *given,
+                                                   unsigned trusts)
+{
+    struct nats_auth_result auth = {.error = NATS_ERROR_AUTHORIZATION, .why = "out of memory"};
+    struct attempt attempt = {.config = config,
+                              .owner = nats_claims_user_new(given->jwt),
+                              .given = given,
+                              .trusts = trusts};
+    if (!attempt.owner)
+        return auth;
+    auth.why = check_chain(&attempt, &auth.error);
+    auth.lacks_account = may_be_fetched(&attempt);
+    if (auth.lacks_account)
+        memcpy(auth.account, attempt.name.data, sizeof(auth.account));
+    if (!auth.why)
+        auth.why = check_rules(&attempt);
+    if (auth.why)
+        nats_claims_user_free(attempt.owner);
+    else
+        auth.why = admit(&attempt, &auth.principal);
+    return auth;
+}

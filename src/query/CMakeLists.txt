@@ -1,1 +1,0 @@
-leat_room(query LIBS leat_jetstream sqlite3 m)

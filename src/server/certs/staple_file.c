@@ -1,0 +1,82 @@
+// Writes and reads one file per listener, <data>/ocsp/<number>, with the raw OCSP response.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/certs/staple_file.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/broker.h"
+#include "lib/security/ocsp.h"
+#include "store/write_all.h"
+
+#define PATH_SIZE 4096
+
+struct save {
+    struct core_work work;
+    char dir[PATH_SIZE];
+    char path[PATH_SIZE];
+    char temporary[PATH_SIZE];
+    size_t size;
+    uint8_t response[];
+};
+
+static bool set_path(char out[PATH_SIZE], const char *data_dir, size_t listener, const char *ending)
+{
+    int size = snprintf(out, PATH_SIZE, "%s/ocsp/%zu%s", data_dir, listener, ending);
+    return size > 0 && size < PATH_SIZE;
+}
+
+/* Runs on a worker thread. */
+static void save_run(struct core_work *work)
+{
+    struct save *save = CONTAINER_OF(work, struct save, work);
+    struct os *os = core_os(work->core);
+    struct iovec part = {.iov_base = save->response, .iov_len = save->size};
+    if (os->ops->mkdir(os, save->dir) < 0)
+        return;
+    int fd = os->ops->open(os, save->temporary, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
+    if (fd < 0)
+        return;
+    bool is_whole = write_all(os, fd, &part, 1, 0) == ERR_OK && os->ops->fdatasync(os, fd) == 0;
+    (void)os->ops->close(os, fd);
+    if (!is_whole || os->ops->rename(os, save->temporary, save->path) < 0)
+        (void)os->ops->unlink(os, save->temporary);
+}
+
+static void save_done(struct core *core, struct core_work *work)
+{
+    free(CONTAINER_OF(work, struct save, work));
+    broker_release(core);
+}
+
+void server_staple_file_write(struct core *core, const char *data_dir, size_t listener,
+                              struct slice response)
+{
+    struct save *save = malloc(sizeof(*save) + response.size);
+    if (!save)
+        return;
+    int size = snprintf(save->dir, PATH_SIZE, "%s/ocsp", data_dir);
+    if (size < 0 || size >= PATH_SIZE || !set_path(save->path, data_dir, listener, "") ||
+        !set_path(save->temporary, data_dir, listener, ".new")) {
+        free(save);
+        return;
+    }
+    save->work = (struct core_work){.run = save_run, .done = save_done};
+    save->size = response.size;
+    memcpy(save->response, response.data, response.size);
+    broker_hold(core);
+    core_work_submit(core, CORE_LANE_BULK, &save->work);
+}
+
+struct slice server_staple_file_read(struct core *core, const char *data_dir, size_t listener,
+                                     uint8_t *memory)
+{
+    struct os *os = core_os(core);
+    char path[PATH_SIZE];
+    int fd = set_path(path, data_dir, listener, "") ? os->ops->open(os, path, OS_OPEN_READ) : -1;
+    if (fd < 0)
+        return SLICE_NULL;
+    ssize_t size = os->ops->pread(os, fd, memory, SECURITY_OCSP_SIZE_MAX, 0);
+    (void)os->ops->close(os, fd);
+    return size > 0 ? slice_make(memory, (size_t)size) : SLICE_NULL;
+}

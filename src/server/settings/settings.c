@@ -1,0 +1,357 @@
+// Puts the server's settings together from defaults, configuration file and command line.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/settings/settings.h"
+
+#include "lib/conf/conf_encoding.h"
+#include "lib/conf/conf_properties.h"
+#include "server/settings/settings_cluster.h"
+#include "server/settings/settings_console.h"
+#include "server/settings/settings_hint.h"
+#include "server/settings/settings_kafka.h"
+#include "server/settings/settings_listeners.h"
+#include "server/settings/settings_nats.h"
+#include "server/settings/settings_options.h"
+#include "server/settings/settings_topics.h"
+#include "server/settings/settings_unsupported.h"
+#include "server/settings/settings_variables.h"
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+static enum err apply_known(struct server_settings_load *load, const struct conf_pair *pair)
+{
+    struct server_kafka_source source = {.map = &pair->value};
+    enum err err = server_settings_options_pair(load, pair);
+    if (err != ERR_NOT_FOUND)
+        return err;
+    if (conf_key_equal(pair->key, "kafka"))
+        return server_settings_kafka_apply(load->settings, &source, load->diag);
+    err = server_settings_console(load->settings, pair, load->diag);
+    return err == ERR_NOT_FOUND ? server_settings_nats_apply(load->settings, pair, load->diag)
+                                : err;
+}
+
+static enum err apply_pair(struct server_settings_load *load, const struct conf_pair *pair)
+{
+    struct server_diagnostics *report = &load->settings->report;
+    enum err err = apply_known(load, pair);
+    if (!err)
+        server_diagnostics_origin(report, (const char *)pair->key.data, &pair->place);
+    if (err != ERR_NOT_FOUND)
+        return err;
+    const struct server_unsupported *absent = server_settings_unsupported_nats(pair->key);
+    if (absent)
+        return server_settings_unsupported_apply(absent, pair, "nats-server", report, load->diag);
+    return pair->is_used ? ERR_OK : server_settings_hint_top(pair, load->diag);
+}
+
+/* Above 0: a key of Kafka's file; below: one of this language's top level. */
+static int judge_key(struct slice key)
+{
+    bool is_dotted = key.size > 0 && memchr(key.data, '.', key.size);
+    if (is_dotted || slice_equal_text(key, "listeners"))
+        return server_settings_kafka_is_known(key);
+    return server_settings_hint_is_top(key) && !slice_equal_text(key, "port") ? -1 : 0;
+}
+
+/* What an interrupted copy leaves is not taken for a choice without a word. */
+static enum err parse_properties(struct server_settings_load *load,
+                                 struct conf_properties *properties, const struct conf_text *text)
+{
+    load->has_kafka_source = true;
+    const struct conf_pair *last = properties->last;
+    enum err err = conf_properties_parse(properties, text, load->diag);
+    if (properties->last == last)
+        load->settings->report.empty_file = text->name;
+    return err;
+}
+
+/* The file of -c: in this language, or else Kafka's. */
+static enum err apply_file(struct server_settings_load *load, struct conf_properties *properties)
+{
+    struct server_settings *settings = load->settings;
+    struct conf_text text = {.name = settings->file};
+    struct conf_value map;
+    enum err err = conf_encoding_read(load->input->source, text.name, &settings->arena, &text.bytes,
+                                      load->diag);
+    if (err)
+        return err;
+    if (!settings->is_nats_server && conf_properties_is(&text, judge_key))
+        return parse_properties(load, properties, &text);
+    err = conf_parse(&text, load->input->source, &settings->arena, &map, load->diag);
+    if (!err && !map.pairs)
+        settings->report.empty_file = text.name;
+    for (const struct conf_pair *pair = map.pairs;
+         !err && pair && !server_diagnostics_is_full(&settings->report); pair = pair->next)
+        err = server_diagnostics_absorb(&settings->report, apply_pair(load, pair), load->diag);
+    return err;
+}
+
+static enum err apply_kafka_file(struct server_settings_load *load,
+                                 struct conf_properties *properties)
+{
+    struct server_settings *settings = load->settings;
+    struct conf_text text = {.name = settings->kafka_file};
+    enum err err = conf_encoding_read(load->input->source, text.name, &settings->arena, &text.bytes,
+                                      load->diag);
+    return err ? err : parse_properties(load, properties, &text);
+}
+
+/* Kafka listens on every interface when its file does not say where. */
+static enum err apply_properties(struct server_settings_load *load,
+                                 struct conf_properties *properties)
+{
+    static const struct conf_place place = {.file = "Kafka's default"};
+    struct server_settings *settings = load->settings;
+    const char *name = settings->kafka_file ? settings->kafka_file : settings->file;
+    struct conf_value map = conf_properties_map(properties, name);
+    struct server_kafka_source source = {.map = &map, .is_java = true};
+    enum err err = server_settings_kafka_apply(settings, &source, load->diag);
+    if (err || !settings->kafka_is_default)
+        return err;
+    server_diagnostics_origin(&settings->report, "listeners", &place);
+    return server_settings_listeners_set(settings, SLICE_LITERAL(":9092"), &place, load->diag);
+}
+
+/* Who sets them in vain wonders where the settings are. Those without effect may be somebody
+ * else's: KAFKA_PORT is there beside each Kubernetes service called kafka. */
+static enum err look_for_variables(struct server_settings_load *load)
+{
+    struct conf_properties properties;
+    conf_properties_init(&properties, &load->settings->arena);
+    enum err err = server_settings_variables(&properties, load->input->source->variables);
+    for (const struct conf_pair *pair = properties.first; pair; pair = pair->next)
+        if (server_settings_kafka_is_known(pair->key) &&
+            !server_settings_unsupported_kafka(pair->key))
+            load->settings->report.unread_variable = pair->place.file;
+    conf_properties_deinit(&properties);
+    return err;
+}
+
+/* All files, then the variables, of which the later go before the earlier. */
+static enum err apply_files(struct server_settings_load *load)
+{
+    struct server_settings *settings = load->settings;
+    struct conf_properties properties;
+    enum err err = ERR_OK;
+    conf_properties_init(&properties, &settings->arena);
+    if (settings->file)
+        err = apply_file(load, &properties);
+    if (!err && settings->kafka_file)
+        err = apply_kafka_file(load, &properties);
+    if (!err && settings->has_kafka_variables) {
+        const char *const *variables = load->input->source->variables;
+        load->has_kafka_source = true;
+        settings->has_cluster_id =
+            server_settings_variables_cluster(variables, &settings->report, &settings->cluster_id);
+        err = server_settings_variables(&properties, variables);
+    } else if (!err && !settings->is_nats_server && load->input->source) {
+        err = look_for_variables(load);
+    }
+    if (!err && load->has_kafka_source)
+        err = apply_properties(load, &properties);
+    conf_properties_deinit(&properties);
+    return err;
+}
+
+/* --- all together ----------------------------------------------------------------------------- */
+
+static bool is_locked(const struct server_kafka_listener *listener)
+{
+    return listener->sasl ||
+           (listener->tls && listener->tls->clients == SECURITY_TLS_CLIENTS_REQUIRED);
+}
+
+static bool wants_keys(const struct server_settings *settings)
+{
+    return settings->tls && settings->nats->tls.verifies && !settings->nats->tls.is_optional;
+}
+
+bool server_settings_kafka_is_open(const struct server_settings *settings)
+{
+    for (size_t i = 0; i < settings->kafka_listener_count; i++)
+        if (!is_locked(&settings->kafka_listeners[i]))
+            return true;
+    return false;
+}
+
+bool server_settings_nats_asks_names(const struct server_settings *settings)
+{
+    return settings->has_nats ? !wants_keys(settings) : settings->kafka_listener_count == 0;
+}
+
+/* A lock on one door of two over the same log is none. */
+static enum err check_doors(struct server_settings *settings, struct diag *diag)
+{
+    const struct nats_config *nats = settings->nats;
+    bool is_nats_locked = wants_keys(settings) || (nats_config_needs_login(nats) && !nats->is_open);
+    bool is_open = server_settings_kafka_is_open(settings);
+    if (!settings->has_nats || settings->kafka_listener_count == 0)
+        return ERR_OK;
+    if (is_nats_locked && is_open && !settings->kafka_anonymous) {
+        diag_set(
+            diag,
+            "NATS clients must authenticate (authorization, tls), but Kafka clients need not and "
+            "would reach the same data: configure SASL for Kafka's listeners (docs/security.md), "
+            "allow it with kafka { anonymous: true }, or disable them with kafka { listen: none }. "
+            "To run a file of nats-server without Kafka, start 'leatd nats-server -c FILE'");
+        return ERR_INVALID;
+    }
+    if (is_nats_locked || is_open || !nats->view_prefix.data)
+        return ERR_OK;
+    if (settings->nats_is_default) { /* nobody asked for NATS */
+        settings->has_nats = false;
+        return ERR_OK;
+    }
+    diag_set(diag, "Kafka clients must authenticate, but NATS clients need not and would reach the "
+                   "same data: configure NATS users in authorization { users: [...] }, or disable "
+                   "NATS with --nats-listen none");
+    return ERR_INVALID;
+}
+
+static struct slice plain_path(const char *path)
+{
+    struct slice plain = slice_text(path);
+    while (plain.size > 2 && plain.data[0] == '.' && plain.data[1] == '/')
+        plain = slice_make(plain.data + 2, plain.size - 2);
+    while (plain.size > 1 && plain.data[plain.size - 1] == '/')
+        plain.size--;
+    return plain;
+}
+
+/* A nats-server without JetStream keeps nothing: several may start in one folder, or in one that
+ * they must not write to. */
+static enum err choose_data(struct server_settings *settings, struct diag *diag)
+{
+    bool keeps = !settings->is_nats_server || settings->kafka_listener_count > 0 ||
+                 settings->nats->view_prefix.data || settings->plan.count > 0 ||
+                 settings->jetstream.is_on;
+    const char *data = settings->data, *kafka_data = settings->kafka_data;
+    if (data && kafka_data && !slice_equal(plain_path(data), plain_path(kafka_data)))
+        return conf_complain(diag, &settings->kafka_data_place,
+                             "this sets the data directory to '%.100s', but 'data' is "
+                             "'%.100s': keep one of the two (or pass --data)",
+                             kafka_data, data);
+    if (kafka_data) {
+        settings->data = kafka_data;
+        server_diagnostics_origin(&settings->report, "data", &settings->kafka_data_place);
+    }
+    if (!settings->data && keeps)
+        settings->data = "./leat-data";
+    return ERR_OK;
+}
+
+static enum err init(struct server_settings *settings, const struct server_settings_input *input,
+                     struct diag *diag)
+{
+    static const struct conf_place nowhere = {.file = "default"};
+    *settings = (struct server_settings){
+        .log_level = LOG_INFO,
+        .nats_operator.source = input->source,
+        .memory_bytes = SERVER_SETTINGS_MEMORY_DEFAULT_BYTES,
+        .scrub_bytes_per_second = SERVER_SETTINGS_SCRUB_RATE_DEFAULT,
+        .staples.staples = SERVER_TLS_STAPLES_AUTO,
+    };
+    settings->report.arena = &settings->arena;
+    settings->is_nats_server = server_settings_options_is_nats(input);
+    settings->jetstream.is_on = !settings->is_nats_server;
+    settings->http_is_default = true;
+    settings->jetstream.storage_size_max = -1;
+    settings->jetstream.memory_size_max = -1;
+    arena_init(&settings->arena, CONF_TREE_SIZE_MAX);
+    broker_settings_init(&settings->broker);
+    settings->kafka_listeners = arena_alloc_array(&settings->arena, SERVER_SETTINGS_LISTENERS_MAX,
+                                                  sizeof(*settings->kafka_listeners));
+    if (!settings->kafka_listeners)
+        return ERR_NO_MEMORY;
+    enum err err = server_settings_nats_init(settings, diag);
+    if (!err && settings->is_nats_server) {
+        settings->nats->view_prefix = SLICE_NULL;
+        return server_settings_nats_listen(settings, SLICE_LITERAL("0.0.0.0:4222"), diag);
+    }
+    if (!err)
+        err = server_settings_listeners_set(settings, SLICE_LITERAL("127.0.0.1:9092"), &nowhere,
+                                            diag);
+    settings->kafka_is_default = true;
+    return err;
+}
+
+/* What can only be said when file and command line are read. */
+static enum err finish(struct server_settings_load *load)
+{
+    struct server_settings *settings = load->settings;
+    struct server_diagnostics *report = &settings->report;
+    struct diag *diag = load->diag;
+    enum err err = ERR_OK;
+    if (load->nats_user.data || load->nats_password.data || load->nats_token.data)
+        err = server_settings_nats_login(settings, load->nats_user, load->nats_password,
+                                         load->nats_token, diag);
+    err = server_diagnostics_absorb(report, err, diag);
+    if (!err)
+        err = server_diagnostics_absorb(report, server_settings_nats_finish(settings, diag), diag);
+    if (!err)
+        err = server_settings_kafka_finish(settings, diag);
+    if (!err)
+        err = server_diagnostics_absorb(report, choose_data(settings, diag), diag);
+    if (!err)
+        err = server_diagnostics_absorb(report, check_doors(settings, diag), diag);
+    if (!err)
+        err = server_settings_console_finish(settings, diag);
+    if (!err)
+        err = server_diagnostics_absorb(report, server_settings_topics_check(settings, diag), diag);
+    return err;
+}
+
+static enum err load_all(struct server_settings_load *load)
+{
+    struct server_settings *settings = load->settings;
+    enum err err = server_settings_options_apply(load, true);
+    if (err)
+        return err;
+    if (settings->is_nats_server && settings->act == SERVER_ACT_CHECK && !settings->file) {
+        diag_set(load->diag,
+                 "must specify [-c, --config] option to check configuration file syntax");
+        return ERR_INVALID;
+    }
+    if (settings->act == SERVER_ACT_RUN || settings->act == SERVER_ACT_CHECK)
+        err = apply_files(load);
+    if (!err)
+        err = server_settings_options_apply(load, false);
+    return err ? err : finish(load);
+}
+
+static enum err load_once(struct server_settings *settings,
+                          const struct server_settings_input *input, bool has_own_data,
+                          struct diag *diag)
+{
+    struct server_settings_load load = {.settings = settings, .input = input, .diag = diag};
+    diag->text[0] = 0;
+    enum err err = init(settings, input, diag);
+    settings->cluster.has_own_data = has_own_data;
+    return err ? err : server_diagnostics_absorb(&settings->report, load_all(&load), diag);
+}
+
+enum err server_settings_load(struct server_settings *settings,
+                              const struct server_settings_input *input, struct diag *diag)
+{
+    enum err err = load_once(settings, input, false, diag);
+    /* The settings name the data folder, and its content decides what they mean. */
+    if (!err && settings->cluster.is_implied &&
+        server_settings_cluster_has_own_data(input->source, settings->data)) {
+        server_settings_deinit(settings);
+        err = load_once(settings, input, true, diag);
+    }
+    if (err == ERR_NO_MEMORY && !diag->text[0])
+        diag_set(diag, "the configuration exceeds its memory limit of %d MiB",
+                 CONF_TREE_SIZE_MAX >> 20);
+    if (err || settings->report.refusals.count == 0)
+        return err;
+    const struct server_diagnostics_note *first = settings->report.refusals.first;
+    diag_set(diag, "%s", first ? first->words : err_text(ERR_NO_MEMORY));
+    return ERR_INVALID;
+}
+
+void server_settings_deinit(struct server_settings *settings)
+{
+    nats_config_unref(settings->nats);
+    arena_deinit(&settings->arena);
+}

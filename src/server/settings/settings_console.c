@@ -1,0 +1,137 @@
+// Reads the blocks 'console' and 'monitoring', and enables the default HTTP port.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/settings/settings_console.h"
+
+#include "lib/security/jwt.h"
+
+/* One setting of such a block. */
+struct flag {
+    const char *name; /* NULL ends the list */
+    bool *out;
+    struct slice *out_networks; /* used instead of out */
+};
+
+/* A valid network contains its own address. */
+static enum err add_network(const struct conf_value *value, struct text *out, struct diag *diag)
+{
+    char address[64] = "";
+    struct slice text = value->type == CONF_STRING ? value->text : SLICE_LITERAL("");
+    const uint8_t *slash = memchr(text.data, '/', MIN(text.size, sizeof(address)));
+    if (slash)
+        memcpy(address, text.data, (size_t)(slash - text.data));
+    if (memchr(text.data, ',', text.size) || !security_jwt_networks_contain(text, address))
+        return conf_complain(diag, &value->place,
+                             "'trusted_networks' must list networks such as \"172.17.0.0/16\"");
+    text_add_text(out, out->size > 0 ? "," : "");
+    text_add(out, text);
+    return ERR_OK;
+}
+
+static enum err read_networks(const struct conf_value *value, struct arena *arena,
+                              struct slice *out, struct diag *diag)
+{
+    struct text all;
+    text_init(&all);
+    bool is_list = value->type == CONF_ARRAY;
+    enum err err = is_list ? ERR_OK : add_network(value, &all, diag);
+    for (const struct conf_item *item = is_list ? value->items : NULL; item && !err;
+         item = item->next)
+        err = add_network(&item->value, &all, diag);
+    *out = all.size > 0 ? arena_copy(arena, text_slice(&all)) : SLICE_NULL;
+    if (!err && (all.failed || (all.size > 0 && !out->data)))
+        err = ERR_NO_MEMORY;
+    text_deinit(&all);
+    return err;
+}
+
+static enum err read_flag(const struct conf_pair *block, const struct conf_pair *pair,
+                          const struct flag *flags, struct arena *arena, struct diag *diag)
+{
+    while (flags->name && !conf_key_equal(pair->key, flags->name))
+        flags++;
+    if (!flags->name)
+        return conf_complain(diag, &pair->place, "'%.*s' has no setting '%.*s'",
+                             (int)block->key.size, (const char *)block->key.data,
+                             (int)pair->key.size, (const char *)pair->key.data);
+    if (flags->out_networks)
+        return read_networks(&pair->value, arena, flags->out_networks, diag);
+    if (pair->value.type != CONF_BOOL)
+        return conf_complain(diag, &pair->value.place, "'%s' must be true or false", flags->name);
+    *flags->out = pair->value.boolean;
+    return ERR_OK;
+}
+
+static enum err read_block(const struct conf_pair *block, const struct flag *flags,
+                           struct arena *arena, struct diag *diag)
+{
+    const struct conf_value *value = &block->value;
+    int size = (int)block->key.size;
+    const char *key = (const char *)block->key.data;
+    enum err err = ERR_OK;
+    if (value->type != CONF_MAP)
+        return conf_complain(diag, &value->place,
+                             "'%.*s' must be a block such as %.*s { %s: true }", size, key, size,
+                             key, flags->name);
+    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
+        err = read_flag(block, pair, flags, arena, diag);
+    return err;
+}
+
+enum err server_settings_console(struct server_settings *settings, const struct conf_pair *pair,
+                                 struct diag *diag)
+{
+    const struct flag console[] = {{"read_only", &settings->console_is_read_only, NULL},
+                                   {"trusted_networks", NULL, &settings->console_networks},
+                                   {NULL, NULL, NULL}};
+    const struct flag monitoring[] = {{"login", &settings->monitoring_asks_login, NULL},
+                                      {"verify", &settings->monitoring_verifies, NULL},
+                                      {NULL, NULL, NULL}};
+    if (conf_key_equal(pair->key, "console"))
+        return read_block(pair, console, &settings->arena, diag);
+    if (conf_key_equal(pair->key, "monitoring"))
+        return read_block(pair, monitoring, &settings->arena, diag);
+    return ERR_NOT_FOUND;
+}
+
+/* Only one server per machine can use the default ports, so only it takes the console's port. */
+static bool is_at_default_port(const struct server_settings *settings)
+{
+    for (size_t i = 0; i < settings->kafka_listener_count; i++)
+        if (server_address_port(&settings->kafka_listeners[i].address.socket) == 9092)
+            return true;
+    return settings->has_nats && server_address_port(&settings->nats_address.socket) == 4222;
+}
+
+/* Whether the listener admits, by certificate alone, every client that HTTPS admits. */
+static bool trusts_alike(const struct server_kafka_listener *listener,
+                         const struct server_tls *https)
+{
+    const struct server_tls *tls = listener->tls;
+    const char *file = tls ? tls->trusted.certificates_file : NULL;
+    return file && !listener->sasl && tls->clients != SECURITY_TLS_CLIENTS_ANY &&
+           !tls->trusted.certificates && https->trusted.certificates_file &&
+           strcmp(file, https->trusted.certificates_file) == 0 &&
+           (tls->pin_count == 0 || tls->pins == https->pins) &&
+           (!tls->peer.is_on || https->peer.is_on);
+}
+
+static void share_kafka_names(struct server_settings *settings)
+{
+    for (size_t i = 0; settings->monitoring_verifies && i < settings->kafka_listener_count; i++)
+        if (trusts_alike(&settings->kafka_listeners[i], &settings->http_tls)) {
+            settings->http_tls.rules = settings->kafka_listeners[i].tls->rules;
+            settings->http_has_kafka_names = true;
+            return;
+        }
+}
+
+enum err server_settings_console_finish(struct server_settings *settings, struct diag *diag)
+{
+    share_kafka_names(settings);
+    settings->http_is_default =
+        settings->http_is_default && !settings->is_nats_server && is_at_default_port(settings);
+    if (!settings->http_is_default)
+        return ERR_OK;
+    settings->has_http = true;
+    return server_address_parse(SLICE_LITERAL("127.0.0.1:8222"), &settings->http_address, diag);
+}

@@ -1,0 +1,348 @@
+// Reads the JWTs of the operator and of its accounts.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/settings/settings_nats_operator.h"
+
+#include <strings.h>
+
+#include "lib/http/url.h"
+#include "nats/auth/operator.h"
+#include "server/settings/settings_nats_tls.h"
+
+static bool is_one_of(struct slice key, const char *const *names)
+{
+    while (*names && !conf_key_equal(key, *names))
+        names++;
+    return *names != NULL;
+}
+
+enum err server_settings_nats_operator(struct server_settings *settings,
+                                       const struct conf_pair *pair)
+{
+    static const char *const operators[] = {"operator",       "operators",     "roots", "root",
+                                            "root_operators", "root_operator", NULL};
+    static const char *const resolvers[] = {"resolver", "account_resolver", "accounts_resolver",
+                                            NULL};
+    static const char *const preloads[] = {"resolver_preload", NULL};
+    static const char *const keys[] = {"trusted", "trusted_keys", NULL};
+    static const char *const tls[] = {"resolver_tls", NULL};
+    struct server_settings_operator *mode = &settings->nats_operator;
+    if (is_one_of(pair->key, operators))
+        mode->tokens = &pair->value;
+    else if (is_one_of(pair->key, keys))
+        mode->keys = &pair->value;
+    else if (is_one_of(pair->key, resolvers))
+        mode->resolver = &pair->value;
+    else if (is_one_of(pair->key, preloads))
+        mode->preload = &pair->value;
+    else if (is_one_of(pair->key, tls))
+        mode->tls = &pair->value;
+    else
+        return ERR_NOT_FOUND;
+    return ERR_OK;
+}
+
+static enum err add_location(const struct conf_value *value, enum err err, struct diag *diag)
+{
+    struct diag why = *diag;
+    return err == ERR_INVALID ? conf_complain(diag, &value->place, "%s", why.text) : err;
+}
+
+static bool is_token(struct slice text)
+{
+    return text.size > 2 && memcmp(text.data, "ey", 2) == 0;
+}
+
+/* Replaces a path with the JWT in that file, skipping any surrounding comment lines. */
+static enum err read_token(struct server_settings *settings, struct slice *token, struct diag *diag)
+{
+    const struct conf_source *source = settings->nats_operator.source;
+    struct slice rest = SLICE_NULL;
+    if (!source)
+        return ERR_INVALID;
+    enum err err =
+        source->read(source->arg, (const char *)token->data, &settings->arena, &rest, diag);
+    while (!err && rest.size > 0 && !is_token(rest)) {
+        const uint8_t *end = memchr(rest.data, '\n', rest.size);
+        size_t size = end ? (size_t)(end - rest.data) + 1 : rest.size;
+        rest = slice_make(rest.data + size, rest.size - size);
+    }
+    size_t size = 0;
+    while (size < rest.size && rest.data[size] > ' ')
+        size++;
+    *token = slice_make(rest.data, size);
+    return err;
+}
+
+static enum err trust(struct server_settings *settings, const struct conf_value *value,
+                      struct diag *diag)
+{
+    if (settings->nats_operator.keys)
+        return add_location(value, nats_operator_trust_key(settings->nats, value->text, diag),
+                            diag);
+    if (value->type != CONF_STRING)
+        return conf_complain(diag, &value->place,
+                             "operator must be a JWT or the path of a JWT file");
+    struct slice token = value->text;
+    enum err err = is_token(token) ? ERR_OK : read_token(settings, &token, diag);
+    if (!err)
+        err = nats_operator_trust(settings->nats, token, diag);
+    return add_location(value, err, diag);
+}
+
+/* --- the resolver ----------------------------------------------------------------------------- */
+
+/* Returns the contents of URL(...), without quotes, or null if text has another form. */
+static struct slice url_of(struct slice text)
+{
+    static const char start[] = "URL(";
+    const uint8_t *at = text.data;
+    size_t size = text.size;
+    if (size < strlen(start) + 1 || strncasecmp((const char *)at, start, strlen(start)) != 0 ||
+        at[size - 1] != ')')
+        return SLICE_NULL;
+    at += strlen(start);
+    size -= strlen(start) + 1;
+    while (size > 0 && (*at == ' ' || *at == '"')) {
+        at++;
+        size--;
+    }
+    while (size > 0 && (at[size - 1] == ' ' || at[size - 1] == '"'))
+        size--;
+    return slice_make(at, size);
+}
+
+/* Configures a URL resolver. Account keys are appended after a trailing slash. */
+static enum err use_url_resolver(struct server_settings *settings, struct slice address,
+                                 struct diag *diag)
+{
+    struct nats_config *config = settings->nats;
+    const struct server_settings_operator *mode = &settings->nats_operator;
+    struct http_url url;
+    struct server_tls tls;
+    struct text text;
+    if (!http_url_parse(address, &url) || mode->preload) {
+        diag_set(diag, mode->preload ? "resolver_preload cannot be used with a URL resolver"
+                                     : "the resolver must be an address such as "
+                                       "URL(https://accounts.example.org/jwt/v1/accounts/)");
+        return ERR_INVALID;
+    }
+    text_init(&text);
+    text_add(&text, address);
+    if (address.data[address.size - 1] != '/')
+        text_add_text(&text, "/");
+    config->resolver_url = text.failed ? SLICE_NULL : arena_copy(&config->arena, text_slice(&text));
+    text_deinit(&text);
+    if (!config->resolver_url.data)
+        return ERR_NO_MEMORY;
+    if (!url.is_secure || !mode->tls)
+        return ERR_OK;
+    enum err err = server_settings_nats_tls_outgoing(settings, mode->tls, &tls, diag);
+    return err || !mode->source
+               ? err
+               : server_tls_open_from(&tls, mode->source, &config->resolver_tls, diag);
+}
+
+static bool is_word(const struct conf_value *value, const char *word)
+{
+    return value && value->type == CONF_STRING && conf_key_equal(value->text, word);
+}
+
+/* Reads resolver { type: full, dir: "./jwt" }. The other fields are ignored: they concern
+ * synchronization between servers and requests that change accounts. */
+static enum err read_directory(struct server_settings *settings, const struct conf_value *map,
+                               struct diag *diag)
+{
+    const struct conf_value *type = conf_get(map, "type");
+    const struct conf_value *dir = conf_get(map, "dir");
+    if (is_word(type, "mem") || is_word(type, "memory"))
+        return ERR_OK;
+    if (!is_word(type, "full"))
+        return conf_complain(diag, &map->place,
+                             "the type of this resolver is not implemented in Leat: use "
+                             "'type: full', with the directory of account JWTs in dir");
+    if (!dir || dir->type != CONF_STRING || dir->text.size == 0)
+        return conf_complain(diag, &map->place,
+                             "dir has no value and needs to point to a directory");
+    settings->nats_operator.folder = (const char *)dir->text.data;
+    return settings->nats_operator.source ? ERR_OK : ERR_INVALID;
+}
+
+static enum err read_resolver(struct server_settings *settings, struct diag *diag)
+{
+    const struct conf_value *value = settings->nats_operator.resolver;
+    if (!value && settings->nats->operator_url.data)
+        return use_url_resolver(settings, settings->nats->operator_url, diag);
+    if (!value) {
+        diag_set(diag, "operators require an account resolver to be configured");
+        return ERR_INVALID;
+    }
+    struct slice url = value->type == CONF_STRING ? url_of(value->text) : SLICE_NULL;
+    if (url.data)
+        return add_location(value, use_url_resolver(settings, url, diag), diag);
+    if (value->type == CONF_MAP)
+        return read_directory(settings, value, diag);
+    return is_word(value, "memory") || is_word(value, "mem")
+               ? ERR_OK
+               : conf_complain(diag, &value->place,
+                               "this resolver is not implemented in Leat: use 'resolver: "
+                               "MEMORY' with resolver_preload, 'resolver: URL(https://...)' "
+                               "or 'resolver { type: full, dir: ... }'");
+}
+
+/* --- accounts --------------------------------------------------------------------------------- */
+
+/* The directory of nats-server's full resolver, with one file A....jwt per account. Other programs
+ * write to it, so an invalid file is reported and skipped. */
+struct folder {
+    struct server_settings *settings;
+    struct text skipped;
+    enum err err;
+};
+
+/* Returns NULL if the account has no valid JWT in the directory. */
+static struct nats_claims *read_account(struct folder *folder, struct slice key)
+{
+    struct server_settings *settings = folder->settings;
+    const struct conf_source *source = settings->nats_operator.source;
+    struct nats_claims *claims = NULL;
+    struct slice token;
+    struct diag diag = {""};
+    struct text path;
+    text_init(&path);
+    text_add_format(&path, "%s/%.*s.jwt", settings->nats_operator.folder, (int)key.size,
+                    (const char *)key.data);
+    enum err err = path.failed
+                       ? ERR_NO_MEMORY
+                       : source->read(source->arg, path.data, &settings->arena, &token, &diag);
+    while (!err && token.size > 0 && token.data[token.size - 1] <= ' ')
+        token.size--;
+    if (!err)
+        err = nats_claims_new(token, NULL, &claims, &diag);
+    if (!err && !slice_equal(claims->jwt.subject, key))
+        err = nats_claims_error(&diag, &claims->jwt,
+                                "the JWT's subject does not match its file name");
+    if (!err && !nats_operator_trusts(settings->nats, claims->jwt.issuer))
+        err = nats_claims_error(&diag, &claims->jwt, "no trusted operator has signed it");
+    if (err && err != ERR_NOT_FOUND)
+        text_add_format(&folder->skipped, "%s\n", diag.text[0] ? diag.text : err_text(err));
+    if (err) {
+        nats_claims_unref(claims);
+        claims = NULL;
+    }
+    text_deinit(&path);
+    return claims;
+}
+
+static void add_file(void *arg, const char *name, bool is_directory)
+{
+    static const char end[] = ".jwt";
+    struct folder *folder = arg;
+    struct nats_config *config = folder->settings->nats;
+    struct slice key = slice_make(name, SECURITY_NKEY_TEXT_SIZE);
+    uint8_t bytes[SECURITY_NKEY_BYTES];
+    struct diag diag = {""};
+    if (is_directory || folder->err || strlen(name) != key.size + strlen(end) ||
+        strcmp(name + key.size, end) != 0 ||
+        !security_nkey_decode(key, SECURITY_NKEY_ACCOUNT, bytes) ||
+        nats_config_account(config, key))
+        return;
+    struct nats_claims *claims = read_account(folder, key);
+    enum err err = claims ? nats_operator_add(config, claims, &diag) : ERR_OK;
+    if (err == ERR_INVALID)
+        text_add_format(&folder->skipped, "%s\n", diag.text);
+    else
+        folder->err = err;
+    nats_claims_unref(claims);
+}
+
+/* If the directory also has the account, the newer JWT wins. */
+static enum err preload_one(struct folder *folder, const struct conf_pair *pair, struct diag *diag)
+{
+    struct server_settings *settings = folder->settings;
+    struct nats_claims *claims = NULL;
+    uint8_t bytes[SECURITY_NKEY_BYTES];
+    enum err err = nats_claims_new(pair->value.text, NULL, &claims, diag);
+    if (!err && !slice_equal(claims->jwt.subject, pair->key))
+        err = nats_claims_error(diag, &claims->jwt,
+                                "the JWT's subject is not the account key it is listed under");
+    struct nats_claims *kept = !err && settings->nats_operator.folder &&
+                                       security_nkey_decode(pair->key, SECURITY_NKEY_ACCOUNT, bytes)
+                                   ? read_account(folder, pair->key)
+                                   : NULL;
+    bool is_newer = kept && kept->jwt.issued_s > claims->jwt.issued_s;
+    if (!err)
+        err = nats_operator_add(settings->nats, is_newer ? kept : claims, diag);
+    nats_claims_unref(claims);
+    nats_claims_unref(kept);
+    return add_location(&pair->value, err, diag);
+}
+
+static enum err add_directory(struct folder *folder, struct diag *diag)
+{
+    const struct server_settings_operator *mode = &folder->settings->nats_operator;
+    const struct conf_source *source = mode->source;
+    enum err err =
+        source->list ? source->list(source->arg, mode->folder, add_file, folder) : ERR_UNSUPPORTED;
+    if (!err)
+        return folder->err;
+    diag_set(diag,
+             "cannot read the resolver directory %s: %s; it must have a file <account>.jwt for "
+             "each account",
+             mode->folder, err_text(err));
+    return add_location(mode->resolver, ERR_INVALID, diag);
+}
+
+static enum err add_accounts(struct server_settings *settings, struct diag *diag)
+{
+    const struct conf_value *value = settings->nats_operator.preload;
+    bool has_directory = settings->nats_operator.folder != NULL;
+    struct folder folder = {.settings = settings};
+    enum err err = ERR_OK;
+    if (value && value->type != CONF_MAP)
+        return conf_complain(diag, &value->place, "resolver_preload must be a map of JWTs");
+    text_init(&folder.skipped);
+    for (const struct conf_pair *pair = value ? value->pairs : NULL; pair && !err;
+         pair = pair->next)
+        err = preload_one(&folder, pair, diag);
+    if (!err && has_directory)
+        err = add_directory(&folder, diag);
+    if (!err)
+        err = nats_operator_finish(settings->nats, has_directory ? &folder.skipped : NULL, diag);
+    if (!err)
+        nats_operator_list_ignored(settings->nats, &folder.skipped);
+    if (!err && folder.skipped.size > 0)
+        settings->nats->skipped = arena_copy(&settings->nats->arena, text_slice(&folder.skipped));
+    text_deinit(&folder.skipped);
+    return err;
+}
+
+enum err server_settings_nats_operator_finish(struct server_settings *settings, struct diag *diag)
+{
+    const struct nats_config *config = settings->nats;
+    const struct server_settings_operator *mode = &settings->nats_operator;
+    const struct conf_value *tokens = mode->tokens ? mode->tokens : mode->keys;
+    if (!tokens)
+        return ERR_OK;
+    const char *message = NULL;
+    if (mode->tokens && mode->keys)
+        message = "'operator' and 'trusted_keys' exclude each other: remove one of them";
+    else if (config->accounts.count > 0)
+        message = "operators do not allow Accounts to be configured directly";
+    else if (config->users.count > 0 || config->token.data)
+        message = "operators do not allow users to be configured directly";
+    else if (config->no_auth_name.data)
+        message = "no_auth_user not compatible with Trusted Operator";
+    if (message) {
+        diag_set(diag, "%s", message);
+        return ERR_INVALID;
+    }
+    enum err err = ERR_OK;
+    if (tokens->type != CONF_ARRAY)
+        err = trust(settings, tokens, diag);
+    for (const struct conf_item *item = tokens->type == CONF_ARRAY ? tokens->items : NULL;
+         !err && item; item = item->next)
+        err = trust(settings, &item->value, diag);
+    if (!err)
+        err = read_resolver(settings, diag);
+    return err ? err : add_accounts(settings, diag);
+}

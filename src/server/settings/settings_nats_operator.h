@@ -1,0 +1,12 @@
+// Operator mode in nats-server.conf: operator, resolver and resolver_preload.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "server/settings/settings.h"
+
+/* Saves the value of one of these keys for _finish. Returns ERR_NOT_FOUND for any other key. */
+NODISCARD enum err server_settings_nats_operator(struct server_settings *settings,
+                                                 const struct conf_pair *pair);
+/* Reads the JWTs once all keys are known. On ERR_INVALID, diag has the message. */
+NODISCARD enum err server_settings_nats_operator_finish(struct server_settings *settings,
+                                                        struct diag *diag);

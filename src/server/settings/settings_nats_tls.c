@@ -1,0 +1,593 @@
+// Reads the block 'tls' of nats-server.conf.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/settings/settings_nats_tls.h"
+
+#include "lib/conf/conf_scalar.h"
+#include "lib/http/url.h"
+
+#define AUTO_MS 50 /* handshake_first: auto */
+
+struct walk {
+    struct server_settings *settings;
+    struct server_tls *tls;
+    struct nats_config_tls *nats;
+    struct diag *diag;
+};
+
+struct field {
+    const char *name;
+    enum err (*apply)(struct walk *walk, const struct conf_value *value);
+    const char *remedy; /* if set, the field is rejected unless it is false */
+};
+
+static enum err copy_path(struct walk *walk, const struct conf_value *value, const char **out)
+{
+    if (value->type == CONF_MAP || value->type == CONF_ARRAY || value->text.size == 0)
+        return conf_complain(walk->diag, &value->place, "the path of a PEM file is expected");
+    *out = (const char *)value->text.data;
+    return ERR_OK;
+}
+
+static enum err read_bool(struct walk *walk, const struct conf_value *value, bool *out)
+{
+    if (value->type != CONF_BOOL)
+        return conf_complain(walk->diag, &value->place, "true or false is expected");
+    *out = value->boolean;
+    return ERR_OK;
+}
+
+/* --- certificates ----------------------------------------------------------------------------- */
+
+static enum err apply_certificate(struct walk *walk, const struct conf_value *value)
+{
+    return copy_path(walk, value, &walk->tls->keys[0].certificates_file);
+}
+
+static enum err apply_key(struct walk *walk, const struct conf_value *value)
+{
+    return copy_path(walk, value, &walk->tls->keys[0].key_file);
+}
+
+static enum err apply_authorities(struct walk *walk, const struct conf_value *value)
+{
+    return copy_path(walk, value, &walk->tls->trusted.certificates_file);
+}
+
+static enum err read_pair(struct walk *walk, const struct conf_value *map,
+                          struct server_tls_key *out)
+{
+    const struct conf_value *certificate = conf_get(map, "cert_file");
+    const struct conf_value *key = conf_get(map, "key_file");
+    if (map->type != CONF_MAP || !certificate || !key)
+        return conf_complain(walk->diag, &map->place,
+                             "each entry of 'certs' needs a cert_file and a key_file");
+    enum err err = copy_path(walk, certificate, &out->certificates_file);
+    return err ? err : copy_path(walk, key, &out->key_file);
+}
+
+static enum err apply_pairs(struct walk *walk, const struct conf_value *value)
+{
+    struct server_tls *tls = walk->tls;
+    size_t count = 0;
+    if (value->type != CONF_ARRAY || !value->items)
+        return conf_complain(walk->diag, &value->place,
+                             "'certs' must be a list of certificate and key pairs");
+    if (tls->keys[0].certificates_file)
+        return conf_complain(walk->diag, &value->place,
+                             "'certs' and 'cert_file' cannot be used together");
+    for (const struct conf_item *item = value->items; item; item = item->next) {
+        if (count == SECURITY_TLS_KEYS_MAX)
+            return conf_complain(walk->diag, &item->value.place, "more than %d certificates",
+                                 SECURITY_TLS_KEYS_MAX);
+        enum err err = read_pair(walk, &item->value, &tls->keys[count]);
+        if (err)
+            return err;
+        count++;
+    }
+    tls->key_count = count;
+    return ERR_OK;
+}
+
+/* --- clients ---------------------------------------------------------------------------------- */
+
+static enum err apply_verify(struct walk *walk, const struct conf_value *value)
+{
+    bool is_wanted = false;
+    enum err err = read_bool(walk, value, &is_wanted);
+    if (is_wanted)
+        walk->tls->clients = SECURITY_TLS_CLIENTS_REQUIRED;
+    return err;
+}
+
+static enum err apply_map(struct walk *walk, const struct conf_value *value)
+{
+    enum err err = read_bool(walk, value, &walk->nats->maps);
+    return err ? err : apply_verify(walk, value);
+}
+
+static int hex_digit(uint8_t byte)
+{
+    static const char digits[] = "0123456789abcdef";
+    const char *found = byte ? strchr(digits, byte) : NULL;
+    return found ? (int)(found - digits) : -1;
+}
+
+static bool read_pin(struct slice text, uint8_t out[SECURITY_TLS_PIN_SIZE])
+{
+    if (text.size != SECURITY_TLS_PIN_SIZE * 2)
+        return false;
+    for (size_t i = 0; i < SECURITY_TLS_PIN_SIZE; i++) {
+        int high = hex_digit(text.data[2 * i]), low = hex_digit(text.data[2 * i + 1]);
+        if (high < 0 || low < 0)
+            return false;
+        out[i] = (uint8_t)(high << 4 | low);
+    }
+    return true;
+}
+
+static enum err apply_pins(struct walk *walk, const struct conf_value *value)
+{
+    size_t count = 0;
+    if (value->type != CONF_ARRAY)
+        return conf_complain(walk->diag, &value->place, "'pinned_certs' must be a list");
+    for (const struct conf_item *item = value->items; item; item = item->next)
+        count++;
+    uint8_t(*pins)[SECURITY_TLS_PIN_SIZE] =
+        arena_alloc_array(&walk->settings->arena, count + 1, sizeof(*pins));
+    if (!pins)
+        return ERR_NO_MEMORY;
+    count = 0;
+    for (const struct conf_item *item = value->items; item; item = item->next)
+        if (!read_pin(item->value.text, pins[count++]))
+            return conf_complain(walk->diag, &item->value.place,
+                                 "a pinned certificate must be the SHA-256 of its public "
+                                 "key, 64 digits 0-9 and a-f");
+    walk->tls->pins = (const uint8_t(*)[SECURITY_TLS_PIN_SIZE])pins;
+    walk->tls->pin_count = count;
+    return ERR_OK;
+}
+
+/* --- the handshake ---------------------------------------------------------------------------- */
+
+static enum err read_seconds(struct walk *walk, const char *name, const struct conf_value *value,
+                             unsigned *out_ms)
+{
+    int64_t time_ms = 0;
+    if (value->type == CONF_FLOAT && value->number > 1e6)
+        time_ms = 1000000000;
+    else if (conf_scalar_time_ms(value, 1000, &time_ms) != ERR_OK)
+        time_ms = 0;
+    if (time_ms < 1 || time_ms > INT32_MAX)
+        return conf_complain(walk->diag, &value->place,
+                             "'%s' must be a time in seconds, such as 2 or \"2s\"", name);
+    *out_ms = (unsigned)time_ms;
+    return ERR_OK;
+}
+
+static enum err apply_timeout(struct walk *walk, const struct conf_value *value)
+{
+    return read_seconds(walk, "timeout", value, &walk->nats->timeout_ms);
+}
+
+static enum err apply_first(struct walk *walk, const struct conf_value *value)
+{
+    int64_t wait_ms = 0;
+    if (value->type == CONF_BOOL)
+        walk->nats->first_ms = value->boolean ? NATS_CONFIG_TLS_FIRST : 0;
+    else if (slice_equal_text(value->text, "auto"))
+        walk->nats->first_ms = AUTO_MS;
+    else if (value->type == CONF_STRING &&
+             conf_scalar_duration_ms(value->text, &wait_ms) == ERR_OK && wait_ms > 0 &&
+             wait_ms < INT32_MAX)
+        walk->nats->first_ms = (unsigned)wait_ms;
+    else
+        return conf_complain(
+            walk->diag, &value->place,
+            "'handshake_first' must be true, false, auto or a duration such as \"300ms\"");
+    return ERR_OK;
+}
+
+static enum err apply_version(struct walk *walk, const struct conf_value *value)
+{
+    bool is_new = slice_equal_text(value->text, "1.3");
+    if (!is_new && !slice_equal_text(value->text, "1.2"))
+        return conf_complain(walk->diag, &value->place, "'min_version' is \"1.2\" or \"1.3\"");
+    walk->tls->version_min = is_new ? SECURITY_TLS_1_3 : SECURITY_TLS_1_2;
+    return ERR_OK;
+}
+
+/* Joins a list into one string. name, unless NULL, translates each item to OpenSSL's name. */
+static enum err join(struct walk *walk, const struct conf_value *value, const char *between,
+                     const char *(*name)(struct slice word), const char **out)
+{
+    struct text text;
+    enum err err = ERR_OK;
+    if (value->type != CONF_ARRAY || !value->items)
+        return conf_complain(walk->diag, &value->place, "a list of names is expected");
+    text_init(&text);
+    for (const struct conf_item *item = value->items; item && !err; item = item->next) {
+        const char *word = name ? name(item->value.text) : (const char *)item->value.text.data;
+        if (!word)
+            err = conf_complain(walk->diag, &item->value.place, "unrecognized curve '%.60s'",
+                                (const char *)item->value.text.data);
+        else if (*word)
+            text_add_format(&text, "%s%s", text.size > 0 ? between : "", word);
+    }
+    if (!err)
+        *out = (const char *)arena_copy(&walk->settings->arena, text_slice(&text)).data;
+    text_deinit(&text);
+    return err ? err : *out ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err apply_ciphers(struct walk *walk, const struct conf_value *value)
+{
+    return join(walk, value, ",", NULL, &walk->tls->ciphers);
+}
+
+/* Translates Go's curve names. Hybrid curves are dropped: their clients also offer a plain
+ * curve. */
+static const char *curve(struct slice word)
+{
+    static const char *const names[][2] = {
+        {"X25519", "X25519"},      {"CurveP256", "P-256"}, {"CurveP384", "P-384"},
+        {"CurveP521", "P-521"},    {"X25519MLKEM768", ""}, {"SecP384r1MLKEM1024", ""},
+        {"SecP256r1MLKEM768", ""},
+    };
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (slice_equal_text(word, names[i][0]))
+            return names[i][1];
+    return NULL;
+}
+
+static enum err apply_curves(struct walk *walk, const struct conf_value *value)
+{
+    enum err err = join(walk, value, ":", curve, &walk->tls->curves);
+    if (err || *walk->tls->curves)
+        return err;
+    return conf_complain(walk->diag, &value->place,
+                         "OpenSSL 3.0 has none of these curves: add X25519");
+}
+
+/* --- ocsp_peer -------------------------------------------------------------------------------- */
+
+static enum err apply_peer_field(struct walk *walk, const struct conf_pair *pair)
+{
+    struct security_tls_peer *peer = &walk->tls->peer;
+    const struct {
+        const char *name;
+        bool *flag;
+        unsigned *time;
+        unsigned unit; /* in milliseconds */
+    } all[] = {
+        {"verify", &peer->is_on, NULL, 0},
+        {"warn_only", &peer->only_warns, NULL, 0},
+        {"unknown_is_good", &peer->allows_unknown, NULL, 0},
+        {"allow_when_ca_unreachable", &peer->allows_unreachable, NULL, 0},
+        {"ca_timeout", NULL, &peer->timeout_ms, 1},
+        {"allowed_clockskew", NULL, &peer->skew_s, 1000},
+        {"cache_ttl_when_next_update_unset", NULL, &peer->life_s, 1000},
+    };
+    for (size_t i = 0; i < COUNT_OF(all); i++) {
+        unsigned ms = 0;
+        if (!conf_key_equal(pair->key, all[i].name))
+            continue;
+        if (all[i].flag)
+            return read_bool(walk, &pair->value, all[i].flag);
+        enum err err = read_seconds(walk, all[i].name, &pair->value, &ms);
+        *all[i].time = ms / all[i].unit;
+        return err;
+    }
+    return conf_complain(walk->diag, &pair->place, "'ocsp_peer' has no field '%.80s'",
+                         (const char *)pair->key.data);
+}
+
+static enum err apply_peer(struct walk *walk, const struct conf_value *value)
+{
+    enum err err = ERR_OK;
+    if (walk->tls->is_outgoing)
+        return conf_complain(walk->diag, &value->place,
+                             "'ocsp_peer' applies to client certificates: put it in the "
+                             "top-level tls block, or in that of websocket");
+    walk->tls->peer = SERVER_TLS_PEER;
+    if (value->type != CONF_MAP)
+        return read_bool(walk, value, &walk->tls->peer.is_on);
+    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
+        err = apply_peer_field(walk, pair);
+    return err;
+}
+
+/* --- all fields ------------------------------------------------------------------------------- */
+
+static enum err apply_nothing(struct walk *walk, const struct conf_value *value)
+{
+    return ERR_OK;
+}
+
+static const struct field fields[] = {
+    {"cert_file", apply_certificate, NULL},
+    {"key_file", apply_key, NULL},
+    {"ca_file", apply_authorities, NULL},
+    {"certs", apply_pairs, NULL},
+    {"certificates", apply_pairs, NULL},
+    {"verify", apply_verify, NULL},
+    {"verify_and_map", apply_map, NULL},
+    {"pinned_certs", apply_pins, NULL},
+    {"timeout", apply_timeout, NULL},
+    {"handshake_first", apply_first, NULL},
+    {"first", apply_first, NULL},
+    {"immediate", apply_first, NULL},
+    {"min_version", apply_version, NULL},
+    {"cipher_suites", apply_ciphers, NULL},
+    {"curve_preferences", apply_curves, NULL},
+    {"insecure", apply_nothing, NULL}, /* affects only outgoing connections */
+    {"allow_insecure_cipher_suites", NULL, "OpenSSL has no insecure ciphers: remove it"},
+    {"verify_cert_and_check_known_urls", NULL, "it is for routes and gateways: use verify"},
+    {"connection_rate_limit", NULL,
+     "concurrent handshakes are already limited in number and time: remove it"},
+    {"ocsp_peer", apply_peer, NULL},
+    {"cert_store", NULL, "it is for Windows: name a PEM file in cert_file"},
+    {"cert_match", NULL, "it is for Windows: name a PEM file in cert_file"},
+    {"cert_match_by", NULL, "it is for Windows: name a PEM file in cert_file"},
+    {"cert_match_skip_invalid", NULL, "it is for Windows: remove it"},
+    {"ca_certs_match", NULL, "it is for Windows: name a PEM file in ca_file"},
+};
+
+static enum err apply_field(struct walk *walk, struct slice key, const struct conf_place *place,
+                            const struct conf_value *value)
+{
+    for (size_t i = 0; i < COUNT_OF(fields); i++) {
+        if (!conf_key_equal(key, fields[i].name))
+            continue;
+        if (fields[i].apply)
+            return fields[i].apply(walk, value);
+        if (value->type == CONF_BOOL && !value->boolean)
+            return ERR_OK;
+        return conf_complain(walk->diag, place, "'%s' of tls is not implemented: %s",
+                             fields[i].name, fields[i].remedy);
+    }
+    return conf_complain(walk->diag, place, "'tls' has no field '%.80s'", (const char *)key.data);
+}
+
+static enum err tls_new(struct server_settings *settings, const char *name, struct server_tls **out)
+{
+    struct server_tls_key *keys =
+        arena_alloc_array(&settings->arena, SECURITY_TLS_KEYS_MAX, sizeof(*keys));
+    struct server_tls *tls = arena_alloc(&settings->arena, sizeof(*tls));
+    if (!keys || !tls)
+        return ERR_NO_MEMORY;
+    server_tls_init(tls, name);
+    tls->keys = keys;
+    tls->key_count = 1;
+    *out = tls;
+    return ERR_OK;
+}
+
+/* Starts reading the top-level block, which is created on first use. */
+static enum err begin(struct server_settings *settings, struct diag *diag, struct walk *out)
+{
+    enum err err = settings->tls ? ERR_OK : tls_new(settings, "tls", &settings->tls);
+    *out = (struct walk){settings, settings->tls, &settings->nats->tls, diag};
+    return err;
+}
+
+/* Checks the required fields of a block. */
+static enum err check_block(const struct walk *walk, const struct conf_value *value)
+{
+    const struct server_tls_key *key = &walk->tls->keys[0];
+    if (!key->certificates_file)
+        return conf_complain(walk->diag, &value->place,
+                             "'tls' needs a certificate: cert_file and key_file");
+    if (!key->key_file)
+        return conf_complain(walk->diag, &value->place, "'tls' has a cert_file, but no key_file");
+    return ERR_OK;
+}
+
+enum err server_settings_nats_tls(struct server_settings *settings, const struct conf_value *value,
+                                  struct diag *diag)
+{
+    struct walk walk;
+    if (value->type == CONF_BOOL && !value->boolean)
+        return ERR_OK;
+    if (value->type != CONF_MAP)
+        return conf_complain(diag, &value->place, "'tls' must be a map: tls { cert_file: ... }");
+    enum err err = begin(settings, diag, &walk);
+    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
+        if (!pair->is_used)
+            err = apply_field(&walk, pair->key, &pair->place, &pair->value);
+    return err ? err : check_block(&walk, value);
+}
+
+enum err server_settings_nats_tls_websocket(struct server_settings *settings,
+                                            const struct conf_value *value, struct diag *diag)
+{
+    struct server_tls *tls = NULL;
+    if (value->type != CONF_MAP)
+        return conf_complain(diag, &value->place, "'tls' must be a map: tls { cert_file: ... }");
+    enum err err = tls_new(settings, "websocket", &tls);
+    struct walk walk = {settings, tls, &settings->nats->websocket.tls, diag};
+    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
+        if (!pair->is_used)
+            err = apply_field(&walk, pair->key, &pair->place, &pair->value);
+    if (!err)
+        err = check_block(&walk, value);
+    bool is_for_all = !err && tls->clients == SECURITY_TLS_CLIENTS_ANY;
+    if (is_for_all && (tls->pin_count > 0 || tls->peer.is_on))
+        err = conf_complain(diag, &value->place, "%s in tls needs verify: true",
+                            tls->pin_count > 0 ? "pinned_certs" : "ocsp_peer");
+    settings->websocket.tls = tls;
+    return err;
+}
+
+/* Returns false for fields that would weaken an outgoing connection or that concern clients. */
+static bool is_for_outgoing(const struct conf_pair *pair)
+{
+    static const char *const others[] = {"certs", "certificates", "pinned_certs", "verify_and_map"};
+    for (size_t i = 0; i < COUNT_OF(others); i++)
+        if (conf_key_equal(pair->key, others[i]))
+            return false;
+    return !conf_key_equal(pair->key, "insecure") ||
+           (pair->value.type == CONF_BOOL && !pair->value.boolean);
+}
+
+enum err server_settings_nats_tls_outgoing(struct server_settings *settings,
+                                           const struct conf_value *value, struct server_tls *out,
+                                           struct diag *diag)
+{
+    struct nats_config_tls ignored;
+    struct walk walk = {settings, out, &ignored, diag};
+    server_tls_init(out, "resolver_tls");
+    out->is_outgoing = true;
+    out->keys = arena_alloc_array(&settings->arena, 1, sizeof(*out->keys));
+    if (!out->keys)
+        return ERR_NO_MEMORY;
+    if (value && value->type != CONF_MAP)
+        return conf_complain(diag, &value->place,
+                             "'resolver_tls' must be a map: resolver_tls { ca_file: ... }");
+    for (const struct conf_pair *pair = value ? value->pairs : NULL; pair; pair = pair->next) {
+        if (!pair->is_used && !is_for_outgoing(pair))
+            return conf_complain(diag, &pair->place,
+                                 "'%.80s' of resolver_tls is not implemented: put the CA of "
+                                 "the resolver's certificate in ca_file",
+                                 (const char *)pair->key.data);
+        enum err err =
+            pair->is_used ? ERR_OK : apply_field(&walk, pair->key, &pair->place, &pair->value);
+        if (err)
+            return err;
+    }
+    out->key_count = out->keys->certificates_file ? 1 : 0;
+    return ERR_OK;
+}
+
+enum err server_settings_nats_tls_option(struct server_settings *settings, const char *key,
+                                         struct slice text, struct diag *diag)
+{
+    struct walk walk;
+    struct conf_value value = {
+        .type = CONF_STRING, .text = text, .place = {.file = "command line"}};
+    enum err err = begin(settings, diag, &walk);
+    if (err || !key)
+        return err;
+    if (!text.data) {
+        value.type = CONF_BOOL;
+        value.boolean = true;
+    }
+    return apply_field(&walk, slice_text(key), &value.place, &value);
+}
+
+/* --- ocsp ------------------------------------------------------------------------------------- */
+
+static enum err apply_mode(struct server_settings *settings, const struct conf_value *value,
+                           struct diag *diag)
+{
+    static const char *const modes[] = {[SERVER_TLS_STAPLES_NEVER] = "never",
+                                        [SERVER_TLS_STAPLES_AUTO] = "auto",
+                                        [SERVER_TLS_STAPLES_MUST] = "must",
+                                        [SERVER_TLS_STAPLES_ALWAYS] = "always"};
+    for (size_t i = 0; i < COUNT_OF(modes); i++)
+        if (conf_key_equal(value->text, modes[i])) {
+            settings->staples.staples = (enum server_tls_staples)i;
+            return ERR_OK;
+        }
+    return conf_complain(diag, &value->place, "'mode' of ocsp must be auto, always, must or never");
+}
+
+static enum err add_responder(struct server_settings *settings, const struct conf_value *value,
+                              struct diag *diag)
+{
+    struct server_tls *staples = &settings->staples;
+    struct http_url url;
+    if (value->type != CONF_STRING || !http_url_parse(value->text, &url) || url.is_secure)
+        return conf_complain(diag, &value->place, "the URL of a responder must begin with http://");
+    const char **more =
+        arena_alloc_array(&settings->arena, staples->responder_count + 1, sizeof(*more));
+    if (!more)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < staples->responder_count; i++)
+        more[i] = staples->responders[i];
+    more[staples->responder_count++] = (const char *)value->text.data;
+    staples->responders = more;
+    return ERR_OK;
+}
+
+static enum err apply_responders(struct server_settings *settings, const struct conf_value *value,
+                                 struct diag *diag)
+{
+    enum err err = ERR_OK;
+    if (value->type != CONF_ARRAY)
+        return add_responder(settings, value, diag);
+    for (const struct conf_item *item = value->items; item && !err; item = item->next)
+        err = add_responder(settings, &item->value, diag);
+    return err;
+}
+
+enum err server_settings_nats_tls_staples(struct server_settings *settings,
+                                          const struct conf_value *value, struct diag *diag)
+{
+    enum err err = ERR_OK;
+    bool is_on = value->type != CONF_BOOL || value->boolean;
+    settings->staples =
+        (struct server_tls){.staples = is_on ? SERVER_TLS_STAPLES_AUTO : SERVER_TLS_STAPLES_NEVER};
+    if (value->type == CONF_BOOL)
+        return ERR_OK;
+    if (value->type != CONF_MAP)
+        return conf_complain(diag, &value->place,
+                             "'ocsp' must be true, false, or { mode: ..., url: ... }");
+    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next) {
+        if (conf_key_equal(pair->key, "mode"))
+            err = apply_mode(settings, &pair->value, diag);
+        else if (conf_key_equal(pair->key, "url") || conf_key_equal(pair->key, "urls"))
+            err = apply_responders(settings, &pair->value, diag);
+        else
+            err = conf_complain(diag, &pair->place, "'ocsp' has no field '%.80s'",
+                                (const char *)pair->key.data);
+    }
+    return err;
+}
+
+static void take_staples(const struct server_settings *settings, struct server_tls *tls)
+{
+    if (!tls)
+        return;
+    tls->staples = settings->staples.staples;
+    tls->responders = settings->staples.responders;
+    tls->responder_count = settings->staples.responder_count;
+}
+
+enum err server_settings_nats_tls_finish(struct server_settings *settings, struct diag *diag)
+{
+    struct server_tls *tls = settings->tls;
+    settings->nats->tls.verifies = tls && tls->clients == SECURITY_TLS_CLIENTS_REQUIRED;
+    if (tls && tls->peer.is_on && !settings->nats->tls.verifies) {
+        diag_set(diag, "ocsp_peer of tls needs verify: true");
+        return ERR_INVALID;
+    }
+    if (settings->monitoring_verifies &&
+        !(settings->http_is_secure && settings->nats->tls.verifies)) {
+        diag_set(diag, "monitoring { verify: true } needs https, and tls { verify: true }");
+        return ERR_INVALID;
+    }
+    if (settings->http_is_secure && !tls) {
+        diag_set(diag, "https needs a certificate: tls { cert_file, key_file }");
+        return ERR_INVALID;
+    }
+    if (tls && (!tls->keys[0].certificates_file || !tls->keys[0].key_file)) {
+        diag_set(diag, "TLS needs a certificate and its key: --tlscert and --tlskey");
+        return ERR_INVALID;
+    }
+    if (tls && tls->pin_count > 0 && tls->clients == SECURITY_TLS_CLIENTS_ANY) {
+        diag_set(diag, "pinned_certs in tls needs verify: true");
+        return ERR_INVALID;
+    }
+    if (tls) {
+        settings->http_tls = *tls;
+        settings->http_tls.name = "https";
+    }
+    if (tls && !settings->monitoring_verifies) {
+        settings->http_tls.clients = SECURITY_TLS_CLIENTS_ANY;
+        settings->http_tls.pin_count = 0;
+        settings->http_tls.peer.is_on = false;
+    }
+    take_staples(settings, tls);
+    take_staples(settings, settings->websocket.tls);
+    return ERR_OK;
+}

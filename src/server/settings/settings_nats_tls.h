@@ -1,0 +1,28 @@
+// The block 'tls' of nats-server.conf: certificates for NATS clients, HTTPS, and Kafka's listeners.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "server/settings/settings.h"
+
+/* On ERR_INVALID, diag has file, line and message. */
+NODISCARD enum err server_settings_nats_tls(struct server_settings *settings,
+                                            const struct conf_value *value, struct diag *diag);
+/* Reads the same block inside `websocket`. */
+NODISCARD enum err server_settings_nats_tls_websocket(struct server_settings *settings,
+                                                      const struct conf_value *value,
+                                                      struct diag *diag);
+/* Applies a nats-server command-line option as the given key of the block. */
+NODISCARD enum err server_settings_nats_tls_option(struct server_settings *settings,
+                                                   const char *key, struct slice text,
+                                                   struct diag *diag);
+/* Reads 'resolver_tls', for connections to the account resolver. On ERR_INVALID, see diag. */
+NODISCARD enum err server_settings_nats_tls_outgoing(struct server_settings *settings,
+                                                     const struct conf_value *value,
+                                                     struct server_tls *out, struct diag *diag);
+/* Reads the key 'ocsp' (OCSP stapling). On ERR_INVALID, diag has file, line and message. */
+NODISCARD enum err server_settings_nats_tls_staples(struct server_settings *settings,
+                                                    const struct conf_value *value,
+                                                    struct diag *diag);
+/* Call after all settings are read. Rejects inconsistent combinations. */
+NODISCARD enum err server_settings_nats_tls_finish(struct server_settings *settings,
+                                                   struct diag *diag);

@@ -1,0 +1,150 @@
+// Converts environment variables into broker settings.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/settings/settings_variables.h"
+
+#include <ctype.h>
+
+#include "lib/base/text.h"
+
+#define PREFIX     "KAFKA_"
+#define CFG_PREFIX "CFG_" /* in Bitnami's images */
+
+/* Variables for the JVM, its logging and the images' scripts. */
+static const char *const others[] = {
+    "VERSION",
+    "HEAP_OPTS",
+    "LOG4J_OPTS",
+    "OPTS",
+    "JMX_OPTS",
+    "JMX_PORT",
+    "JMX_HOSTNAME",
+    "JVM_PERFORMANCE_OPTS",
+    "GC_LOG_OPTS",
+    "GC_OPTS",
+    "LOG4J_ROOT_LOGLEVEL",
+    "LOG4J_LOGGERS",
+    "HOME",
+    "DEBUG",
+    "TOOLS_LOG4J_LOGLEVEL",
+    "LOG4J_CONFIG_FILE",
+    "ZOOKEEPER_CLIENT_CNXN_SOCKET",
+};
+
+static bool is_other(struct slice name)
+{
+    for (size_t i = 0; i < COUNT_OF(others); i++)
+        if (slice_equal_text(name, others[i]))
+            return true;
+    return false;
+}
+
+/* Three '_' in a row are '-', two are '_', one is '.'. */
+static struct slice name_of(struct arena *arena, struct slice name)
+{
+    uint8_t *out = arena_alloc(arena, name.size + 1);
+    size_t size = 0;
+    if (!out)
+        return SLICE_NULL;
+    for (size_t at = 0; at < name.size;) {
+        size_t run = 0;
+        while (run < 3 && at + run < name.size && name.data[at + run] == '_')
+            run++;
+        out[size++] = (uint8_t)(run > 0 ? "._-"[run - 1] : tolower(name.data[at]));
+        at += MAX(run, (size_t)1);
+    }
+    out[size] = 0;
+    return slice_make(out, size);
+}
+
+static enum err add(struct conf_properties *properties, const char *variable)
+{
+    struct slice whole = slice_text(variable);
+    struct slice prefix = SLICE_LITERAL(PREFIX), cfg = SLICE_LITERAL(CFG_PREFIX);
+    const uint8_t *equals = memchr(whole.data, '=', whole.size);
+    if (!equals || whole.size < prefix.size || memcmp(whole.data, prefix.data, prefix.size) != 0)
+        return ERR_OK;
+    struct slice name = slice_make(whole.data, (size_t)(equals - whole.data));
+    if (name.size <= prefix.size)
+        return ERR_OK;
+    struct slice rest = slice_make(name.data + prefix.size, name.size - prefix.size);
+    if (rest.size > cfg.size && memcmp(rest.data, cfg.data, cfg.size) == 0)
+        rest = slice_make(rest.data + cfg.size, rest.size - cfg.size);
+    if (is_other(rest))
+        return ERR_OK;
+    struct slice value = slice_make(equals + 1, whole.size - name.size - 1);
+    while (value.size > 0 && value.data[0] <= ' ')
+        value = slice_make(value.data + 1, value.size - 1);
+    while (value.size > 0 && value.data[value.size - 1] <= ' ')
+        value.size--;
+    struct slice key = name_of(properties->arena, rest);
+    struct slice copy = arena_copy(properties->arena, value);
+    struct slice source = arena_copy(properties->arena, name);
+    if (!key.data || !copy.data || !source.data)
+        return ERR_NO_MEMORY;
+    struct conf_place place = {.file = (const char *)source.data};
+    return conf_properties_set(properties, key, copy, &place);
+}
+
+/* Derives listeners from advertised.listeners by dropping the hosts, which means every
+ * interface. */
+static enum err listen_as_advertised(struct conf_properties *properties)
+{
+    static const struct conf_place place = {.file = "KAFKA_ADVERTISED_LISTENERS"};
+    struct slice rest = conf_properties_get(properties, "advertised.listeners");
+    uint8_t *out = arena_alloc(properties->arena, rest.size + 1);
+    size_t size = 0;
+    if (rest.size == 0 || conf_properties_get(properties, "listeners").size > 0)
+        return ERR_OK;
+    if (!out)
+        return ERR_NO_MEMORY;
+    while (rest.size > 0) {
+        const uint8_t *comma = memchr(rest.data, ',', rest.size);
+        size_t part = comma ? (size_t)(comma - rest.data) + 1 : rest.size;
+        const uint8_t *host = memmem(rest.data, part, "://", 3);
+        const uint8_t *port = memrchr(rest.data, ':', part);
+        size_t kept = host ? (size_t)(host - rest.data) + 3 : 0;
+        size_t port_at = port ? (size_t)(port - rest.data) : 0;
+        memcpy(out + size, rest.data, kept);
+        size += kept;
+        port_at = MAX(port_at, kept);
+        memcpy(out + size, rest.data + port_at, part - port_at);
+        size += part - port_at;
+        rest = slice_make(rest.data + part, rest.size - part);
+    }
+    out[size] = 0;
+    return conf_properties_set(properties, SLICE_LITERAL("listeners"), slice_make(out, size),
+                               &place);
+}
+
+enum err server_settings_variables(struct conf_properties *properties, const char *const *variables)
+{
+    enum err err = ERR_OK;
+    for (; !err && variables && *variables; variables++)
+        err = add(properties, *variables);
+    return err ? err : listen_as_advertised(properties);
+}
+
+bool server_settings_variables_cluster(const char *const *variables,
+                                       struct server_diagnostics *report, struct uuid *out)
+{
+    static const char name[] = "CLUSTER_ID=";
+    static const struct server_diagnostics_note note = {
+        .name = "CLUSTER_ID",
+        .words = "it is not a base64 UUID (kafka-storage.sh random-uuid creates one): Leat creates "
+                 "its own",
+        .place = {.file = "CLUSTER_ID"},
+    };
+    const char *value = NULL;
+    for (; variables && *variables; variables++)
+        if (strncmp(*variables, name, sizeof(name) - 1) == 0)
+            value = *variables + sizeof(name) - 1;
+    struct slice text = slice_text(value);
+    while (text.size > 0 && text.data[text.size - 1] == '=')
+        text.size--; /* strip base64 padding */
+    if (text.size == 0)
+        return false;
+    if (uuid_from_text(text, out))
+        return true;
+    server_diagnostics_ignored(report, &note);
+    return false;
+}

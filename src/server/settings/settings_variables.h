@@ -1,0 +1,18 @@
+// KAFKA_... environment variables, as used by Kafka's container images.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/uuid.h"
+#include "lib/conf/conf_properties.h"
+#include "server/settings/diagnostics.h"
+
+/* Adds the settings from variables ("NAME=value", NULL-terminated). KAFKA_FOO_BAR is foo.bar, "__"
+ * is "_" and "___" is "-". Variables not meant for the broker are skipped. Without KAFKA_LISTENERS
+ * the server listens on every interface, at the ports of KAFKA_ADVERTISED_LISTENERS. May return
+ * ERR_NO_MEMORY. */
+NODISCARD enum err server_settings_variables(struct conf_properties *properties,
+                                             const char *const *variables);
+/* Reads the cluster id from CLUSTER_ID. Returns false if it is unset or not in Kafka's format; the
+ * latter is reported as ignored. */
+bool server_settings_variables_cluster(const char *const *variables,
+                                       struct server_diagnostics *report, struct uuid *out);

@@ -1,0 +1,150 @@
+// HTTP for monitoring and the console: listens, and hands requests to those who know the answers.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/reactor/conn.h"
+#include "lib/security/principal.h"
+#include "lib/security/tls.h"
+#include "service/admin/http.h"
+
+struct admin;
+struct admin_call; /* a request that waits for its answer */
+
+/* Answers with admin_answer(), or with admin_begin() and admin_end(), now or later, exactly once.
+ * On core 0. */
+typedef void (*admin_fn)(void *arg, struct slice query, struct admin_call *call);
+
+enum admin_method {
+    ADMIN_GET = 1, /* and HEAD */
+    ADMIN_POST = 2,
+    ADMIN_PUT = 4,
+    ADMIN_DELETE = 8,
+};
+
+enum admin_rule {
+    ADMIN_TREE = 1,  /* the page answers for the paths below its own too */
+    ADMIN_KNOWN = 2, /* it is told who asks; where users log in, they do so here */
+    ADMIN_LOCAL = 4, /* a caller without a login must be on this machine or a trusted network */
+    ADMIN_OPEN = 8,  /* open to all clients; a page that is neither open nor known is refused */
+};
+
+/* What requests to a page do, for the audit log: of answers with status 2xx it tells that something
+ * has changed, of 403 that it was refused. */
+struct admin_act {
+    const char *operation; /* "delete"; NULL: nothing is told */
+    const char *resource;  /* "topic" */
+    const char *name;      /* the value of the query that names it; NULL: the path does */
+    const char *more;      /* another value to tell; NULL: none */
+    bool is_read;          /* nothing changes */
+};
+
+struct admin_page {
+    const char *path;
+    const char *content_type; /* of answers with status 200 */
+    admin_fn fn;
+    void *arg;
+    unsigned methods;     /* enum admin_method; 0: ADMIN_GET */
+    unsigned rules;       /* enum admin_rule; ADMIN_LOCAL goes with ADMIN_KNOWN */
+    size_t body_size_max; /* of requests */
+    struct admin_act act;
+};
+
+/* Pages that belong together. */
+struct admin_pages {
+    const struct admin_page *pages;
+    size_t count;
+    struct admin_pages *next; /* the room's */
+};
+
+/* Finds out who asks from the field Authorization (null: none) and calls admin_admit(), now or
+ * later. */
+typedef void (*admin_login_fn)(void *arg, struct slice authorization, struct admin_call *call);
+
+struct admin_options {
+    struct reactor *reactor;
+    struct slice base_path; /* before every page's; empty or "/..." without a slash at its end */
+    admin_login_fn login;   /* NULL: nobody logs in */
+    void *login_arg;
+    struct slice trusted_networks; /* for ADMIN_LOCAL: "10.0.0.0/8,fd00::/8"; null: none */
+};
+
+NODISCARD enum err admin_open(const struct admin_options *options, struct admin **out);
+/* After the reactor has stopped. */
+void admin_close(struct admin *admin);
+/* The pages live as long as the room. An exact path counts before a tree, a longer tree before a
+ * shorter one. */
+void admin_add(struct admin *admin, struct admin_pages *pages);
+NODISCARD enum err admin_listen(struct admin *admin, const struct sockaddr_storage *address,
+                                socklen_t address_size, struct listener **out, struct diag *diag);
+/* Core 0: new connections speak TLS. A reference is added. */
+void admin_secure(struct admin *admin, struct security_tls *tls);
+
+/* Core 0: users have changed. Closes the connections whose answer is under way for somebody who
+ * does not count any more. */
+void admin_review(struct admin *admin,
+                  bool (*counts)(void *arg, const struct security_principal *principal), void *arg);
+
+/* A question to a page without a connection. */
+struct admin_question {
+    const char *path;
+    struct slice query; /* valid during the call */
+    /* Called once, perhaps inside admin_ask(); the body is valid during the call. */
+    void (*done)(void *arg, int status, struct slice body);
+    void *arg;
+};
+/* On core 0. */
+void admin_ask(const struct admin_page *pages, size_t page_count,
+               const struct admin_question *question);
+
+/* The rest is about a call that is not answered yet, on core 0. */
+
+/* Takes the reference; NULL: the login failed. */
+void admin_admit(struct admin_call *call, const struct security_principal *take_principal);
+
+/* What was asked, with its body: valid until the answer is whole. */
+const struct admin_http_request *admin_request(const struct admin_call *call);
+enum admin_method admin_method(const struct admin_call *call);
+struct slice admin_body(const struct admin_call *call);
+/* What follows the page's own path, from the slash on. */
+struct slice admin_rest(const struct admin_call *call);
+/* Anonymous for pages without ADMIN_KNOWN. */
+const struct security_principal *admin_principal(const struct admin_call *call);
+/* From where; NULL: the connection is gone, or there was none. */
+const struct sockaddr_storage *admin_peer(const struct admin_call *call);
+
+/* The TLS session, if the client has shown a verified certificate; else NULL. */
+const struct ssl_st *admin_verified_tls(const struct admin_call *call);
+/* security_tls_user() of that session. */
+NODISCARD enum err admin_certificate_user(const struct admin_call *call, struct text *out);
+
+/* What this request does, where that is not the same for all of the page's; valid until the answer.
+ */
+void admin_set_audit_action(struct admin_call *call, const struct admin_act *act);
+
+/* body is copied. */
+void admin_answer(struct admin_call *call, int status, struct slice body);
+/* The same, with a head of the page's choice. */
+void admin_answer_with(struct admin_call *call, const struct admin_http_head *head,
+                       struct slice body);
+/* {"error":{"message":words}} */
+void admin_refuse(struct admin_call *call, int status, const char *words);
+
+/* An answer in pieces: begin, write as often as you like, end. */
+void admin_begin(struct admin_call *call, const struct admin_http_head *head);
+/* The piece is copied. False: nobody reads it any more; end the answer. */
+bool admin_write(struct admin_call *call, struct slice piece);
+/* Whether the client has much to read yet: go on when drained was called. */
+bool admin_is_full(const struct admin_call *call);
+/* is_whole false: it failed on its way, and the client shall notice. */
+void admin_end(struct admin_call *call, bool is_whole);
+/* Ends an answer that failed on its way. A client that has sent "TE: trailers" gets the message as
+ * a JSON string in the trailer field Leat-Error; for others the answer breaks off. */
+void admin_end_failed(struct admin_call *call, const char *message);
+
+struct admin_watch {
+    void (*gone)(void *arg);    /* the client has left; the answer has to be ended all the same */
+    void (*drained)(void *arg); /* it has read what there was; may be NULL */
+    void *arg;
+};
+/* From now on, until the answer ends. */
+void admin_watch(struct admin_call *call, const struct admin_watch *watch);

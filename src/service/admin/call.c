@@ -1,0 +1,272 @@
+// One HTTP request: authentication, access rules, and its response, whole or streamed.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "lib/security/certificate.h"
+#include "service/admin/state.h"
+
+const struct admin_http_request *admin_request(const struct admin_call *call)
+{
+    return &call->request;
+}
+
+enum admin_method admin_method(const struct admin_call *call)
+{
+    return call->method;
+}
+
+struct slice admin_body(const struct admin_call *call)
+{
+    return call->body;
+}
+
+struct slice admin_rest(const struct admin_call *call)
+{
+    return call->rest;
+}
+
+const struct security_principal *admin_principal(const struct admin_call *call)
+{
+    return call->principal;
+}
+
+const struct sockaddr_storage *admin_peer(const struct admin_call *call)
+{
+    return call->conn ? conn_peer_address(call->conn->conn) : NULL;
+}
+
+const struct ssl_st *admin_verified_tls(const struct admin_call *call)
+{
+    const struct ssl_st *ssl = call->conn ? conn_tls(call->conn->conn) : NULL;
+    return ssl && security_certificate_is_verified(ssl) ? ssl : NULL;
+}
+
+enum err admin_certificate_user(const struct admin_call *call, struct text *out)
+{
+    return security_tls_user(call->conn->tls, admin_verified_tls(call), out);
+}
+
+/* --- access control --------------------------------------------------------------------------- */
+
+void admin_admit(struct admin_call *call, const struct security_principal *take_principal)
+{
+    static const struct admin_http_head login = {
+        .status = 401,
+        .content_type = "text/plain",
+        .fields = "WWW-Authenticate: Basic realm=\"Leat\", charset=\"UTF-8\"\r\n"
+                  "Cache-Control: no-store\r\n"};
+    if (!take_principal) {
+        admin_answer_with(
+            call, &login,
+            SLICE_LITERAL("authentication required: send a user name and password, or a token or "
+                          "client certificate (see HTTPS in docs/security.md)\n"));
+        return;
+    }
+    security_principal_unref(call->principal);
+    call->principal = take_principal;
+    if ((call->page->rules & ADMIN_LOCAL) && take_principal->login == SECURITY_LOGIN_NONE &&
+        !admin_origin_is_trusted(&call->request, &call->peer,
+                                 call->admin->options.trusted_networks)) {
+        admin_answer(
+            call, 403,
+            SLICE_LITERAL(
+                "without a login, this page is available only from the local machine (use "
+                "http://localhost:PORT) and from the networks in console { trusted_networks }\n"));
+        return;
+    }
+    struct slice query = call->request.query;
+    call->page->fn(call->page->arg, query.size > 0 ? query : SLICE_NULL, call);
+}
+
+void admin_call_start(struct admin_call *call)
+{
+    const struct admin_options *options = &call->conn->admin->options;
+    if (!(call->page->rules & (ADMIN_KNOWN | ADMIN_OPEN)))
+        admin_answer(call, 403, SLICE_LITERAL("this page has no access rule\n"));
+    else if ((call->page->rules & ADMIN_KNOWN) && options->login)
+        options->login(options->login_arg, admin_http_field(&call->request, "authorization"), call);
+    else
+        admin_admit(call, security_principal_ref(call->principal));
+}
+
+/* --- responses -------------------------------------------------------------------------------- */
+
+static bool keeps_alive(const struct admin_call *call)
+{
+    return call->request.keep_alive && !call->conn->is_leaving;
+}
+
+/* Returns false if the connection is closing because it ran out of memory. */
+static bool write_head(struct conn *conn, const struct admin_http_head *head, size_t size,
+                       bool keep_alive)
+{
+    struct text text;
+    text_init(&text);
+    admin_http_add_head(&text, head, size, keep_alive);
+    bool is_written = !text.failed && conn_write(conn, text_slice(&text));
+    if (text.failed)
+        conn_abort(conn, CONN_CLOSED_MEMORY);
+    text_deinit(&text);
+    return is_written;
+}
+
+void admin_call_refuse(struct admin_conn *conn, int status, struct slice message)
+{
+    struct admin_http_head head = {.status = status, .content_type = "text/plain"};
+    if (write_head(conn->conn, &head, message.size, false))
+        (void)conn_write(conn->conn, message);
+    conn_close(conn->conn);
+}
+
+static void call_free(struct admin_call *call)
+{
+    struct admin_conn *conn = call->conn;
+    if (conn) {
+        if (!keeps_alive(call))
+            conn_close(conn->conn);
+        conn->call = NULL;
+        conn_release(conn->conn);
+        if (call->is_watched)
+            conn_pause(conn->conn); /* so that resuming parses the input that arrived meanwhile */
+        conn_resume(conn->conn);
+    }
+    security_principal_unref(call->principal);
+    buf_unref(call->bytes);
+    free(call);
+}
+
+void admin_set_audit_action(struct admin_call *call, const struct admin_act *act)
+{
+    call->act = act;
+}
+
+void admin_answer_with(struct admin_call *call, const struct admin_http_head *head,
+                       struct slice body)
+{
+    admin_audit_response(call, head->status, body);
+    if (call->conn && write_head(call->conn->conn, head, body.size, keeps_alive(call)) &&
+        !call->head_only && body.size > 0)
+        (void)conn_write(call->conn->conn, body);
+    if (call->question.done)
+        call->question.done(call->question.arg, head->status, body);
+    call_free(call);
+}
+
+void admin_answer(struct admin_call *call, int status, struct slice body)
+{
+    struct admin_http_head head = {
+        .status = status, .content_type = status == 200 ? call->page->content_type : "text/plain"};
+    admin_answer_with(call, &head, body);
+}
+
+void admin_begin(struct admin_call *call, const struct admin_http_head *head)
+{
+    if (!call->conn)
+        return;
+    call->is_chunked = !call->request.is_old;
+    call->request.keep_alive &= call->is_chunked;
+    (void)write_head(call->conn->conn, head,
+                     call->is_chunked ? ADMIN_HTTP_CHUNKS : ADMIN_HTTP_TO_END, keeps_alive(call));
+}
+
+bool admin_write(struct admin_call *call, struct slice piece)
+{
+    char size[24];
+    if (!call->conn)
+        return false;
+    if (call->head_only || piece.size == 0)
+        return true;
+    struct conn *conn = call->conn->conn;
+    if (!call->is_chunked)
+        return conn_write(conn, piece);
+    int length = snprintf(size, sizeof(size), "%zx\r\n", piece.size);
+    return conn_write(conn, slice_make(size, (size_t)length)) && conn_write(conn, piece) &&
+           conn_write(conn, SLICE_LITERAL("\r\n"));
+}
+
+bool admin_is_full(const struct admin_call *call)
+{
+    return call->conn && conn_output_full(call->conn->conn);
+}
+
+void admin_end(struct admin_call *call, bool is_whole)
+{
+    if (call->conn && !is_whole)
+        call->request.keep_alive = false; /* close without the final chunk */
+    else if (call->conn && call->is_chunked && !call->head_only)
+        (void)conn_write(call->conn->conn, SLICE_LITERAL("0\r\n\r\n"));
+    call_free(call);
+}
+
+void admin_end_failed(struct admin_call *call, const char *message)
+{
+    struct slice codings = admin_http_field(&call->request, "te");
+    struct text text;
+    text_init(&text);
+    text_add_text(&text, "0\r\nLeat-Error: ");
+    text_add_json(&text, slice_text(message));
+    text_add_text(&text, "\r\n\r\n");
+    if (call->conn && call->is_chunked && !call->head_only && !text.failed && codings.data &&
+        memmem(codings.data, codings.size, "trailers", strlen("trailers")))
+        (void)conn_write(call->conn->conn, text_slice(&text));
+    text_deinit(&text);
+    admin_end(call, false);
+}
+
+void admin_watch(struct admin_call *call, const struct admin_watch *watch)
+{
+    call->watch = *watch;
+    if (!call->conn || call->is_watched)
+        return;
+    call->is_watched = true;
+    /* a paused connection would not notice that the client closed it */
+    conn_resume(call->conn->conn);
+}
+
+void admin_call_disconnected(struct admin_call *call)
+{
+    call->conn = NULL;
+    if (call->watch.gone)
+        call->watch.gone(call->watch.arg);
+}
+
+/* --- internal requests, without a connection -------------------------------------------------- */
+
+void admin_ask(const struct admin_page *pages, size_t page_count,
+               const struct admin_question *question)
+{
+    const struct admin_page *page = NULL;
+    for (size_t i = 0; i < page_count && !page; i++)
+        if (strcmp(pages[i].path, question->path) == 0)
+            page = &pages[i];
+    struct slice query = question->query;
+    struct admin_call *call = page ? malloc(sizeof(*call) + query.size) : NULL;
+    if (!call) {
+        question->done(question->arg, page ? 503 : 404,
+                       page ? SLICE_LITERAL("out of memory") : SLICE_LITERAL("no such page"));
+        return;
+    }
+    *call = (struct admin_call){.page = page,
+                                .question = *question,
+                                .method = ADMIN_GET,
+                                .principal = &security_principal_anonymous};
+    if (query.size > 0) {
+        memcpy(call->query_bytes, query.data, query.size);
+        call->request.query = slice_make(call->query_bytes, query.size);
+    }
+    page->fn(page->arg, call->request.query, call);
+}
+
+void admin_refuse(struct admin_call *call, int status, const char *message)
+{
+    static const char json[] = "application/json";
+    const struct admin_http_head head = {.status = status, .content_type = json};
+    struct text text;
+    text_init(&text);
+    text_add_text(&text, "{\"error\":{\"message\":");
+    text_add_json(&text, slice_text(message));
+    text_add_text(&text, "}}\n");
+    admin_answer_with(call, &head, text.failed ? SLICE_NULL : text_slice(&text));
+    text_deinit(&text);
+}

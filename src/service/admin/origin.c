@@ -1,0 +1,79 @@
+// Checks Origin and Host, so that pages of other sites cannot read or change anything.
+// SPDX-License-Identifier: Apache-2.0
+#include <arpa/inet.h>
+#include <strings.h>
+
+#include "lib/security/jwt.h"
+#include "service/admin/state.h"
+
+static bool begins(struct slice text, const char *start)
+{
+    size_t size = strlen(start);
+    return text.size >= size && strncasecmp((const char *)text.data, start, size) == 0;
+}
+
+bool admin_origin_is_same(const struct admin_http_request *request)
+{
+    struct slice host = admin_http_field(request, "host");
+    struct slice origin = admin_http_field(request, "origin");
+    struct slice site = admin_http_field(request, "sec-fetch-site");
+    if (site.data && !slice_equal_text(site, "same-origin") && !slice_equal_text(site, "none"))
+        return false;
+    if (!origin.data)
+        return true;
+    size_t scheme = begins(origin, "https://") ? 8 : begins(origin, "http://") ? 7 : 0;
+    return scheme > 0 && origin.size - scheme == host.size && host.size > 0 &&
+           strncasecmp((const char *)origin.data + scheme, (const char *)host.data, host.size) == 0;
+}
+
+/* Strips a port suffix such as ":8222". */
+static struct slice without_port(struct slice host)
+{
+    size_t size = host.size;
+    while (size > 0 && host.data[size - 1] >= '0' && host.data[size - 1] <= '9')
+        size--;
+    if (size > 0 && size < host.size && host.data[size - 1] == ':')
+        host.size = size - 1;
+    return host;
+}
+
+/* Host names other than localhost are refused to prevent DNS rebinding. */
+static bool is_own_host(const struct admin_http_request *request, bool takes_any_address)
+{
+    struct slice host = without_port(admin_http_field(request, "host"));
+    char text[INET6_ADDRSTRLEN];
+    struct in6_addr v6;
+    struct in_addr v4;
+    if (host.size == 9 && begins(host, "localhost"))
+        return true;
+    bool is_v6 = host.size > 2 && host.data[0] == '[' && host.data[host.size - 1] == ']';
+    if (is_v6)
+        host = slice_make(host.data + 1, host.size - 2);
+    if (host.size == 0 || host.size >= sizeof(text))
+        return false;
+    memcpy(text, host.data, host.size);
+    text[host.size] = 0;
+    if (is_v6)
+        return inet_pton(AF_INET6, text, &v6) == 1 &&
+               (takes_any_address || IN6_IS_ADDR_LOOPBACK(&v6));
+    return inet_pton(AF_INET, text, &v4) == 1 &&
+           (takes_any_address || ntohl(v4.s_addr) >> 24 == 127);
+}
+
+bool admin_origin_is_trusted(const struct admin_http_request *request,
+                             const struct sockaddr_storage *peer, struct slice networks)
+{
+    const struct in6_addr *v6 = &((const struct sockaddr_in6 *)peer)->sin6_addr;
+    char address[INET6_ADDRSTRLEN] = "";
+    if (peer->ss_family == AF_INET)
+        (void)inet_ntop(AF_INET, &((const struct sockaddr_in *)peer)->sin_addr, address,
+                        sizeof(address));
+    else if (peer->ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(v6))
+        (void)inet_ntop(AF_INET, &v6->s6_addr[12], address, sizeof(address));
+    else if (peer->ss_family == AF_INET6)
+        (void)inet_ntop(AF_INET6, v6, address, sizeof(address));
+    if (networks.size > 0 && security_jwt_networks_contain(networks, address))
+        return is_own_host(request, true);
+    return security_jwt_networks_contain(SLICE_LITERAL("127.0.0.0/8,::1/128"), address) &&
+           is_own_host(request, false);
+}

@@ -1,0 +1,254 @@
+// Accepts {"sql": "..."} and streams the rows of the query, with backpressure from the client.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/admin/sql.h"
+
+#include <stdlib.h>
+
+#include "service/admin/state.h"
+#include "service/query/json.h"
+
+#define BODY_SIZE_MAX ((size_t)1 << 20)
+
+/* A running query and the HTTP call that receives its rows. */
+struct running_query {
+    struct admin_call *call;
+    struct query_call *query; /* NULL before the start and after the end */
+    const char *content_type;
+    bool has_begun;  /* the response head has been sent */
+    bool is_waiting; /* paused until the client reads */
+};
+
+/* --- responses -------------------------------------------------------------------------------- */
+
+static int status_of(enum err err)
+{
+    switch (err) {
+    case ERR_ACCESS:
+        return 403;
+    case ERR_TIMEOUT:
+        return 408;
+    case ERR_NO_MEMORY:
+    case ERR_BUSY:
+    case ERR_CLOSED:
+    case ERR_CANCELLED:
+        return 503;
+    case ERR_IO:
+        return 500;
+    default:
+        return 400;
+    }
+}
+
+static void respond_error(struct admin_call *call, int status, const char *message, size_t offset)
+{
+    const struct admin_http_head head = {.status = status, .content_type = "application/json"};
+    struct text text;
+    text_init(&text);
+    text_add_text(&text, "{\"error\":{\"message\":");
+    text_add_json(&text, slice_text(message));
+    if (offset != SIZE_MAX)
+        text_add_format(&text, ",\"offset\":%zu", offset);
+    text_add_text(&text, "}}\n");
+    admin_answer_with(call, &head, text.failed ? SLICE_NULL : text_slice(&text));
+    text_deinit(&text);
+}
+
+static void begin(struct running_query *running_query)
+{
+    if (!running_query->has_begun)
+        admin_begin(
+            running_query->call,
+            &(struct admin_http_head){.status = 200, .content_type = running_query->content_type});
+    running_query->has_begun = true;
+}
+
+static void on_rows(void *arg, struct slice bytes)
+{
+    struct running_query *running_query = arg;
+    begin(running_query);
+    if (!admin_write(running_query->call, bytes))
+        query_cancel(running_query->query);
+    else if (admin_is_full(running_query->call))
+        running_query->is_waiting = true;
+    else
+        query_continue(running_query->query);
+}
+
+/* Writes the final error line for a cancelled query, which does not write one itself. */
+static void end_with_error_line(struct admin_call *call, const char *message)
+{
+    struct text text;
+    text_init(&text);
+    text_add_text(&text, "{\"@error\":{\"message\":");
+    text_add_json(&text, slice_text(message));
+    text_add_text(&text, "}}\n");
+    admin_end(call, !text.failed && admin_write(call, text_slice(&text)));
+    text_deinit(&text);
+}
+
+static void on_query_done(void *arg, const struct query_end *end)
+{
+    struct running_query *running_query = arg;
+    if (end->err && !running_query->has_begun) {
+        respond_error(running_query->call, status_of(end->err), end->message, end->offset);
+    } else if (end->err && running_query->content_type[0] != 'a') {
+        admin_end_failed(running_query->call, end->message); /* CSV cannot represent an error */
+    } else if (end->err && !end->has_begun) {
+        end_with_error_line(running_query->call, end->message);
+    } else {
+        begin(running_query);
+        admin_end(running_query->call, true); /* the query wrote any error as its last line */
+    }
+    free(running_query);
+}
+
+static void on_writable(void *arg)
+{
+    struct running_query *running_query = arg;
+    if (running_query->is_waiting)
+        query_continue(running_query->query);
+    running_query->is_waiting = false;
+}
+
+static void on_disconnect(void *arg)
+{
+    const struct running_query *running_query = arg;
+    query_cancel(running_query->query);
+}
+
+/* --- requests --------------------------------------------------------------------------------- */
+
+struct parsed {
+    struct query_request request;
+    struct broker_caller caller;
+    struct text sql;
+    struct text scratch;
+};
+
+/* Parses {"rows": N, "bytes": N}. Returns an error message, or NULL. */
+static const char *read_limits(struct query_limits *limits, struct slice object)
+{
+    static const char error[] =
+        "limits must be an object whose members rows and bytes are positive integers.";
+    struct query_json_member member;
+    int64_t number;
+    if (!query_json_begin(&object))
+        return error;
+    while (query_json_next(&object, &member)) {
+        uint64_t *limit = slice_equal_text(member.name, "rows")    ? &limits->rows
+                          : slice_equal_text(member.name, "bytes") ? &limits->bytes
+                                                                   : NULL;
+        if (!limit || !query_json_integer(member.value, &number) || number < 1)
+            return error;
+        *limit = (uint64_t)number;
+    }
+    return query_json_is_end(object) ? NULL : error;
+}
+
+/* Parses one member of the request body. Returns an error message, or NULL. */
+static const char *read_member(struct parsed *parsed, const struct query_json_member *member)
+{
+    enum query_json_kind kind = query_json_kind(member->value);
+    if (slice_equal_text(member->name, "sql") && kind == QUERY_JSON_TEXT) {
+        struct slice sql = query_json_text(member->value, &parsed->scratch);
+        text_clear(&parsed->sql);
+        text_add(&parsed->sql, slice_or_empty(sql));
+        parsed->request.sql = text_slice(&parsed->sql);
+        return sql.data ? NULL : "The member sql is not a valid string.";
+    }
+    if (slice_equal_text(member->name, "params") && kind == QUERY_JSON_NESTED) {
+        parsed->request.parameters = member->value;
+        return NULL;
+    }
+    if (slice_equal_text(member->name, "limits") && kind != QUERY_JSON_NULL)
+        return read_limits(&parsed->request.limits, member->value);
+    if (slice_equal_text(member->name, "stats") && kind == QUERY_JSON_BOOL) {
+        parsed->request.has_statistics = member->value.data[0] == 't';
+        return NULL;
+    }
+    if (slice_equal_text(member->name, "format") && slice_equal_text(member->value, "\"csv\"")) {
+        parsed->request.format = QUERY_FORMAT_CSV;
+        return NULL;
+    }
+    if (slice_equal_text(member->name, "format") && slice_equal_text(member->value, "\"json\""))
+        return NULL;
+    if (kind == QUERY_JSON_NULL)
+        return NULL;
+    return "The body accepts only sql (a string), params (an object), limits (an object), format "
+           "(\"json\" or \"csv\") and stats (true or false).";
+}
+
+static const char *parse_body(struct parsed *parsed, struct slice body)
+{
+    struct query_json_member member;
+    const char *error = NULL;
+    if (!body.data || !query_json_begin(&body))
+        return "The body must be a JSON object: {\"sql\": \"SELECT ...\"}.";
+    while (!error && query_json_next(&body, &member))
+        error = read_member(parsed, &member);
+    if (!error && !query_json_is_end(body))
+        return "The body is not valid JSON.";
+    if (!error && !parsed->request.sql.data)
+        return "The body has no member sql.";
+    return error;
+}
+
+static void start(const struct admin_sql *sql, struct parsed *parsed, struct admin_call *call)
+{
+    struct running_query *running_query = calloc(1, sizeof(*running_query));
+    const struct sockaddr_storage nowhere = {0};
+    broker_authorizer_caller(admin_principal(call),
+                             call->conn ? conn_peer_address(call->conn->conn) : &nowhere,
+                             &parsed->caller);
+    parsed->caller.by_subjects = true;
+    parsed->request.caller = &parsed->caller;
+    parsed->request.output = on_rows;
+    parsed->request.done = on_query_done;
+    parsed->request.arg = running_query;
+    if (running_query)
+        running_query->query = query_start(sql->query, &parsed->request);
+    if (!running_query || !running_query->query) {
+        respond_error(call, 503, "Too many queries are running, or the server is stopping.",
+                      SIZE_MAX);
+        free(running_query);
+        return;
+    }
+    running_query->call = call;
+    running_query->content_type = parsed->request.format == QUERY_FORMAT_CSV
+                                      ? "text/csv; charset=utf-8"
+                                      : "application/x-ndjson";
+    admin_watch(call, &(struct admin_watch){on_disconnect, on_writable, running_query});
+}
+
+static void handle(void *arg, struct slice query, struct admin_call *call)
+{
+    const struct admin_sql *sql = arg;
+    struct parsed parsed = {.request.format = QUERY_FORMAT_JSON};
+    text_init(&parsed.sql);
+    text_init(&parsed.scratch);
+    const char *error = parse_body(&parsed, admin_body(call));
+    if (error)
+        respond_error(call, 400, error, SIZE_MAX);
+    else if (parsed.sql.failed)
+        respond_error(call, 503, err_text(ERR_NO_MEMORY), SIZE_MAX);
+    else
+        start(sql, &parsed, call);
+    text_deinit(&parsed.sql);
+    text_deinit(&parsed.scratch);
+}
+
+void admin_sql_init(struct admin_sql *sql, struct query *query)
+{
+    *sql = (struct admin_sql){
+        .query = query,
+        .page = {.path = "/api/v1/sql",
+                 .content_type = "application/x-ndjson",
+                 .fn = handle,
+                 .arg = sql,
+                 .methods = ADMIN_POST,
+                 .rules = ADMIN_KNOWN | ADMIN_LOCAL,
+                 .body_size_max = BODY_SIZE_MAX,
+                 .act = {.operation = "read", .resource = "query", .is_read = true}},
+    };
+    sql->pages = (struct admin_pages){.pages = &sql->page, .count = 1};
+}

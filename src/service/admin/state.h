@@ -1,0 +1,60 @@
+// State shared by the files of this room: connections and requests in flight.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/admin/admin.h"
+#include "service/admin/chunks.h"
+
+struct admin {
+    struct admin_options options;
+    struct admin_pages *pages;
+    struct list conns;
+    struct security_tls *tls; /* NULL without TLS */
+};
+
+struct admin_conn {
+    struct list node; /* in admin->conns */
+    struct conn *conn;
+    struct admin *admin;
+    struct security_tls *tls;   /* NULL without TLS */
+    struct admin_call *call;    /* the request in flight, or NULL */
+    struct admin_chunks chunks; /* chunked body being received */
+    bool is_leaving;
+    bool sent_continue; /* "100 Continue" was sent */
+};
+
+struct admin_call {
+    struct admin_conn *conn;        /* NULL if closed, or for an internal request */
+    struct admin *admin;            /* NULL for an internal request */
+    struct sockaddr_storage peer;   /* stays valid after the connection closes */
+    struct admin_question question; /* done is NULL unless the request is internal */
+    const struct admin_page *page;
+    const struct admin_act *act; /* overrides the page's audit action, or NULL */
+    const struct security_principal *principal;
+    struct admin_http_request request;
+    enum admin_method method;
+    struct slice rest;
+    struct slice body;
+    struct buf *bytes; /* holds the request; NULL if it is in query_bytes */
+    struct admin_watch watch;
+    bool is_watched;
+    bool is_chunked;
+    bool head_only;
+    uint8_t query_bytes[]; /* query of an internal request, or a decoded chunked body */
+};
+
+/* Rejects a request before a call is created for it, then closes the connection. */
+void admin_call_refuse(struct admin_conn *conn, int status, struct slice message);
+/* Authenticates and authorizes the client, then passes the call to its page. */
+void admin_call_start(struct admin_call *call);
+/* Writes an audit event if the response reports a change or a denial. */
+void admin_audit_response(const struct admin_call *call, int status, struct slice body);
+/* Notifies the call that its client has disconnected. */
+void admin_call_disconnected(struct admin_call *call);
+
+/* Returns false for a browser's cross-origin request, which must not change anything. */
+bool admin_origin_is_same(const struct admin_http_request *request);
+/* Returns true if the client is on this machine or in one of the networks, and the Host header is
+ * one that DNS rebinding cannot produce. */
+bool admin_origin_is_trusted(const struct admin_http_request *request,
+                             const struct sockaddr_storage *peer, struct slice networks);

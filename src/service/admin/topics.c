@@ -1,0 +1,629 @@
+// Asks partition after partition and group after group, and writes what dashboards read.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/admin/topics.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "broker/account.h"
+#include "broker/routed.h"
+#include "broker/usage.h"
+#include "lib/base/exposition.h"
+#include "state/group/group.h"
+
+#define GROUP_ARENA_SIZE_MAX ((size_t)64 << 20)
+
+/* FAMILY(name here, leat's name, Kafka's, Redpanda's, help); "" where it has none. Families with
+ * one name follow each other. */
+#define FAMILIES(FAMILY)                                                                           \
+    FAMILY(PARTITIONS, "leat_topic_partitions", "kafka_topic_partitions",                          \
+           "redpanda_kafka_partitions", "Partitions of the topic.")                                \
+    FAMILY(TOPIC_REPLICAS, "", "", "redpanda_kafka_replicas",                                      \
+           "Replicas of each partition of the topic.")                                             \
+    FAMILY(START, "leat_partition_log_start_offset", "kafka_topic_partition_oldest_offset", "",    \
+           "Earliest retained offset.")                                                            \
+    FAMILY(END, "leat_partition_high_watermark", "kafka_topic_partition_current_offset",           \
+           "redpanda_kafka_max_offset", "Offset of the next record.")                              \
+    FAMILY(SIZE, "leat_partition_size_bytes", "kafka_log_log_size", "",                            \
+           "Size of the partition, in bytes.")                                                     \
+    FAMILY(OFFLINE, "leat_partition_offline", "", "",                                              \
+           "Whether the partition cannot be written or read: 1 or 0.")                             \
+    FAMILY(DAMAGED, "leat_partition_damaged", "", "",                                              \
+           "Whether records of the partition are damaged or missing on disk: 1 or 0.")             \
+    FAMILY(LEADER, "", "kafka_topic_partition_leader", "", "Id of the partition's leader.")        \
+    FAMILY(REPLICAS, "", "kafka_topic_partition_replicas", "", "Replicas of the partition.")       \
+    FAMILY(REPLICAS_COUNT, "", "kafka_cluster_partition_replicascount", "",                        \
+           "Replicas of the partition.")                                                           \
+    FAMILY(IN_SYNC, "", "kafka_topic_partition_in_sync_replica", "",                               \
+           "Replicas of the partition that are in sync.")                                          \
+    FAMILY(AT_MIN, "", "kafka_cluster_partition_atminisr", "",                                     \
+           "Whether the number of in-sync replicas is at the minimum: 1 or 0.")                    \
+    FAMILY(UNDER_MIN, "", "kafka_cluster_partition_underminisr", "",                               \
+           "Whether the number of in-sync replicas is below the minimum: 1 or 0.")                 \
+    FAMILY(PREFERRED, "", "kafka_topic_partition_leader_is_preferred", "",                         \
+           "Whether the preferred replica leads the partition: 1 or 0.")                           \
+    FAMILY(UNDER, "", "kafka_topic_partition_under_replicated_partition",                          \
+           "redpanda_kafka_under_replicated_replicas",                                             \
+           "Whether replicas of the partition are not in sync: 1 or 0.")                           \
+    FAMILY(MESSAGES, "", "kafka_server_brokertopicmetrics_messagesin_total",                       \
+           "redpanda_kafka_records_produced_total",                                                \
+           "Records written to the topic since its creation.")                                     \
+    FAMILY(RECORDS_OUT, "", "", "redpanda_kafka_records_fetched_total",                            \
+           "Records read from the topic since startup.")                                           \
+    FAMILY(BYTES_IN, "", "kafka_server_brokertopicmetrics_bytesin_total",                          \
+           "redpanda_kafka_request_bytes_total",                                                   \
+           "Bytes written to the topic, or read from it, since startup.")                          \
+    FAMILY(BYTES_OUT, "", "kafka_server_brokertopicmetrics_bytesout_total",                        \
+           "redpanda_kafka_request_bytes_total", "Bytes read from the topic since startup.")       \
+    FAMILY(APPENDS, "", "kafka_server_brokertopicmetrics_totalproducerequests_total", "",          \
+           "Batches produced to the topic since startup, including rejected batches.")             \
+    FAMILY(READS, "", "kafka_server_brokertopicmetrics_totalfetchrequests_total", "",              \
+           "Reads of the topic's partitions since startup.")                                       \
+    FAMILY(APPENDS_FAILED, "", "kafka_server_brokertopicmetrics_failedproducerequests_total", "",  \
+           "Batches that the topic rejected since startup.")                                       \
+    FAMILY(READS_FAILED, "", "kafka_server_brokertopicmetrics_failedfetchrequests_total", "",      \
+           "Reads of the topic's partitions that failed since startup.")                           \
+    FAMILY(MEMBERS, "leat_group_members", "kafka_consumergroup_members",                           \
+           "redpanda_kafka_consumer_group_consumers", "Members of the consumer group.")            \
+    FAMILY(GROUP_TOPICS, "", "", "redpanda_kafka_consumer_group_topics",                           \
+           "Topics for which the consumer group has committed offsets.")                           \
+    FAMILY(COMMITTED, "leat_group_committed_offset", "kafka_consumergroup_current_offset",         \
+           "redpanda_kafka_consumer_group_committed_offset",                                       \
+           "Offset that the consumer group committed.")                                            \
+    FAMILY(LAG, "leat_group_lag", "kafka_consumergroup_lag", "",                                   \
+           "Records of the partition that the consumer group has not committed.")                  \
+    FAMILY(COMMITTED_SUM, "", "kafka_consumergroup_current_offset_sum", "",                        \
+           "Sum of the offsets that the consumer group committed in the topic.")                   \
+    FAMILY(LAG_SUM, "", "kafka_consumergroup_lag_sum", "",                                         \
+           "Records of the topic that the consumer group has not committed.")                      \
+    FAMILY(LAG_ALL, "", "", "redpanda_kafka_consumer_group_lag_sum",                               \
+           "Lag of the consumer group over all its topics, in records.")                           \
+    FAMILY(LAG_MAX, "", "", "redpanda_kafka_consumer_group_lag_max",                               \
+           "Largest lag of the consumer group in any partition, in records.")
+
+enum family {
+#define FAMILY(name, ...) FAMILY_##name,
+    FAMILIES(FAMILY)
+#undef FAMILY
+        FAMILY_COUNT
+};
+
+static const char *const family_names[FAMILY_COUNT][ADMIN_TOPICS_NAMES] = {
+#define FAMILY(name, leat, kafka, redpanda, help) {leat, kafka, redpanda},
+    FAMILIES(FAMILY)
+#undef FAMILY
+};
+
+static const char *const family_helps[FAMILY_COUNT] = {
+#define FAMILY(name, leat, kafka, redpanda, help) help,
+    FAMILIES(FAMILY)
+#undef FAMILY
+};
+
+/* A report under way. */
+struct report {
+    struct core *core;
+    enum admin_topics_names names;
+    admin_topics_fn fn;
+    void *arg;
+    struct text texts[FAMILY_COUNT];
+    int64_t sums[FAMILY_COUNT]; /* unless is_whole: of the partitions of the current topic */
+    bool has_sum[FAMILY_COUNT];
+    uint64_t partition_count;
+    uint64_t offline_count;
+    bool is_whole;       /* a line for each partition */
+    bool is_lag_partial; /* another broker leads a partition of the group: sums would be wrong */
+    bool failed;
+
+    const struct broker_topic *topic; /* a reference; the one being asked */
+    int32_t partition;
+    struct broker_partition_state state;
+    struct broker_usage_call usage;
+    struct broker_usage used; /* of the topic that is being asked */
+
+    struct group_list list;
+    size_t group;
+    union {
+        struct group_describe classic;
+        struct group_beat_describe consumer;
+    } describe;
+    struct group_fetch fetch;
+    struct arena arena; /* of offsets */
+    struct group_offset *offsets;
+    size_t offset_count;
+    size_t offset;
+    struct slice sum_topic;    /* of the offsets so far; null: none */
+    struct slice summed_topic; /* likewise, also if their lag is not known */
+    int64_t sum_committed;
+    int64_t sum_lag;
+    int64_t topic_count; /* of the group that is being asked, as the next two */
+    int64_t lag_all;
+    int64_t lag_max;
+    int64_t message_count; /* of the topic that is being asked */
+};
+
+static void topic_next(struct report *report);
+static void group_next(struct report *report);
+static void offset_next(struct report *report);
+
+static void add_label(struct text *out, const char *name, struct slice value)
+{
+    text_add_format(out, "%s=", name);
+    exposition_label(out, value);
+}
+
+struct labels {
+    struct slice group; /* null: none */
+    struct slice topic; /* null: none */
+    int32_t partition;  /* -1: none */
+};
+
+/* Of a group that belongs to another account than $G. */
+static void add_account(struct text *out, struct slice group)
+{
+    uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    group.size = MIN(group.size, sizeof(memory)); /* no account's name is longer */
+    struct slice account = broker_account_of(group, memory);
+    if (!account.data)
+        return;
+    text_add_text(out, ",");
+    add_label(out, "account", account);
+}
+
+static void add_line(struct report *report, enum family family, const struct labels *labels,
+                     int64_t value)
+{
+    static const char *const names[ADMIN_TOPICS_NAMES][3] = {
+        [ADMIN_TOPICS_LEAT] = {"group", "topic", "partition"},
+        [ADMIN_TOPICS_KAFKA] = {"consumergroup", "topic", "partition"},
+        [ADMIN_TOPICS_REDPANDA] = {"redpanda_group", "redpanda_topic", "redpanda_partition"},
+    };
+    const char *name = family_names[family][report->names];
+    struct text *out = &report->texts[family];
+    if (!name[0])
+        return;
+    if (!report->is_whole && labels->partition >= 0) {
+        report->sums[family] += value;
+        report->has_sum[family] = family != FAMILY_LEADER;
+        return;
+    }
+    text_add_format(out, "%s{", name);
+    if (labels->group.data)
+        add_label(out, names[report->names][0], broker_account_id_plain(labels->group));
+    if (labels->group.data)
+        add_account(out, labels->group);
+    if (labels->group.data && labels->topic.data)
+        text_add_text(out, ",");
+    if (labels->topic.data && report->names == ADMIN_TOPICS_REDPANDA)
+        text_add_text(out, "redpanda_namespace=\"kafka\",");
+    if (labels->topic.data)
+        add_label(out, names[report->names][1], labels->topic);
+    if (labels->partition >= 0)
+        text_add_format(out, ",%s=\"%d\"", names[report->names][2], labels->partition);
+    if (report->names == ADMIN_TOPICS_REDPANDA &&
+        (family == FAMILY_BYTES_IN || family == FAMILY_BYTES_OUT))
+        text_add_format(out, ",redpanda_request=\"%s\"",
+                        family == FAMILY_BYTES_IN ? "produce" : "consume");
+    text_add_format(out, "} %" PRId64 "\n", value);
+}
+
+/* The sums keep the names of their families, so that queries with sum() work at any size. */
+static void add_partition_sums(struct report *report, const struct labels *labels)
+{
+    for (size_t i = 0; !report->is_whole && i < FAMILY_COUNT; i++) {
+        if (report->has_sum[i])
+            add_line(report, (enum family)i, labels, report->sums[i]);
+        report->sums[i] = 0;
+        report->has_sum[i] = false;
+    }
+}
+
+/* --- the end ---------------------------------------------------------------------------------- */
+
+static void add_totals(const struct report *report, struct text *out)
+{
+    size_t topics = broker_topic_count(report->core);
+    uint64_t count = report->partition_count, offline = report->offline_count;
+    exposition_gauge(out, "leat_metrics_by_partition",
+                     "1: each partition has its own series. 0: there are too many partitions, and "
+                     "their series are sums by topic.",
+                     report->is_whole);
+    if (report->names == ADMIN_TOPICS_LEAT) {
+        exposition_gauge(out, "leat_topics", "Topics.", topics);
+        exposition_gauge(out, "leat_partitions", "Partitions of all topics.", count);
+        exposition_gauge(out, "leat_partitions_offline",
+                         "Partitions that cannot be written or read.", offline);
+        exposition_gauge(out, "leat_groups", "Consumer groups.", report->list.count);
+        return;
+    }
+    if (report->names == ADMIN_TOPICS_REDPANDA) {
+        exposition_gauge(out, "redpanda_cluster_brokers", "Brokers of the cluster.", 1);
+        exposition_gauge(out, "redpanda_cluster_topics", "Topics.", topics);
+        exposition_gauge(out, "redpanda_cluster_partitions", "Partitions of all topics.", count);
+        exposition_gauge(out, "redpanda_cluster_unavailable_partitions",
+                         "Partitions that cannot be written or read.", offline);
+        return;
+    }
+    exposition_gauge(out, "kafka_brokers", "Brokers of the cluster.", 1);
+    exposition_gauge(out, "kafka_server_replicamanager_partitioncount", "Partitions of the broker.",
+                     count);
+    exposition_gauge(out, "kafka_server_replicamanager_leadercount",
+                     "Partitions that the broker leads.", count - offline);
+    exposition_gauge(out, "kafka_server_replicamanager_underreplicatedpartitions",
+                     "Partitions with replicas that are not in sync.", 0);
+    exposition_gauge(out, "kafka_controller_kafkacontroller_activecontrollercount",
+                     "Active controllers.", 1);
+    exposition_gauge(out, "kafka_controller_kafkacontroller_offlinepartitionscount",
+                     "Partitions without a leader.", offline);
+    exposition_counter(out, "kafka_controller_controllerstats_uncleanleaderelections_total",
+                       "Unclean leader elections.", 0);
+}
+
+static bool is_counter(const char *name)
+{
+    static const char end[] = "_total";
+    size_t size = strlen(name);
+    return size > strlen(end) && strcmp(name + size - strlen(end), end) == 0;
+}
+
+static void report_end(struct report *report)
+{
+    const char *before = "";
+    struct text text;
+    text_init(&text);
+    add_totals(report, &text);
+    for (size_t i = 0; i < FAMILY_COUNT; i++) {
+        struct text *family = &report->texts[i];
+        const char *name = family_names[i][report->names];
+        if (family->size > 0 && strcmp(name, before) != 0)
+            exposition_family(&text, name, is_counter(name) ? "counter" : "gauge", family_helps[i]);
+        before = name;
+        text_add(&text, text_slice(family));
+        text.failed |= family->failed;
+        text_deinit(family);
+    }
+    text.failed |= report->failed;
+    arena_deinit(&report->list.arena);
+    report->fn(report->arg, &text);
+    free(report);
+}
+
+/* --- groups ----------------------------------------------------------------------------------- */
+
+/* What the group has in one topic. */
+static void add_sums(struct report *report)
+{
+    struct labels labels = {report->list.groups[report->group].group_id, report->summed_topic, -1};
+    add_partition_sums(report, &labels);
+    report->summed_topic = SLICE_NULL;
+    if (!report->sum_topic.data)
+        return;
+    if (!report->is_lag_partial) {
+        add_line(report, FAMILY_COMMITTED_SUM, &labels, report->sum_committed);
+        add_line(report, FAMILY_LAG_SUM, &labels, report->sum_lag);
+    }
+    report->topic_count++;
+    report->lag_all += report->sum_lag;
+    report->sum_topic = SLICE_NULL;
+    report->sum_committed = report->sum_lag = 0;
+}
+
+static void offset_is_known(struct broker_call *call)
+{
+    struct report *report = CONTAINER_OF(call, struct report, state.call);
+    const struct group_offset *offset = &report->offsets[report->offset++];
+    struct labels labels = {report->list.groups[report->group].group_id, offset->topic,
+                            offset->partition};
+    if (!call->err) {
+        int64_t lag = MAX(report->state.high_watermark - offset->offset, (int64_t)0);
+        add_line(report, FAMILY_LAG, &labels, lag);
+        report->sum_topic = offset->topic;
+        report->sum_committed += offset->offset;
+        report->sum_lag += lag;
+        report->lag_max = MAX(report->lag_max, lag);
+    }
+    offset_next(report);
+}
+
+static void offset_next(struct report *report)
+{
+    for (; report->offset < report->offset_count; report->offset++) {
+        const struct group_offset *offset = &report->offsets[report->offset];
+        struct labels labels = {report->list.groups[report->group].group_id, offset->topic,
+                                offset->partition};
+        const struct broker_topic *topic = broker_routed_topic(report->core, offset->topic);
+        struct broker_partition *partition =
+            topic ? broker_partition_at(topic, offset->partition) : NULL;
+        if (!slice_equal(offset->topic, report->summed_topic))
+            add_sums(report);
+        if (offset->offset < 0 || !topic || (uint32_t)offset->partition >= topic->partition_count)
+            continue;
+        add_line(report, FAMILY_COMMITTED, &labels, offset->offset);
+        report->summed_topic = offset->topic;
+        report->is_lag_partial |= !partition;
+        if (!partition)
+            continue;
+        report->state = (struct broker_partition_state){.call.done = offset_is_known};
+        broker_partition_state(report->core, partition, &report->state);
+        return;
+    }
+    add_sums(report);
+    const struct labels group = {report->list.groups[report->group].group_id, SLICE_NULL, -1};
+    if (!report->is_lag_partial) {
+        add_line(report, FAMILY_GROUP_TOPICS, &group, report->topic_count);
+        add_line(report, FAMILY_LAG_ALL, &group, report->lag_all);
+        add_line(report, FAMILY_LAG_MAX, &group, report->lag_max);
+    }
+    report->is_lag_partial = false;
+    report->topic_count = report->lag_all = report->lag_max = 0;
+    arena_deinit(&report->arena);
+    report->group++;
+    group_next(report);
+}
+
+static int by_topic(const void *a, const void *b)
+{
+    const struct group_offset *left = a;
+    const struct group_offset *right = b;
+    int order = slice_compare(left->topic, right->topic);
+    return order ? order
+                 : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+/* The list is valid in here only. */
+static void group_has_offsets(struct broker_call *call)
+{
+    struct report *report = CONTAINER_OF(call, struct report, fetch.call);
+    const struct group_fetch *fetch = &report->fetch;
+    size_t count = call->err ? 0 : fetch->offset_count;
+    arena_init(&report->arena, GROUP_ARENA_SIZE_MAX);
+    report->offset = report->offset_count = 0;
+    report->offsets = arena_alloc_array(&report->arena, count, sizeof(*report->offsets));
+    for (size_t i = 0; report->offsets && i < count; i++) {
+        struct group_offset *offset = &report->offsets[report->offset_count];
+        *offset = fetch->offsets[i];
+        offset->topic = arena_copy(&report->arena, offset->topic);
+        report->offset_count += offset->topic.data != NULL;
+    }
+    report->failed |= report->offset_count < count;
+    if (report->offset_count > 1)
+        qsort(report->offsets, report->offset_count, sizeof(*report->offsets), by_topic);
+    arena_deinit(&report->fetch.arena);
+    offset_next(report);
+}
+
+static void members_are_known(struct report *report, enum err err, size_t count)
+{
+    struct slice id = report->list.groups[report->group].group_id;
+    if (!err)
+        add_line(report, FAMILY_MEMBERS, &(struct labels){id, SLICE_NULL, -1}, (int64_t)count);
+    report->fetch =
+        (struct group_fetch){.call.done = group_has_offsets, .group_id = id, .all = true};
+    arena_init(&report->fetch.arena, GROUP_ARENA_SIZE_MAX);
+    group_fetch(report->core, &report->fetch);
+}
+
+static void group_is_described(struct broker_call *call)
+{
+    struct report *report = CONTAINER_OF(call, struct report, describe.classic.call);
+    size_t count = report->describe.classic.member_count;
+    arena_deinit(&report->describe.classic.arena);
+    members_are_known(report, call->err, count);
+}
+
+static void consumers_are_described(struct broker_call *call)
+{
+    struct report *report = CONTAINER_OF(call, struct report, describe.consumer.call);
+    size_t count = report->describe.consumer.member_count;
+    arena_deinit(&report->describe.consumer.arena);
+    members_are_known(report, call->err, count);
+}
+
+static void group_next(struct report *report)
+{
+    if (report->group == report->list.count) {
+        report_end(report);
+        return;
+    }
+    const struct group_listed *group = &report->list.groups[report->group];
+    if (strcmp(group->type, "consumer") == 0) {
+        report->describe.consumer = (struct group_beat_describe){
+            .call.done = consumers_are_described, .group_id = group->group_id};
+        arena_init(&report->describe.consumer.arena, GROUP_ARENA_SIZE_MAX);
+        group_beat_describe(report->core, &report->describe.consumer);
+        return;
+    }
+    report->describe.classic =
+        (struct group_describe){.call.done = group_is_described, .group_id = group->group_id};
+    arena_init(&report->describe.classic.arena, GROUP_ARENA_SIZE_MAX);
+    group_describe(report->core, &report->describe.classic);
+}
+
+static void groups_are_listed(struct broker_call *call)
+{
+    struct report *report = CONTAINER_OF(call, struct report, list.call);
+    if (call->err)
+        report->list.count = 0;
+    group_next(report);
+}
+
+/* --- partitions ------------------------------------------------------------------------------- */
+
+static void usage_is_known(struct broker_call *call)
+{
+    struct report *report = CONTAINER_OF(call, struct report, usage.call);
+    const struct broker_usage *more = &report->usage.usage;
+    if (!call->err) {
+        report->used.appends += more->appends;
+        report->used.appends_failed += more->appends_failed;
+        report->used.bytes_in += more->bytes_in;
+        report->used.reads += more->reads;
+        report->used.reads_failed += more->reads_failed;
+        report->used.bytes_out += more->bytes_out;
+        report->used.offsets_out += more->offsets_out;
+    }
+    topic_next(report);
+}
+
+static int64_t replica_count(struct core *core, const struct broker_topic *topic)
+{
+    struct broker_routed_nodes nodes;
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool is_known = broker_routed_is_cluster_topic(core, topic) &&
+                    broker_routed_nodes(core, topic, 0, &arena, &nodes);
+    arena_deinit(&arena);
+    return is_known ? (int64_t)nodes.replica_count : 1;
+}
+
+static void add_replicas(struct report *report, const struct labels *labels)
+{
+    struct broker_routed_nodes nodes;
+    struct arena arena;
+    arena_init(&arena, 0);
+    if (broker_routed_nodes(report->core, report->topic, labels->partition, &arena, &nodes)) {
+        add_line(report, FAMILY_LEADER, labels, nodes.leader);
+        add_line(report, FAMILY_REPLICAS, labels, (int64_t)nodes.replica_count);
+        add_line(report, FAMILY_IN_SYNC, labels, (int64_t)nodes.in_sync_count);
+        add_line(report, FAMILY_PREFERRED, labels,
+                 nodes.replica_count > 0 && nodes.replicas[0] == nodes.leader);
+        add_line(report, FAMILY_REPLICAS_COUNT, labels, (int64_t)nodes.replica_count);
+        add_line(report, FAMILY_UNDER, labels, nodes.in_sync_count < nodes.replica_count);
+    }
+    arena_deinit(&arena);
+}
+
+static void partition_is_known(struct broker_call *call)
+{
+    struct report *report = CONTAINER_OF(call, struct report, state.call);
+    const struct broker_partition_state *state = &report->state;
+    struct labels labels = {SLICE_NULL, report->topic->name, report->partition++};
+    if (!call->err) {
+        add_line(report, FAMILY_START, &labels, state->log_start);
+        add_line(report, FAMILY_END, &labels, state->high_watermark);
+        report->message_count += state->high_watermark;
+        add_line(report, FAMILY_SIZE, &labels, (int64_t)state->size_bytes);
+        add_line(report, FAMILY_OFFLINE, &labels, state->offline);
+    }
+    if (!call->err && broker_routed_is_cluster_topic(report->core, report->topic)) {
+        add_line(report, FAMILY_DAMAGED, &labels,
+                 broker_routed_is_replica_damaged(report->core, report->topic, labels.partition));
+        add_replicas(report, &labels);
+    } else if (!call->err) {
+        add_line(report, FAMILY_DAMAGED, &labels, state->damaged);
+        add_line(report, FAMILY_LEADER, &labels,
+                 state->offline ? -1 : broker_node_id(broker_of(report->core)));
+        add_line(report, FAMILY_REPLICAS, &labels, 1);
+        add_line(report, FAMILY_IN_SYNC, &labels, !state->offline);
+        add_line(report, FAMILY_PREFERRED, &labels, !state->offline);
+        add_line(report, FAMILY_REPLICAS_COUNT, &labels, 1);
+        add_line(report, FAMILY_AT_MIN, &labels, !state->offline);
+        add_line(report, FAMILY_UNDER_MIN, &labels, state->offline);
+        add_line(report, FAMILY_UNDER, &labels, 0);
+    }
+    if (report->names == ADMIN_TOPICS_LEAT) {
+        topic_next(report);
+        return;
+    }
+    report->usage = (struct broker_usage_call){.call.done = usage_is_known};
+    broker_usage_get(report->core, report->topic->partitions[labels.partition], &report->usage);
+}
+
+static void topic_finish(struct report *report)
+{
+    const struct labels labels = {SLICE_NULL, report->topic->name, -1};
+    const struct broker_usage *used = &report->used;
+    const struct {
+        enum family family;
+        uint64_t value;
+    } all[] = {
+        {FAMILY_RECORDS_OUT, used->offsets_out},
+        {FAMILY_BYTES_IN, used->bytes_in},
+        {FAMILY_BYTES_OUT, used->bytes_out},
+        {FAMILY_APPENDS, used->appends},
+        {FAMILY_READS, used->reads},
+        {FAMILY_APPENDS_FAILED, used->appends_failed},
+        {FAMILY_READS_FAILED, used->reads_failed},
+    };
+    add_partition_sums(report, &labels);
+    add_line(report, FAMILY_MESSAGES, &labels, report->message_count);
+    for (size_t i = 0; i < COUNT_OF(all); i++)
+        add_line(report, all[i].family, &labels, (int64_t)all[i].value);
+}
+
+static void topic_begin(struct report *report, const struct broker_topic *topic)
+{
+    struct labels labels = {SLICE_NULL, topic->name, -1};
+    report->topic = broker_topic_ref(topic);
+    report->partition = 0;
+    report->message_count = 0;
+    report->used = (struct broker_usage){0};
+    for (uint32_t i = 0; i < topic->partition_count; i++) {
+        const struct broker_partition *partition = topic->partitions[i];
+        report->partition_count += partition != NULL;
+        report->offline_count += partition && broker_partition_is_offline(partition);
+    }
+    add_line(report, FAMILY_PARTITIONS, &labels, (int64_t)topic->partition_count);
+    add_line(report, FAMILY_TOPIC_REPLICAS, &labels, replica_count(report->core, topic));
+}
+
+/* Of a partition that another broker leads, only the damage of this node's replica is reported. */
+static void followed_skip(struct report *report)
+{
+    const struct broker_topic *topic = report->topic;
+    while ((uint32_t)report->partition < topic->partition_count &&
+           !topic->partitions[report->partition]) {
+        struct labels labels = {SLICE_NULL, topic->name, report->partition++};
+        if (broker_routed_is_replica_damaged(report->core, topic, labels.partition))
+            add_line(report, FAMILY_DAMAGED, &labels, 1);
+    }
+}
+
+static void topic_next(struct report *report)
+{
+    for (;;) {
+        const struct broker_topic *old = report->topic;
+        if (old)
+            followed_skip(report);
+        if (old && (uint32_t)report->partition < old->partition_count) {
+            report->state = (struct broker_partition_state){.call.done = partition_is_known};
+            broker_partition_state(report->core, old->partitions[report->partition],
+                                   &report->state);
+            return;
+        }
+        if (old)
+            topic_finish(report);
+        const struct broker_topic *topic =
+            broker_routed_topic_after(report->core, old ? old->name : SLICE_NULL);
+        report->topic = NULL;
+        if (topic)
+            topic_begin(report, topic);
+        broker_topic_unref(old);
+        if (!topic)
+            break;
+    }
+    report->list = (struct group_list){.call.done = groups_are_listed};
+    arena_init(&report->list.arena, GROUP_ARENA_SIZE_MAX);
+    group_list(report->core, &report->list);
+}
+
+void admin_topics_report(struct core *core, enum admin_topics_names names, admin_topics_fn fn,
+                         void *arg)
+{
+    struct report *report = calloc(1, sizeof(*report));
+    if (!report) {
+        struct text none;
+        text_init(&none);
+        none.failed = true;
+        fn(arg, &none);
+        return;
+    }
+    report->core = core;
+    report->names = names;
+    report->fn = fn;
+    report->arg = arg;
+    report->is_whole = broker_routed_partition_count(core) <= ADMIN_TOPICS_PARTITIONS_MAX;
+    for (size_t i = 0; i < FAMILY_COUNT; i++)
+        text_init(&report->texts[i]);
+    topic_next(report);
+}

@@ -1,0 +1,172 @@
+// Registers the console's pages and serves /api/v1/console, which describes the server.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "lib/bus/bus.h"
+#include "service/console/state.h"
+
+bool console_is_available(void)
+{
+    return console_assets[0].path != NULL;
+}
+
+void console_fail(struct admin_call *call, enum err err, const char *message)
+{
+    bool is_bad_request = err == ERR_INVALID || err == ERR_RECORD_INVALID || err == ERR_TIMESTAMP;
+    int status = is_bad_request         ? 400
+                 : err == ERR_NOT_FOUND ? 404
+                 : err == ERR_TOO_LARGE ? 413
+                                        : 503;
+    admin_refuse(call, status, message[0] ? message : err_text(err));
+}
+
+enum err console_parameter(struct slice query, const char *name, uint8_t **out_memory,
+                           struct slice *out)
+{
+    struct slice written;
+    *out_memory = NULL;
+    *out = SLICE_NULL;
+    if (!admin_http_query(query, name, &written))
+        return ERR_OK;
+    *out_memory = malloc(written.size + 1);
+    if (!*out_memory)
+        return ERR_NO_MEMORY;
+    return admin_http_decode(written, *out_memory, out) ? ERR_OK : ERR_INVALID;
+}
+
+void console_caller(const struct admin_call *call, struct broker_caller *out)
+{
+    static const struct sockaddr_storage nowhere;
+    const struct sockaddr_storage *peer = admin_peer(call);
+    broker_authorizer_caller(admin_principal(call), peer ? peer : &nowhere, out);
+}
+
+bool console_account(const struct console *console, const struct admin_call *call, uint32_t *out)
+{
+    struct bus *bus = console->options.bus;
+    struct bus_account account;
+    struct slice name = admin_principal(call)->account;
+    size_t position = 0;
+    *out = 0;
+    if (slice_equal_text(name, SECURITY_ACCOUNT_GLOBAL) || admin_principal(call)->is_system)
+        return true;
+    while (bus->ops->account_next(bus, &position, &account))
+        if (slice_equal(account.name, name)) {
+            *out = account.number;
+            return true;
+        }
+    return false;
+}
+
+void console_about(void *arg, struct slice query, struct admin_call *call)
+{
+    const struct console *console = arg;
+    const struct security_principal *principal = admin_principal(call);
+    struct text text;
+    text_init(&text);
+    text_add_format(&text, "{\"version\":\"%s\",\"kafka_port\":%u,\"nats_port\":%u,\"user\":",
+                    LEAT_VERSION, console->options.kafka_port, console->options.nats_port);
+    if (principal->login == SECURITY_LOGIN_NONE)
+        text_add_text(&text, "null");
+    else
+        text_add_json(&text, principal->name);
+    text_add_text(&text, ",\"prefix\":");
+    text_add_json(&text, console->options.view_prefix);
+    text_add_format(&text, ",\"member\":%s,\"cluster\":%s",
+                    console->options.is_member ? "true" : "false",
+                    console->options.has_cluster ? "true" : "false");
+    text_add_format(
+        &text, ",\"acls\":%s,\"read_only\":%s}\n",
+        broker_authorizer_is_enabled(reactor_core(console->options.reactor, 0)) ? "true" : "false",
+        console->options.is_read_only ? "true" : "false");
+    if (text.failed)
+        console_fail(call, ERR_NO_MEMORY, "");
+    else
+        admin_answer(call, 200, text_slice(&text));
+    text_deinit(&text);
+}
+
+static size_t asset_count(void)
+{
+    size_t count = 0;
+    while (console_assets[count].path)
+        count++;
+    return count;
+}
+
+static void add_api_pages(struct console *console)
+{
+    static const struct {
+        const char *path;
+        admin_fn fn;
+        const char *act[4]; /* fields of struct admin_act; set for endpoints that make changes */
+    } all[CONSOLE_API_PAGES] = {
+        {"/api/v1/console", console_about, {NULL}},
+        {"/api/v1/acls/why", console_acl_why, {NULL}},
+        {"/api/v1/groups/why", console_group_why, {NULL}},
+        {"/api/v1/publish", console_publish, {"write", "topic", "topic"}},
+        {"/api/v1/publish/nats", console_nats_publish, {"write", "subject", "subject"}},
+        {"/api/v1/groups/offsets", console_offsets, {"alter", "group", "group", "topic"}},
+        {"/api/v1/connections/disconnect", console_disconnect, {"delete", "connection", "id"}},
+        {"/api/v1/topics/create", console_topic_create, {"create", "topic", "topic"}},
+        {"/api/v1/topics/delete", console_topic_delete, {"delete", "topic", "topic"}},
+        {"/api/v1/buckets/create", console_bucket_create, {"create", "bucket", "bucket", "holds"}},
+        {"/api/v1/objects", console_bucket_object, {"write", "bucket", "bucket"}},
+    };
+    for (size_t i = 0; i < COUNT_OF(all); i++) {
+        bool is_of_topics = all[i].fn == console_topic_create || all[i].fn == console_topic_delete;
+        const char *const *act = all[i].act;
+        bool is_change = act[0];
+        if ((is_change && console->options.is_read_only) ||
+            (is_of_topics && console->options.is_member && !console->options.has_cluster))
+            continue;
+        console->pages[console->set.count++] = (struct admin_page){
+            .path = all[i].path,
+            .content_type = "application/json",
+            .fn = all[i].fn,
+            .arg = console,
+            .methods = is_change ? ADMIN_POST : ADMIN_GET,
+            .rules = ADMIN_KNOWN | ADMIN_LOCAL,
+            .body_size_max = is_change ? CONSOLE_BODY_SIZE_MAX : 0,
+            .act = {.operation = act[0], .resource = act[1], .name = act[2], .more = act[3]},
+        };
+    }
+}
+
+enum err console_open(const struct console_options *options, struct console **out)
+{
+    size_t count = asset_count();
+    struct console *console =
+        calloc(1, sizeof(*console) + (count + CONSOLE_API_PAGES) * sizeof(struct admin_page));
+    if (!console)
+        return ERR_NO_MEMORY;
+    console->options = *options;
+    console->set.pages = console->pages;
+    console->files = calloc(count + 1, sizeof(*console->files));
+    enum err err = console->files ? ERR_OK : ERR_NO_MEMORY;
+    for (size_t i = 0; i < count && !err; i++)
+        err = console_files_open(&console->files[i], &console_assets[i], options->base_path,
+                                 &console->pages[console->set.count++]);
+    if (err) {
+        console_close(console);
+        return err;
+    }
+    add_api_pages(console);
+    *out = console;
+    return ERR_OK;
+}
+
+struct admin_pages *console_pages(struct console *console)
+{
+    return &console->set;
+}
+
+void console_close(struct console *console)
+{
+    if (!console)
+        return;
+    for (size_t i = 0; console->files && i < asset_count(); i++)
+        console_files_close(&console->files[i]);
+    free(console->files);
+    free(console);
+}

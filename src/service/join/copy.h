@@ -1,0 +1,45 @@
+// Copies the records of a local partition into this node's replica of the cluster partition.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/broker.h"
+#include "cluster/replication/replicas.h"
+#include "service/join/ids.h"
+
+/* Runs on core 0. The caller sets the leading members and owns the memory until done. Offsets and
+ * timestamps are preserved. */
+struct join_copy {
+    struct core *core;
+    struct broker_partition *from;
+    struct cluster_replica *to; /* must have a log and must not be served yet */
+    struct join_ids *ids;
+    const bool *is_stopping; /* once set, the copy soon fails with ERR_CLOSED */
+    /* Called once for each start or finish call, never synchronously. ERR_TXN_STATE: a transaction
+     * is open. ERR_MOVED: the cluster has reassigned the partition. */
+    void (*done)(struct join_copy *copy, enum err err);
+    uint64_t bytes; /* copied so far */
+    /* private */
+    enum { JOIN_COPY_RECORDS, JOIN_COPY_END } step;
+    bool has_begun; /* the replica has been reset to the first offset */
+    int64_t start;  /* the source's log start offset */
+    int64_t next;   /* next offset to read */
+    int64_t end;    /* the source's log end offset, final once sealed */
+    struct broker_partition_state state;
+    struct broker_read read;
+    struct broker_producer_id id;
+    int64_t old_id;
+    struct buf *buf; /* the batches last read */
+    size_t size;
+    size_t at;       /* position of the next batch in buf */
+    size_t replaced; /* batches before this position have their new ids */
+    unsigned in_flight;
+    enum err err;
+    struct core_timer timer;
+};
+
+/* Resets the replica and copies all visible records. */
+void join_copy_start(struct join_copy *copy);
+/* Call once the partition is sealed. Copies the rest, so that both logs end at the same offset. */
+void join_copy_finish(struct join_copy *copy);
+/* Frees the copy's resources after the reactor has stopped. */
+void join_copy_drop(struct join_copy *copy);

@@ -1,0 +1,250 @@
+// The HTTP endpoints for joining topics, and recovery of interrupted joins at startup.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/join/join.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "broker/retire.h"
+#include "broker/stream_config.h"
+#include "broker/tenant.h"
+#include "service/join/state.h"
+
+#define NAME_SIZE_MAX 1024 /* limit on a URL-encoded topic name */
+
+const struct cluster_image *join_image(const struct join *join)
+{
+    return cluster_ops.metadata(join->options.cluster);
+}
+
+const char *join_obstacle(const struct broker_topic *topic)
+{
+    return topic->stream_config ? "it is a JetStream stream"
+           : broker_topic_name_is_hidden(topic->name)
+               ? "it belongs to an account other than $G, or is visible only to NATS"
+           : topic->binding                            ? "it is bound to subjects (nats.subjects)"
+           : slice_equal_text(topic->name, "_schemas") ? "this node's schema registry keeps its "
+                                                         "schemas there"
+                                                       : NULL;
+}
+
+static bool is_alone(const struct join *join, const struct kafka_partition_record *partition)
+{
+    int32_t here = broker_node_id(join->options.broker);
+    struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
+    const struct cluster_replica *replica = cluster_replicas_find(join->replicas, &key);
+    return partition->isr_count == 1 && partition->isr[0] == here && partition->leader == here &&
+           (!replica || !replica->log || store_log_end(replica->log) == 0);
+}
+
+bool join_may_fill(const struct join *join, const struct broker_topic *from)
+{
+    const struct cluster_image *image = join_image(join);
+    const struct cluster_joining_topic *joiner = cluster_joining_find(join->joining, &from->id);
+    const struct cluster_entry *entry;
+    struct arena arena;
+    struct uuid topic;
+    uint32_t count = 0;
+    bool is_fine = true;
+    if (!cluster_image_topic(image, from->name, &topic))
+        return true;
+    if (joiner && joiner->is_empty && uuid_equal(&joiner->topic, &topic))
+        return true;
+    arena_init(&arena, 0);
+    for (entry = cluster_image_partition_first(image, &topic); entry;
+         entry = cluster_image_partition_next(entry)) {
+        struct cluster_record record;
+        is_fine &= cluster_record_decode(entry->value, &arena, &record, NULL) == ERR_OK &&
+                   is_alone(join, &record.partition);
+        count++;
+    }
+    arena_deinit(&arena);
+    return is_fine && count == from->partition_count;
+}
+
+/* --- HTTP handlers ---------------------------------------------------------------------------- */
+
+/* Requires Alter on the cluster, like replica reassignment. On false, an error has been sent. */
+static bool is_admitted(const struct join *join, struct admin_call *call)
+{
+    static const struct sockaddr_storage nowhere;
+    const struct sockaddr_storage *peer = admin_peer(call);
+    struct broker_caller caller;
+    broker_authorizer_caller(admin_principal(call), peer ? peer : &nowhere, &caller);
+    if (caller.principal->permissions ||
+        !broker_tenant_allows_server(join->core, &caller, SECURITY_ACL_ALTER)) {
+        admin_refuse(call, 403, "Your user needs Alter on the cluster to move topics into it.");
+        return false;
+    }
+    if (!join_image(join)) {
+        admin_refuse(call, 503, "The node has not loaded the cluster's topics yet.");
+        return false;
+    }
+    return true;
+}
+
+/* Decodes the topic parameter into memory (NAME_SIZE_MAX bytes). Returns null if it is missing. */
+static struct slice name_of(struct slice query, uint8_t *memory)
+{
+    struct slice name = SLICE_NULL, written;
+    bool is_there = admin_http_query(query, "topic", &written) && written.size <= NAME_SIZE_MAX &&
+                    admin_http_decode(written, memory, &name);
+    return is_there ? name : SLICE_NULL;
+}
+
+/* Returns NULL after sending an error response. */
+static const struct broker_topic *find_topic(const struct join *join, struct slice name,
+                                             struct admin_call *call)
+{
+    const struct broker_topic *topic = broker_topic_find(join->core, name);
+    if (!topic || topic->internal) {
+        admin_refuse(call, 404, "The node has no local topic with this name.");
+        return NULL;
+    }
+    const char *obstacle = join_obstacle(topic);
+    if (!obstacle && !join_may_fill(join, topic))
+        obstacle = "the cluster has a topic of this name";
+    if (!obstacle)
+        return topic;
+    admin_refuse(call, 409, obstacle);
+    return NULL;
+}
+
+static void plan(void *arg, struct slice query, struct admin_call *call)
+{
+    struct join *join = arg;
+    if (is_admitted(join, call))
+        join_plan_start(join, call);
+}
+
+/* Stops serving the cluster topic of this name until its records have been copied. */
+static void announce(void *arg, struct slice query, struct admin_call *call)
+{
+    struct join *join = arg;
+    uint8_t memory[NAME_SIZE_MAX];
+    const struct broker_topic *topic =
+        is_admitted(join, call) ? find_topic(join, name_of(query, memory), call) : NULL;
+    if (!topic)
+        return;
+    if (!cluster_joining_expect(join->joining, &topic->id, topic->name, join_image(join))) {
+        admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
+        return;
+    }
+    cluster_replicas_recheck(join->replicas);
+    admin_answer(call, 200, SLICE_LITERAL("{}\n"));
+}
+
+static void move(void *arg, struct slice query, struct admin_call *call)
+{
+    static const char *const names[] = {[JOIN_WAITS] = "waits",
+                                        [JOIN_COPIES] = "copies",
+                                        [JOIN_HAS_MOVED] = "moved",
+                                        [JOIN_HAS_FAILED] = "failed"};
+    static const struct admin_act act = {
+        .operation = "alter", .resource = "topic", .name = "topic"};
+    struct join *join = arg;
+    struct join_progress progress;
+    struct text text;
+    uint8_t memory[NAME_SIZE_MAX];
+    struct slice name = name_of(query, memory);
+    if (!is_admitted(join, call))
+        return;
+    if (!join_topic_progress(join, name, &progress)) {
+        const struct broker_topic *topic = find_topic(join, name, call);
+        if (!topic)
+            return;
+        join_topic_move(join, topic, &progress);
+    }
+    if (progress.state == JOIN_HAS_FAILED) {
+        admin_refuse(call, 409, progress.error_text);
+        return;
+    }
+    if (progress.state == JOIN_HAS_MOVED)
+        admin_set_audit_action(call, &act);
+    text_init(&text);
+    text_add_format(&text,
+                    "{\"state\":\"%s\",\"bytes\":%" PRIu64 ",\"why\":", names[progress.state],
+                    progress.bytes);
+    text_add_json(&text, slice_text(progress.error_text ? progress.error_text : ""));
+    text_add_text(&text, "}\n");
+    admin_answer(call, text.failed ? 503 : 200, text_slice(&text));
+    text_deinit(&text);
+}
+
+/* --- opening and closing ---------------------------------------------------------------------- */
+
+static void task_run(struct core *core, struct core_task *task)
+{
+    join_retire_next(CONTAINER_OF(task, struct join, task));
+}
+
+static void pages_init(struct join *join)
+{
+    static const struct {
+        const char *path;
+        admin_fn fn;
+        unsigned method;
+    } all[] = {{"/api/v1/cluster/join", plan, ADMIN_GET | ADMIN_POST},
+               {"/api/v1/cluster/join/announce", announce, ADMIN_POST},
+               {"/api/v1/cluster/join/move", move, ADMIN_POST}};
+    _Static_assert(COUNT_OF(all) == COUNT_OF(((struct join *)NULL)->page), "one page a path");
+    for (size_t i = 0; i < COUNT_OF(all); i++)
+        join->page[i] = (struct admin_page){
+            .path = all[i].path,
+            .content_type = "application/json",
+            .fn = all[i].fn,
+            .arg = join,
+            .methods = all[i].method,
+            .rules = ADMIN_KNOWN | ADMIN_LOCAL,
+        };
+    join->pages = (struct admin_pages){.pages = join->page, .count = COUNT_OF(join->page)};
+}
+
+enum err join_open(const struct join_options *options, struct join **out)
+{
+    struct join *join = calloc(1, sizeof(*join));
+    if (!join)
+        return ERR_NO_MEMORY;
+    join->options = *options;
+    join->core = reactor_core(options->reactor, 0);
+    join->replicas = cluster_replicas_of(options->cluster);
+    join->joining = cluster_replicas_joining(join->replicas);
+    list_init(&join->plans);
+    core_task_init(&join->task, task_run);
+    pages_init(join);
+    list_for_each (node, &join->joining->all) {
+        const struct cluster_joining_topic *joiner =
+            LIST_ENTRY(node, struct cluster_joining_topic, node);
+        const struct broker_topic *topic = broker_topic_find_id(join->core, &joiner->from);
+        if (topic && joiner->has_moved)
+            broker_topic_seal(topic, true);
+        else if (topic)
+            log_warn(core_logger(join->core), "cluster",
+                     "topic %.*s did not finish joining the cluster: repeat \"leat cluster join\"",
+                     (int)topic->name.size, (const char *)topic->name.data);
+    }
+    core_task_post(join->core, &join->task);
+    *out = join;
+    return ERR_OK;
+}
+
+struct admin_pages *join_pages(struct join *join)
+{
+    return &join->pages;
+}
+
+void join_stop(struct join *join)
+{
+    if (join)
+        join->is_stopping = true;
+}
+
+void join_close(struct join *join)
+{
+    if (!join)
+        return;
+    join_topic_close(join);
+    join_plan_close(join);
+    core_task_cancel(&join->task);
+    free(join);
+}

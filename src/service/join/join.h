@@ -1,0 +1,24 @@
+// Converts this node's local topics into topics of the cluster that it belongs to.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cluster/cluster.h"
+#include "service/admin/admin.h"
+
+struct join;
+struct broker;
+
+struct join_options {
+    struct reactor *reactor;
+    struct broker *broker;
+    struct cluster *cluster; /* must lead partitions here; it and broker outlive the join */
+};
+
+/* Call before the reactor runs and clients connect. */
+NODISCARD enum err join_open(const struct join_options *options, struct join **out);
+/* Returns the HTTP endpoints with which an administrator moves topics into the cluster. */
+struct admin_pages *join_pages(struct join *join);
+/* Call at shutdown. Work in progress is aborted soon and can be repeated. Accepts NULL. */
+void join_stop(struct join *join);
+/* Call after the reactor has stopped. Accepts NULL. */
+void join_close(struct join *join);

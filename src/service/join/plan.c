@@ -1,0 +1,202 @@
+// Reports the node's local topics, why some cannot join, and the offsets that move with them.
+// SPDX-License-Identifier: Apache-2.0
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "broker/account.h"
+#include "service/join/state.h"
+
+struct plan {
+    struct list node;
+    struct join *join;
+    struct admin_call *call;
+    struct text text;
+    const struct broker_topic *topic; /* reference to the topic being measured, or NULL */
+    uint32_t partition;
+    uint64_t bytes;
+    int64_t records;
+    struct broker_partition_state state;
+    struct join_offsets offsets;
+    bool has_offsets; /* offsets must be freed */
+};
+
+static void plan_free(struct plan *plan)
+{
+    list_remove(&plan->node);
+    if (plan->has_offsets)
+        join_offsets_deinit(&plan->offsets);
+    broker_topic_unref(plan->topic);
+    text_deinit(&plan->text);
+    free(plan);
+}
+
+static void plan_end(struct plan *plan, enum err err)
+{
+    struct join *join = plan->join;
+    if (plan->text.failed)
+        err = ERR_NO_MEMORY;
+    if (err)
+        admin_answer(plan->call, 503, slice_text(err_text(err)));
+    else
+        admin_answer(plan->call, 200, text_slice(&plan->text));
+    plan_free(plan);
+    broker_release(join->core);
+}
+
+/* --- offsets ---------------------------------------------------------------------------------- */
+
+static void offsets_read(struct join_offsets *offsets, enum err err)
+{
+    struct plan *plan = CONTAINER_OF(offsets, struct plan, offsets);
+    const struct join_offset *offset;
+    size_t position = 0;
+    const char *before = "";
+    text_add_text(&plan->text, "],\"offsets\":[");
+    while ((offset = map_next(&offsets->found, &position))) {
+        if (offset->group.size > 0 && offset->group.data[0] == BROKER_ACCOUNT_MARK)
+            continue; /* the group belongs to another account */
+        text_add_format(&plan->text, "%s\n{\"group\":", before);
+        text_add_json(&plan->text, offset->group);
+        text_add_text(&plan->text, ",\"topic\":");
+        text_add_json(&plan->text, offset->topic);
+        text_add_format(&plan->text,
+                        ",\"partition\":%" PRId32 ",\"offset\":%" PRId64 ",\"metadata\":",
+                        offset->partition, offset->offset);
+        text_add_json(&plan->text, offset->metadata);
+        text_add_text(&plan->text, "}");
+        before = ",";
+    }
+    text_add_text(&plan->text, "]}\n");
+    plan_end(plan, err);
+}
+
+/* --- topics ----------------------------------------------------------------------------------- */
+
+struct settings {
+    struct text *text;
+    const char *before;
+    bool is_known; /* list settings that Kafka knows; if false, Leat's own */
+};
+
+static void setting_add(void *arg, const struct config_entry *entry)
+{
+    struct settings *settings = arg;
+    bool is_known = strncmp(entry->name, "leat.", 5) != 0 && strncmp(entry->name, "nats.", 5) != 0;
+    if (entry->source != CONFIG_SOURCE_TOPIC || is_known != settings->is_known)
+        return;
+    text_add_format(settings->text, "%s{\"name\":", settings->before);
+    text_add_json(settings->text, slice_text(entry->name));
+    text_add_text(settings->text, ",\"value\":");
+    text_add_json(settings->text, slice_text(entry->value));
+    text_add_text(settings->text, "}");
+    settings->before = ",";
+}
+
+static void settings_add(struct plan *plan, const char *name, bool is_known)
+{
+    struct settings settings = {&plan->text, "", is_known};
+    text_add_format(&plan->text, ",\"%s\":[", name);
+    broker_topic_config_each(plan->join->core, plan->topic, setting_add, &settings);
+    text_add_text(&plan->text, "]");
+}
+
+static void topic_add(struct plan *plan)
+{
+    const struct broker_topic *topic = plan->topic;
+    const struct join *join = plan->join;
+    const struct cluster_image *image = join_image(join);
+    const char *obstacle = join_obstacle(topic);
+    struct uuid id;
+    bool is_there = image && cluster_image_topic(image, topic->name, &id);
+    text_add_text(&plan->text, "\n{\"topic\":");
+    text_add_json(&plan->text, topic->name);
+    text_add_format(&plan->text,
+                    ",\"partitions\":%" PRIu32 ",\"records\":%" PRId64 ",\"bytes\":%" PRIu64
+                    ",\"is_there\":%s,\"is_taken\":%s,\"stays\":",
+                    topic->partition_count, plan->records, plan->bytes, is_there ? "true" : "false",
+                    is_there && !obstacle && !join_may_fill(join, topic) ? "true" : "false");
+    text_add_json(&plan->text, slice_text(obstacle ? obstacle : ""));
+    settings_add(plan, "settings", true);
+    settings_add(plan, "left_out", false);
+    text_add_text(&plan->text, "}");
+}
+
+static void topic_next(struct plan *plan);
+
+static void partition_request(struct plan *plan);
+
+static void state_known(struct broker_call *call)
+{
+    struct plan *plan = CONTAINER_OF(call, struct plan, state.call);
+    if (!call->err) { /* an error means the topic was just deleted */
+        plan->bytes += plan->state.size_bytes;
+        plan->records += plan->state.high_watermark - plan->state.log_start;
+    }
+    plan->partition++;
+    partition_request(plan);
+}
+
+static void partition_request(struct plan *plan)
+{
+    if (plan->partition == plan->topic->partition_count) {
+        topic_add(plan);
+        topic_next(plan);
+        return;
+    }
+    plan->state = (struct broker_partition_state){.call.done = state_known};
+    broker_partition_state(plan->join->core, plan->topic->partitions[plan->partition],
+                           &plan->state);
+}
+
+static void topic_next(struct plan *plan)
+{
+    struct join *join = plan->join;
+    const struct broker_topic *before = plan->topic;
+    const struct broker_topic *next =
+        broker_topic_after(join->core, before ? before->name : SLICE_NULL);
+    while (next && next->internal)
+        next = broker_topic_after(join->core, next->name);
+    if (next && before)
+        text_add_text(&plan->text, ",");
+    plan->topic = next ? broker_topic_ref(next) : NULL;
+    broker_topic_unref(before);
+    plan->partition = 0;
+    plan->bytes = 0;
+    plan->records = 0;
+    if (join->is_stopping) {
+        plan_end(plan, ERR_CLOSED);
+    } else if (next) {
+        partition_request(plan);
+    } else {
+        plan->offsets = (struct join_offsets){
+            .core = join->core, .is_stopping = &join->is_stopping, .done = offsets_read};
+        plan->has_offsets = true;
+        join_offsets_start(&plan->offsets);
+    }
+}
+
+void join_plan_start(struct join *join, struct admin_call *call)
+{
+    struct plan *plan = calloc(1, sizeof(*plan));
+    uint64_t total_bytes, free_bytes;
+    if (!plan) {
+        admin_answer(call, 503, slice_text(err_text(ERR_NO_MEMORY)));
+        return;
+    }
+    plan->join = join;
+    plan->call = call;
+    list_push_back(&join->plans, &plan->node);
+    text_init(&plan->text);
+    broker_hold(join->core);
+    broker_space(join->core, &total_bytes, &free_bytes);
+    text_add_format(&plan->text, "{\"node\":%" PRId32 ",\"free_bytes\":%" PRIu64 ",\"topics\":[",
+                    broker_node_id(join->options.broker), free_bytes);
+    topic_next(plan);
+}
+
+void join_plan_close(struct join *join)
+{
+    struct list *node;
+    while ((node = list_first(&join->plans)))
+        plan_free(LIST_ENTRY(node, struct plan, node));
+}

@@ -1,0 +1,82 @@
+// State shared by the files of this room.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cluster/replication/joining.h"
+#include "service/join/copy.h"
+#include "service/join/join.h"
+
+struct join_topic;
+
+struct join {
+    struct join_options options;
+    struct core *core;
+    struct cluster_replicas *replicas;
+    struct cluster_joining *joining;
+    struct join_topic *topic; /* the topic being moved, or NULL */
+    struct list plans;        /* service/join/plan.c: reports in progress */
+    struct broker_topic_delete retire;
+    struct cluster_joining_topic *retiring; /* the local topic being deleted, or NULL */
+    struct core_task task;                  /* finds the next topic to delete */
+    bool is_stopping;
+    struct admin_pages pages;
+    struct admin_page page[3];
+};
+
+/* Returns NULL if the metadata is not loaded yet. */
+const struct cluster_image *join_image(const struct join *join);
+/* Whether the cluster topic of this name is absent, or is empty and in sync only on this node. */
+bool join_may_fill(const struct join *join, const struct broker_topic *from);
+/* Returns the reason why a topic must stay local, or NULL if it can join. */
+const char *join_obstacle(const struct broker_topic *topic);
+
+/* --- topic.c: moving one topic's records --- */
+
+struct join_progress {
+    enum { JOIN_WAITS, JOIN_COPIES, JOIN_HAS_MOVED, JOIN_HAS_FAILED } state;
+    uint64_t bytes;
+    const char *error_text; /* why it is waiting or has failed */
+};
+/* Reports the progress of the move. Returns false if no move is running and the last one was not
+ * for this topic. A final result is reported only once. */
+bool join_topic_progress(struct join *join, struct slice name, struct join_progress *out);
+/* Starts moving a topic. No other move may be running. */
+void join_topic_move(struct join *join, const struct broker_topic *from, struct join_progress *out);
+/* Frees the last move. It must have ended, or the reactor must have stopped. */
+void join_topic_close(struct join *join);
+
+/* --- retire.c --- */
+
+/* Deletes the next local topic whose records have moved, unless a deletion is in progress. */
+void join_retire_next(struct join *join);
+
+/* --- plan.c --- */
+
+/* Responds with all local topics and the offsets that the node's groups had committed. */
+void join_plan_start(struct join *join, struct admin_call *call);
+void join_plan_close(struct join *join);
+
+/* --- offsets.c --- */
+
+/* Offsets that groups committed before the node was a member. */
+struct join_offsets {
+    struct core *core;
+    const bool *is_stopping;
+    void (*done)(struct join_offsets *offsets, enum err err); /* called with the result */
+    struct map found;                                         /* of struct join_offset */
+    /* private */
+    const struct broker_topic *topic; /* a reference; NULL if there were no groups */
+    uint32_t partition;
+    struct broker_read read;
+};
+struct join_offset {
+    struct slice key; /* the bytes follow this struct */
+    struct slice group;
+    struct slice topic;
+    struct slice metadata;
+    int32_t partition;
+    int32_t leader_epoch;
+    int64_t offset;
+};
+void join_offsets_start(struct join_offsets *offsets);
+void join_offsets_deinit(struct join_offsets *offsets);

@@ -1,0 +1,490 @@
+// Turns requests for pages into reports, and reports into answers.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/monitor/pages.h"
+
+#include <inttypes.h>
+#include <strings.h>
+
+#include "broker/tenant.h"
+#include "jetstream/report.h"
+#include "lib/base/subject.h"
+#include "nats/report.h"
+#include "service/monitor/metrics.h"
+
+#define CONNZ_LIMIT_DEFAULT 1024
+#define DAMAGE_NAMED_MAX    5
+
+static void report_is_there(void *arg, struct slice body)
+{
+    struct admin_call *call = arg;
+    if (body.data)
+        admin_answer(call, 200, body);
+    else
+        admin_answer(call, 503, SLICE_LITERAL("out of memory\n"));
+}
+
+static void varz(void *arg, struct slice query, struct admin_call *call)
+{
+    struct monitor_pages *pages = arg;
+    struct nats_report_process process;
+    struct text jetstream;
+    text_init(&jetstream);
+    monitor_metrics_usage(pages, &process);
+    if (pages->options.jetstream)
+        jetstream_report_summary(pages->options.jetstream, &jetstream);
+    process.jetstream = jetstream.failed ? SLICE_NULL : text_slice(&jetstream);
+    nats_report_varz(pages->options.nats, &process, report_is_there, call);
+    text_deinit(&jetstream);
+}
+
+static void absence(void *arg, struct admin_call *call, enum nats_report_absent absent)
+{
+    struct monitor_pages *pages = arg;
+    nats_report_absence(pages->options.nats, absent, report_is_there, call);
+}
+
+static void routez(void *arg, struct slice query, struct admin_call *call)
+{
+    absence(arg, call, NATS_REPORT_ROUTES);
+}
+
+static void gatewayz(void *arg, struct slice query, struct admin_call *call)
+{
+    absence(arg, call, NATS_REPORT_GATEWAYS);
+}
+
+static void leafz(void *arg, struct slice query, struct admin_call *call)
+{
+    absence(arg, call, NATS_REPORT_LEAFS);
+}
+
+static bool read_number(struct slice query, const char *name, uint64_t *out)
+{
+    struct slice text;
+    return !admin_http_query(query, name, &text) || text_parse_u64(text, out);
+}
+
+static bool read_flag(struct slice query, const char *name)
+{
+    struct slice text;
+    return admin_http_query(query, name, &text) &&
+           (slice_equal_text(text, "1") || slice_equal_text(text, "true"));
+}
+
+static bool read_window(struct slice query, struct nats_report_options *options)
+{
+    options->limit = CONNZ_LIMIT_DEFAULT;
+    bool is_right = read_number(query, "limit", &options->limit) &&
+                    read_number(query, "offset", &options->offset);
+    if (options->limit == 0)
+        options->limit = CONNZ_LIMIT_DEFAULT;
+    return is_right;
+}
+
+static void jsz(void *arg, struct slice query, struct admin_call *call)
+{
+    struct monitor_pages *pages = arg;
+    struct jetstream_report_options options = {
+        .accounts = read_flag(query, "accounts"),
+        .streams = read_flag(query, "streams"),
+        .consumers = read_flag(query, "consumers"),
+        .config = read_flag(query, "config"),
+        .limit = CONNZ_LIMIT_DEFAULT,
+    };
+    uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
+    struct text text;
+    if (!pages->options.jetstream) {
+        absence(arg, call, NATS_REPORT_JETSTREAM);
+        return;
+    }
+    bool is_right = read_number(query, "limit", &options.limit) &&
+                    read_number(query, "offset", &options.offset);
+    if (admin_http_query(query, "acc", &options.account))
+        is_right &= admin_http_decode(options.account, memory, &options.account);
+    if (!is_right) {
+        admin_answer(call, 400,
+                     SLICE_LITERAL("limit and offset must be numbers, and acc an account name\n"));
+        return;
+    }
+    text_init(&text);
+    nats_report_head(pages->options.nats, &text);
+    jetstream_report(pages->options.jetstream, &options, &text);
+    report_is_there(call, text.failed ? SLICE_NULL : text_slice(&text));
+    text_deinit(&text);
+}
+
+static void subsz(void *arg, struct slice query, struct admin_call *call)
+{
+    struct monitor_pages *pages = arg;
+    struct nats_report_options options = {0};
+    uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
+    struct slice text;
+    bool is_right = read_window(query, &options);
+    options.subscriptions = read_flag(query, "subs");
+    if (admin_http_query(query, "acc", &text))
+        is_right &= admin_http_decode(text, memory, &options.account) &&
+                    nats_report_has_account(pages->options.nats, options.account);
+    if (admin_http_query(query, "test", &text))
+        is_right &= admin_http_decode(text, memory + options.account.size, &options.test) &&
+                    subject_is_literal(options.test);
+    if (is_right)
+        nats_report_subsz(pages->options.nats, &options, report_is_there, call);
+    else
+        admin_answer(call, 400,
+                     SLICE_LITERAL("limit and offset must be numbers, test a literal subject, and "
+                                   "acc an account name\n"));
+}
+
+static void accountz(void *arg, struct slice query, struct admin_call *call)
+{
+    struct monitor_pages *pages = arg;
+    uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
+    struct slice name = SLICE_NULL;
+    struct slice text;
+    bool is_right = !admin_http_query(query, "acc", &text) || text.size == 0 ||
+                    admin_http_decode(text, memory, &name);
+    if (is_right && (!name.data || nats_report_has_account(pages->options.nats, name))) {
+        nats_report_accountz(pages->options.nats, name, report_is_there, call);
+        return;
+    }
+    struct text words;
+    text_init(&words);
+    text_add_text(&words, "Account ");
+    text_add(&words, is_right ? name : text);
+    text_add_text(&words, " does not exist");
+    admin_answer(call, 400, text_slice(&words));
+    text_deinit(&words);
+}
+
+static void accstatz(void *arg, struct slice query, struct admin_call *call)
+{
+    struct monitor_pages *pages = arg;
+    uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
+    struct slice rest = query;
+    struct slice name;
+    size_t size = 0;
+    while (admin_http_query(rest, "acc", &name)) {
+        const uint8_t *end = name.data + name.size;
+        rest = slice_make(end, (size_t)(query.data + query.size - end));
+        if (!admin_http_decode(name, memory + size, &name)) {
+            admin_answer(call, 400, SLICE_LITERAL("acc must be an account name\n"));
+            return;
+        }
+        size += name.size;
+        memory[size++] = '\n';
+    }
+    nats_report_accstatz(pages->options.nats, slice_make(memory, size), read_flag(query, "unused"),
+                         report_is_there, call);
+}
+
+static bool read_sort(struct slice query, enum nats_report_sort *out)
+{
+    static const char *const names[] = {
+        [NATS_REPORT_BY_ID] = "cid",
+        [NATS_REPORT_BY_START] = "start",
+        [NATS_REPORT_BY_SUBSCRIPTIONS] = "subs",
+        [NATS_REPORT_BY_PENDING] = "pending",
+        [NATS_REPORT_BY_MESSAGES_TO] = "msgs_to",
+        [NATS_REPORT_BY_MESSAGES_FROM] = "msgs_from",
+        [NATS_REPORT_BY_BYTES_TO] = "bytes_to",
+        [NATS_REPORT_BY_BYTES_FROM] = "bytes_from",
+        [NATS_REPORT_BY_LAST] = "last",
+        [NATS_REPORT_BY_IDLE] = "idle",
+        [NATS_REPORT_BY_UPTIME] = "uptime",
+        [NATS_REPORT_BY_RTT] = "rtt",
+        [NATS_REPORT_BY_STOP] = "stop",
+        [NATS_REPORT_BY_REASON] = "reason",
+    };
+    struct slice text;
+    if (!admin_http_query(query, "sort", &text))
+        return true;
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        if (!slice_equal_text(text, names[i]))
+            continue;
+        *out = (enum nats_report_sort)i;
+        return true;
+    }
+    return false;
+}
+
+static bool read_state(struct slice query, struct nats_report_options *options)
+{
+    static const struct {
+        const char *name;
+        enum nats_report_state state;
+    } states[] = {{"open", NATS_REPORT_OPEN},
+                  {"0", NATS_REPORT_OPEN},
+                  {"closed", NATS_REPORT_CLOSED},
+                  {"any", NATS_REPORT_ANY},
+                  {"all", NATS_REPORT_ANY}};
+    struct slice text;
+    bool is_right = !admin_http_query(query, "state", &text);
+    for (size_t i = 0; i < COUNT_OF(states) && !is_right; i++) {
+        is_right = text.size == strlen(states[i].name) &&
+                   strncasecmp((const char *)text.data, states[i].name, text.size) == 0;
+        options->state = states[i].state;
+    }
+    bool is_of_closed =
+        options->sort == NATS_REPORT_BY_STOP || options->sort == NATS_REPORT_BY_REASON;
+    return is_right && (options->state == NATS_REPORT_CLOSED || !is_of_closed);
+}
+
+/* Whose connections; both names are decoded into memory. */
+static bool read_owner(struct slice query, struct nats_report_options *options,
+                       uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX])
+{
+    struct slice text;
+    if (admin_http_query(query, "acc", &text)) {
+        if (!admin_http_decode(text, memory, &options->account))
+            return false;
+        memory += options->account.size;
+    }
+    return !admin_http_query(query, "user", &text) ||
+           admin_http_decode(text, memory, &options->user);
+}
+
+static void connz(void *arg, struct slice query, struct admin_call *call)
+{
+    struct monitor_pages *pages = arg;
+    struct nats_report_options options = {0};
+    uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
+    struct slice text;
+    bool is_right = read_window(query, &options) && read_number(query, "cid", &options.id) &&
+                    read_sort(query, &options.sort) && read_state(query, &options) &&
+                    read_owner(query, &options, memory);
+    options.subscriptions = read_flag(query, "subs");
+    options.auth = read_flag(query, "auth");
+    if (admin_http_query(query, "subs", &text))
+        options.detail = slice_equal_text(text, "detail");
+    if (is_right)
+        nats_report_connz(pages->options.nats, &options, report_is_there, call);
+    else
+        admin_answer(call, 400,
+                     SLICE_LITERAL("limit, offset and cid must be numbers; sort must be one of "
+                                   "cid, start, subs, pending, msgs_to, msgs_from, bytes_to, "
+                                   "bytes_from, last, idle, uptime and rtt (for closed connections "
+                                   "also stop and reason); state must be open, closed or any\n"));
+}
+
+/* The one reason why it is not well; NULL: it is. */
+static const char *complaint(const struct monitor_pages *pages)
+{
+    struct core *core = reactor_core(pages->options.reactor, 0);
+    if (*pages->options.draining)
+        return "the server is draining";
+    if (*pages->options.starting)
+        return "the server is starting: creating the topics of the configuration";
+    if (store_lacks_space(pages->options.store))
+        return "the disk is full, so writes are refused";
+    const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
+    for (; topic; topic = broker_topic_after(core, topic->name))
+        for (uint32_t i = 0; i < topic->partition_count; i++)
+            if (broker_partition_is_offline(topic->partitions[i]))
+                return "partitions are offline after a failed disk write";
+    return NULL;
+}
+
+struct damages {
+    struct text words;
+    size_t count;
+};
+
+static void damage_name(void *arg, struct slice topic, uint32_t partition, int64_t first,
+                        int64_t next)
+{
+    struct damages *damages = arg;
+    if (next <= first || damages->count++ >= DAMAGE_NAMED_MAX)
+        return;
+    text_add_format(&damages->words, "%s%.*s partition %u (offsets %" PRId64 " to %" PRId64 ")",
+                    damages->count > 1 ? ", " : "records are damaged or missing on disk: ",
+                    (int)topic.size, (const char *)topic.data, partition, first, next - 1);
+}
+
+/* Lost records and full memory are warnings: the server still serves, and a restart cures neither.
+ */
+static void add_warning(const struct monitor_pages *pages, struct text *out)
+{
+    struct core *core = reactor_core(pages->options.reactor, 0);
+    struct damages damages = {.count = 0};
+    text_init(&damages.words);
+    const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
+    for (; topic; topic = broker_topic_after(core, topic->name))
+        for (uint32_t i = 0; i < topic->partition_count; i++) {
+            struct broker_span damage = broker_damage_of(topic->partitions[i]);
+            damage_name(&damages, topic->name, i, damage.first, damage.next);
+        }
+    if (pages->options.cluster)
+        cluster_report_damage(pages->options.cluster, damage_name, &damages);
+    if (damages.count > DAMAGE_NAMED_MAX)
+        text_add_format(&damages.words, ", and %zu more", damages.count - DAMAGE_NAMED_MAX);
+    if (budget_is_full(reactor_budget(pages->options.reactor)))
+        text_add_format(&damages.words, "%sthe memory limit is reached, so new state is refused",
+                        damages.count > 0 ? "; " : "");
+    if (damages.words.size > 0) {
+        text_add_text(out, ",\"warning\":");
+        text_add_json(out, text_slice(&damages.words));
+    }
+    out->failed |= damages.words.failed;
+    text_deinit(&damages.words);
+}
+
+static void answer_health(const struct monitor_pages *pages, int status, const char *words,
+                          struct admin_call *call)
+{
+    struct text text;
+    text_init(&text);
+    if (!words) {
+        text_add_text(&text, "{\"status\":\"ok\"");
+        add_warning(pages, &text);
+        text_add_text(&text, "}");
+        admin_answer(call, 200, text_slice(&text));
+        text_deinit(&text);
+        return;
+    }
+    text_add_text(&text, "{\"status\":\"unavailable\",\"error\":");
+    text_add_json(&text, slice_text(words));
+    text_add_text(&text, "}");
+    admin_answer(call, status, text_slice(&text));
+    text_deinit(&text);
+}
+
+/* What the query asks about JetStream, as nats-server's users do. */
+static const char *jetstream_complaint(const struct monitor_pages *pages, struct slice query,
+                                       int *status, struct text *out)
+{
+    static const char *const names[] = {"account", "stream", "consumer"};
+    struct slice values[COUNT_OF(names)] = {SLICE_NULL, SLICE_NULL, SLICE_NULL};
+    uint8_t memory[COUNT_OF(names)][ADMIN_HTTP_HEAD_SIZE_MAX];
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (admin_http_query(query, names[i], &values[i]) &&
+            !admin_http_decode(values[i], memory[i], &values[i])) {
+            *status = 400;
+            return "the query is not valid";
+        }
+    if (!pages->options.jetstream)
+        return NULL; /* whatever is asked, as with nats-server */
+    int fault =
+        jetstream_report_health(pages->options.jetstream, values[0], values[1], values[2], out);
+    if (!fault)
+        return NULL;
+    *status = fault;
+    return out->failed ? "out of memory" : out->data;
+}
+
+static void healthz(void *arg, struct slice query, struct admin_call *call)
+{
+    struct text why;
+    text_init(&why);
+    int status = 503;
+    const char *words = complaint(arg);
+    if (!words)
+        words = jetstream_complaint(arg, query, &status, &why);
+    answer_health(arg, status, words, call);
+    text_deinit(&why);
+}
+
+static void metrics(void *arg, struct slice query, struct admin_call *call)
+{
+    monitor_metrics_respond(arg, ADMIN_TOPICS_LEAT, call);
+}
+
+static void metrics_kafka(void *arg, struct slice query, struct admin_call *call)
+{
+    monitor_metrics_respond(arg, ADMIN_TOPICS_KAFKA, call);
+}
+
+static void metrics_redpanda(void *arg, struct slice query, struct admin_call *call)
+{
+    monitor_metrics_respond(arg, ADMIN_TOPICS_REDPANDA, call);
+}
+
+static void clusterz(void *arg, struct slice query, struct admin_call *call)
+{
+    const struct monitor_pages *pages = arg;
+    struct text text;
+    if (!pages->options.cluster) {
+        admin_answer(call, 200, SLICE_LITERAL("{\"state\":\"none\"}\n"));
+        return;
+    }
+    text_init(&text);
+    cluster_report(pages->options.cluster, read_flag(query, "topics"), &text);
+    report_is_there(call, text.failed ? SLICE_NULL : text_slice(&text));
+    text_deinit(&text);
+}
+
+static void root(void *arg, struct slice query, struct admin_call *call)
+{
+    admin_answer(
+        call, 200,
+        SLICE_LITERAL("<html><body><h1>Leat</h1><a href=\"/varz\">varz</a> <a "
+                      "href=\"/connz\">connz</a> <a href=\"/subsz\">subsz</a> <a "
+                      "href=\"/accountz\">accountz</a> <a href=\"/accstatz\">accstatz</a> <a "
+                      "href=\"/healthz\">healthz</a> <a href=\"/metrics\">metrics</a> "
+                      "<a href=\"/metrics/kafka\">metrics/kafka</a> "
+                      "<a href=\"/public_metrics\">public_metrics</a>"
+                      "</body></html>\n"));
+}
+
+/* Users with permissions on subjects see the server if they are of the system account. */
+static void pass_gate(void *arg, struct slice query, struct admin_call *call)
+{
+    const struct monitor_pages_gate *gate = arg;
+    const struct security_principal *principal = admin_principal(call);
+    const struct core *core = reactor_core(gate->pages->options.reactor, 0);
+    const struct sockaddr_storage *peer = admin_peer(call);
+    struct broker_caller caller = {.principal = principal};
+    if (peer)
+        broker_authorizer_caller(principal, peer, &caller);
+    bool may = !peer || principal->is_system || /* without a peer the server itself asks */
+               (!principal->permissions &&
+                broker_tenant_allows_server(core, &caller, SECURITY_ACL_DESCRIBE));
+    if (may)
+        gate->fn(gate->pages, query, call);
+    else
+        admin_answer(
+            call, 403,
+            SLICE_LITERAL(
+                "monitoring requires DESCRIBE on the cluster, or a user of the system account\n"));
+}
+
+void monitor_pages_init(struct monitor_pages *pages, const struct monitor_pages_options *options)
+{
+    static const char json[] = "application/json";
+    static const char prometheus[] = "text/plain; version=0.0.4";
+    static const struct {
+        const char *path;
+        const char *content_type;
+        admin_fn fn;
+    } all[MONITOR_PAGES_COUNT] = {
+        {"/", "text/html; charset=utf-8", root},
+        {"/varz", json, varz},
+        {"/connz", json, connz},
+        {"/subsz", json, subsz},
+        {"/subscriptionsz", json, subsz},
+        {"/routez", json, routez},
+        {"/gatewayz", json, gatewayz},
+        {"/leafz", json, leafz},
+        {"/accountz", json, accountz},
+        {"/accstatz", json, accstatz},
+        {"/jsz", json, jsz},
+        {"/healthz", json, healthz},
+        {"/clusterz", json, clusterz},
+        {"/metrics", prometheus, metrics},
+        {"/metrics/kafka", prometheus, metrics_kafka},
+        {"/public_metrics", prometheus, metrics_redpanda},
+    };
+    *pages = (struct monitor_pages){.options = *options};
+    for (size_t i = 0; i < COUNT_OF(all); i++) {
+        bool is_open = !options->asks_login || all[i].fn == root || all[i].fn == healthz;
+        pages->gates[i] = (struct monitor_pages_gate){pages, all[i].fn};
+        pages->pages[i] = (struct admin_page){
+            .path = all[i].path,
+            .content_type = all[i].content_type,
+            .fn = is_open ? all[i].fn : pass_gate,
+            .arg = is_open ? (void *)pages : &pages->gates[i],
+            .rules = is_open ? ADMIN_OPEN : ADMIN_KNOWN,
+            .act = {.operation = is_open ? NULL : "describe", .resource = "page", .is_read = true},
+        };
+    }
+    pages->set = (struct admin_pages){.pages = pages->pages, .count = COUNT_OF(all)};
+}

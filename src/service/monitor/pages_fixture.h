@@ -1,0 +1,68 @@
+// What stands behind the pages in their test: a store that can be full, and who takes the answers.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/broker_fixture.h"
+#include "jetstream/report.h"
+#include "service/monitor/pages.h"
+
+/* What stands behind the pages here, and what they answered. */
+struct behind {
+    struct fixture *f;
+    struct monitor_pages pages;
+    bool draining;
+    bool starting;
+    int status;
+    char body[256];
+};
+
+struct admin_call {
+    struct behind *behind;
+};
+
+void store_commit_times(const struct store *store, struct histogram *out)
+{
+}
+
+/* The server of the test is without JetStream, whose pages have tests with clients. */
+void jetstream_report(const struct jetstream *js, const struct jetstream_report_options *options,
+                      struct text *out)
+{
+    fail();
+}
+
+void jetstream_report_summary(const struct jetstream *js, struct text *out)
+{
+    fail();
+}
+
+int jetstream_report_health(const struct jetstream *js, struct slice account, struct slice stream,
+                            struct slice consumer, struct text *out)
+{
+    fail();
+    return 0;
+}
+
+void jetstream_report_metrics(const struct jetstream *js, struct text *out)
+{
+    fail();
+}
+
+const struct security_principal *admin_principal(const struct admin_call *call)
+{
+    return &security_principal_anonymous;
+}
+
+const struct sockaddr_storage *admin_peer(const struct admin_call *call)
+{
+    return NULL;
+}
+
+void admin_answer(struct admin_call *call, int status, struct slice body)
+{
+    struct behind *behind = call->behind;
+    behind->status = status;
+    assert_true(body.size < sizeof(behind->body));
+    memcpy(behind->body, body.data, body.size);
+    behind->body[body.size] = 0;
+}

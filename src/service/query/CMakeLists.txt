@@ -1,0 +1,1 @@
+leat_room(query LIBS leat_jetstream_stream sqlite3 m)

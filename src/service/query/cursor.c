@@ -1,0 +1,694 @@
+// Reads partitions sequentially or merged by offset, as the plan requires.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/query/cursor.h"
+
+#include <stdlib.h>
+
+#include "broker/binding.h"
+#include "broker/subject.h"
+#include "jetstream/stream/record.h"
+#include "service/query/find.h"
+#include "service/query/lookup.h"
+#include "service/query/recent.h"
+
+void query_cursor_init(struct query_cursor *cursor, struct query_topic *topic)
+{
+    *cursor = (struct query_cursor){.topic = topic};
+    text_init(&cursor->key);
+    text_init(&cursor->equal);
+    text_init(&cursor->scratch);
+    text_init(&cursor->decoded);
+}
+
+static void parts_close(struct query_cursor *cursor)
+{
+    for (uint32_t i = 0; i < cursor->part_count; i++)
+        if (cursor->parts[i].is_open)
+            query_reader_close(&cursor->parts[i].reader);
+    free(cursor->parts);
+    cursor->parts = NULL;
+    cursor->part_count = 0;
+    cursor->at = NULL;
+}
+
+static void wanted_free(struct query_cursor *cursor)
+{
+    free((void *)cursor->wanted.fields);
+    free(cursor->wanted.values);
+    free(cursor->positions);
+    cursor->positions = NULL;
+    cursor->wanted = (struct query_wanted){0};
+}
+
+void query_cursor_deinit(struct query_cursor *cursor)
+{
+    parts_close(cursor);
+    sqlite3_finalize(cursor->found);
+    query_recent_close(cursor->recent);
+    wanted_free(cursor);
+    text_deinit(&cursor->key);
+    text_deinit(&cursor->equal);
+    text_deinit(&cursor->scratch);
+    text_deinit(&cursor->decoded);
+}
+
+/* --- partitions ------------------------------------------------------------------------------- */
+
+/* Skips older records with the time index. Out-of-order records after that offset may still be
+ * older. */
+static enum err find_time(const struct query_cursor *cursor, int32_t partition,
+                          struct query_range *range)
+{
+    int64_t offset;
+    enum err err =
+        query_find_time(&cursor->topic->source, partition, range->time_min_ms, range->low, &offset);
+    if (err == ERR_CLOSED || err == ERR_NO_MEMORY)
+        return err;
+    if (!err)
+        range->low = offset < 0 ? range->high : MAX(range->low, offset);
+    return ERR_OK;
+}
+
+static enum err part_open(struct query_cursor *cursor, struct query_cursor_part *part,
+                          uint32_t partition)
+{
+    const struct query_plan *plan = &cursor->plan;
+    const struct query_engine *engine = cursor->topic->engine;
+    const struct query_span *span = &cursor->topic->source.spans[partition];
+    const uint64_t known = 1u << QUERY_COLUMN_TOPIC | 1u << QUERY_COLUMN_PARTITION;
+    struct query_reader_options options = {
+        .source = &cursor->topic->source,
+        .meter = engine->meter,
+        .partition = (int32_t)partition,
+        .range = {MAX(span->low, plan->offsets.low), MIN(span->high, plan->offsets.high),
+                  plan->offsets.time_min_ms},
+        .is_backward = plan->order & QUERY_PLAN_BACKWARD,
+        .cache = query_topic_cache(cursor->topic, partition),
+        .is_counting = (engine->is_counting || !(plan->columns & ~known)) && !cursor->has_key,
+        .counts_times = engine->is_counting && engine->counts_times,
+    };
+    enum err err = ERR_OK;
+    if (options.range.time_min_ms > 0 && options.range.low < options.range.high)
+        err = find_time(cursor, options.partition, &options.range);
+    options.is_backward |= cursor->topic->is_recent &&
+                           options.range.high - options.range.low <= QUERY_RECENT_BACKWARD_MAX;
+    if (!err)
+        err = query_reader_open(&part->reader, &options);
+    part->is_open = !err;
+    return err;
+}
+
+static bool part_matches(struct query_cursor *cursor, const struct query_cursor_part *part)
+{
+    if (!cursor->has_key)
+        return true;
+    struct slice key =
+        query_decode_key(&cursor->topic->decode, &part->reader.record, &cursor->scratch);
+    return key.data && slice_equal(key, text_slice(&cursor->key));
+}
+
+static enum err part_next(struct query_cursor *cursor, struct query_cursor_part *part)
+{
+    enum err err;
+    do
+        err = query_reader_next(&part->reader);
+    while (!err && !part_matches(cursor, part));
+    return err;
+}
+
+static uint32_t partition_end(const struct query_cursor *cursor)
+{
+    int64_t count = cursor->topic->source.topic->partition_count;
+    return (uint32_t)MAX(MIN(count, cursor->plan.partitions.high), (int64_t)0);
+}
+
+/* --- sequential scan -------------------------------------------------------------------------- */
+
+static enum err next_sequential(struct query_cursor *cursor)
+{
+    struct query_cursor_part *part = &cursor->parts[0];
+    for (;;) {
+        enum err err = part->is_open ? part_next(cursor, part) : ERR_NOT_FOUND;
+        if (err != ERR_NOT_FOUND) {
+            cursor->at = part;
+            return err;
+        }
+        if (part->is_open)
+            query_reader_close(&part->reader);
+        part->is_open = false;
+        if (cursor->partition >= partition_end(cursor))
+            return ERR_NOT_FOUND;
+        err = part_open(cursor, part, cursor->partition++);
+        if (err)
+            return err;
+    }
+}
+
+/* Keys are compared here, not in the reader, because a schema may have to decode them. */
+static enum err part_count(struct query_cursor *cursor, struct query_cursor_part *part,
+                           struct query_reader_totals *out)
+{
+    enum err err;
+    if (!cursor->has_key)
+        return query_reader_count(&part->reader, out);
+    *out = (struct query_reader_totals){.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
+    while (!(err = part_next(cursor, part))) {
+        out->count++;
+        out->oldest_ms = MIN(out->oldest_ms, part->reader.timestamp_ms);
+        out->newest_ms = MAX(out->newest_ms, part->reader.timestamp_ms);
+    }
+    return err == ERR_NOT_FOUND ? ERR_OK : err;
+}
+
+/* Returns the next non-empty partition as one row, or as two rows if its timestamps are needed. */
+static enum err next_counted(struct query_cursor *cursor)
+{
+    struct query_cursor_part *part = &cursor->parts[0];
+    struct query_engine *engine = cursor->topic->engine;
+    struct query_reader_totals totals = {.count = 0};
+    engine->row_count = 0;
+    cursor->at = part;
+    cursor->time_ms = cursor->newest_ms;
+    cursor->newest_ms = INT64_MIN;
+    if (cursor->time_ms > INT64_MIN)
+        return ERR_OK;
+    while (totals.count == 0) {
+        if (part->is_open)
+            query_reader_close(&part->reader);
+        part->is_open = false;
+        if (cursor->partition >= partition_end(cursor))
+            return ERR_NOT_FOUND;
+        enum err err = part_open(cursor, part, cursor->partition++);
+        if (!err)
+            err = part_count(cursor, part, &totals);
+        if (err)
+            return err;
+    }
+    engine->row_count = totals.count;
+    cursor->time_ms = totals.oldest_ms;
+    cursor->newest_ms = engine->counts_times ? totals.newest_ms : INT64_MIN;
+    return ERR_OK;
+}
+
+/* --- merged scan ------------------------------------------------------------------------------ */
+
+static enum err merge_part(struct query_cursor *cursor, struct query_cursor_part *part)
+{
+    enum err err = part_next(cursor, part);
+    if (err)
+        return err == ERR_NOT_FOUND ? ERR_OK : err;
+    uint64_t offset = (uint64_t)part->reader.offset;
+    heap_insert(&cursor->heap, &part->node,
+                cursor->plan.order & QUERY_PLAN_BACKWARD ? ~offset : offset);
+    return ERR_OK;
+}
+
+static enum err merge_begin(struct query_cursor *cursor)
+{
+    enum err err = ERR_OK;
+    heap_init(&cursor->heap);
+    for (uint32_t i = 0; i < cursor->part_count && !err; i++) {
+        heap_node_init(&cursor->parts[i].node);
+        err = part_open(cursor, &cursor->parts[i], cursor->partition + i);
+        if (!err)
+            query_reader_prefetch(&cursor->parts[i].reader);
+    }
+    for (uint32_t i = 0; i < cursor->part_count && !err; i++)
+        err = merge_part(cursor, &cursor->parts[i]);
+    return err;
+}
+
+static enum err next_merged(struct query_cursor *cursor)
+{
+    enum err err = cursor->at ? merge_part(cursor, cursor->at) : merge_begin(cursor);
+    struct heap_node *first = heap_first(&cursor->heap);
+    if (err || !first)
+        return err ? err : ERR_NOT_FOUND;
+    heap_remove(&cursor->heap, first);
+    cursor->at = CONTAINER_OF(first, struct query_cursor_part, node);
+    return ERR_OK;
+}
+
+/* --- the current value ------------------------------------------------------------------------ */
+
+static struct slice value_of(struct query_cursor *cursor)
+{
+    if (!cursor->is_decoded)
+        cursor->value = query_decode_value(&cursor->topic->decode, &cursor->at->reader.record,
+                                           &cursor->decoded);
+    cursor->is_decoded = true;
+    return cursor->value;
+}
+
+static struct slice field_of(struct query_cursor *cursor, size_t index)
+{
+    if (!cursor->is_extracted)
+        cursor->has_failed |= !query_fields_extract(&cursor->wanted, value_of(cursor));
+    cursor->is_extracted = true;
+    return cursor->wanted.values[cursor->positions[index]];
+}
+
+/* Returns false if SQLite would reject the record. SQLite rechecks the records that pass. */
+static bool field_matches(struct query_cursor *cursor)
+{
+    struct slice value = field_of(cursor, (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
+    if (!value.data || query_json_kind(value) != QUERY_JSON_TEXT)
+        return value.data != NULL || cursor->has_failed;
+    struct slice text = slice_make(value.data + 1, value.size - 2);
+    return slice_equal(text, text_slice(&cursor->equal)) ||
+           (text.size > 0 && memchr(text.data, '\\', text.size));
+}
+
+/* --- starting --------------------------------------------------------------------------------- */
+
+static bool is_wanted(uint64_t columns, size_t field)
+{
+    return columns >> MIN(QUERY_COLUMN_FIELDS + field, 63) & 1;
+}
+
+static enum err wanted_fill(struct query_cursor *cursor)
+{
+    const struct query_fields *fields = &cursor->topic->fields;
+    struct query_wanted *wanted = &cursor->wanted;
+    wanted_free(cursor);
+    if (cursor->plan.columns >> QUERY_COLUMN_FIELDS == 0 || fields->count == 0)
+        return ERR_OK;
+    wanted->fields = calloc(fields->count, sizeof(*wanted->fields));
+    wanted->values = calloc(fields->count, sizeof(*wanted->values));
+    cursor->positions = calloc(fields->count, sizeof(*cursor->positions));
+    if (!wanted->fields || !wanted->values || !cursor->positions)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < fields->count; i++) {
+        cursor->positions[i] = (uint32_t)wanted->count;
+        if (is_wanted(cursor->plan.columns, i))
+            wanted->fields[wanted->count++] = &fields->list[i];
+    }
+    return ERR_OK;
+}
+
+/* Whether the value is a string that does not look like a number. The comparison may have numeric
+ * affinity, and then '7' equals 7 and '007'. */
+static bool is_plain_text(sqlite3_value *value)
+{
+    sqlite3_value *copy =
+        sqlite3_value_type(value) == SQLITE_TEXT ? sqlite3_value_dup(value) : NULL;
+    bool is_plain = copy && sqlite3_value_numeric_type(copy) == SQLITE_TEXT;
+    sqlite3_value_free(copy);
+    return is_plain;
+}
+
+static enum err bytes_copy(sqlite3_value *value, struct text *out)
+{
+    const void *data = sqlite3_value_text(value);
+    text_clear(out);
+    if (data)
+        text_add(out, slice_make(data, (size_t)sqlite3_value_bytes(value)));
+    return !data || out->failed ? ERR_NO_MEMORY : ERR_OK;
+}
+
+static enum err key_fill(struct query_cursor *cursor)
+{
+    sqlite3_value *value = cursor->plan.key;
+    cursor->has_key = value && (cursor->plan.is_key_exact || is_plain_text(value));
+    return cursor->has_key ? bytes_copy(value, &cursor->key) : ERR_OK;
+}
+
+static enum err equal_fill(struct query_cursor *cursor)
+{
+    const struct query_plan *plan = &cursor->plan;
+    cursor->has_equal = plan->equal && plan->equal_column >= QUERY_COLUMN_FIELDS &&
+                        is_plain_text(plan->equal) &&
+                        is_wanted(plan->columns, (size_t)plan->equal_column - QUERY_COLUMN_FIELDS);
+    return cursor->has_equal ? bytes_copy(plan->equal, &cursor->equal) : ERR_OK;
+}
+
+/* --- rows from a lookup index ----------------------------------------------------------------- */
+
+/* A lookup also matches keys that are numerically equal, and SQLite might not recheck them. */
+static bool found_matches(const struct query_cursor *cursor)
+{
+    if (!cursor->plan.is_key_exact)
+        return true;
+    int place = cursor->lookup->positions[QUERY_COLUMN_KEY];
+    const void *data = sqlite3_column_blob(cursor->found, place);
+    size_t size = (size_t)sqlite3_column_bytes(cursor->found, place);
+    return slice_equal(slice_make(data ? data : "", size), text_slice(&cursor->key));
+}
+
+static enum err found_next(struct query_cursor *cursor)
+{
+    int result;
+    do
+        result = sqlite3_step(cursor->found);
+    while (result == SQLITE_ROW && !found_matches(cursor));
+    cursor->is_end = result != SQLITE_ROW;
+    return result == SQLITE_ROW    ? ERR_OK
+           : result == SQLITE_DONE ? ERR_NOT_FOUND
+                                   : query_engine_fail(cursor->topic->engine, result);
+}
+
+/* Returns true if the rows come from a lookup index, which is built after a join has scanned the
+ * topic repeatedly. */
+static bool lookup_start(struct query_cursor *cursor, enum err *out_err)
+{
+    const struct query_plan *plan = &cursor->plan;
+    bool may = plan->equal && !plan->is_narrow && plan->order == QUERY_PLAN_ANY &&
+               !cursor->topic->engine->is_counting;
+    uint64_t columns = plan->columns | (uint64_t)plan->is_key_exact << QUERY_COLUMN_KEY;
+    const struct query_lookup *lookup =
+        may ? query_lookup_get(cursor->topic, plan->equal_column, columns, out_err) : NULL;
+    if (lookup != cursor->lookup) {
+        sqlite3_finalize(cursor->found);
+        cursor->found = lookup ? query_lookup_prepare(lookup) : NULL;
+        cursor->lookup = lookup;
+    }
+    if (!lookup)
+        return *out_err != ERR_OK;
+    (void)sqlite3_reset(cursor->found);
+    *out_err = cursor->found && sqlite3_bind_value(cursor->found, 1, plan->equal) == SQLITE_OK
+                   ? found_next(cursor)
+                   : ERR_NO_MEMORY;
+    return true;
+}
+
+enum err query_cursor_start(struct query_cursor *cursor, const struct query_plan *plan)
+{
+    parts_close(cursor);
+    cursor->plan = *plan;
+    if (cursor->topic->engine->is_counting)
+        cursor->plan.order = QUERY_PLAN_ANY;
+    cursor->is_end = true;
+    cursor->newest_ms = INT64_MIN;
+    cursor->partition = (uint32_t)MAX(plan->partitions.low, (int64_t)0);
+    uint32_t end = partition_end(cursor);
+    if (plan->is_empty || plan->partitions.low >= end)
+        return ERR_OK;
+    enum err err = key_fill(cursor);
+    if (err || lookup_start(cursor, &err))
+        return err;
+    err = wanted_fill(cursor);
+    if (!err)
+        err = equal_fill(cursor);
+    if (err)
+        return err;
+    cursor->part_count = cursor->plan.order & QUERY_PLAN_MERGED ? end - cursor->partition : 1;
+    cursor->parts = calloc(cursor->part_count, sizeof(*cursor->parts));
+    if (!cursor->parts)
+        return ERR_NO_MEMORY;
+    cursor->is_end = false;
+    return query_cursor_next(cursor);
+}
+
+enum err query_cursor_start_recent(struct query_cursor *cursor, const char *text, int count,
+                                   sqlite3_value **values)
+{
+    enum err err;
+    query_recent_close(cursor->recent);
+    cursor->recent = query_recent_open(cursor->topic, text, count, values, &err);
+    cursor->is_end = true;
+    return err ? err : query_cursor_next(cursor);
+}
+
+enum err query_cursor_next(struct query_cursor *cursor)
+{
+    enum err err;
+    if (cursor->lookup)
+        return found_next(cursor);
+    if (cursor->recent) {
+        err = query_recent_next(cursor->recent);
+        cursor->is_end = err != ERR_OK;
+        return err;
+    }
+    if (cursor->topic->engine->is_counting) {
+        err = next_counted(cursor);
+        cursor->is_end = err != ERR_OK;
+        return err;
+    }
+    do {
+        err =
+            cursor->plan.order & QUERY_PLAN_MERGED ? next_merged(cursor) : next_sequential(cursor);
+        cursor->is_extracted = false;
+        cursor->is_decoded = false;
+    } while (!err && cursor->has_equal && !field_matches(cursor));
+    cursor->is_end = err != ERR_OK;
+    return err;
+}
+
+int64_t query_cursor_row(const struct query_cursor *cursor)
+{
+    if (cursor->lookup || cursor->recent)
+        return sqlite3_column_int64(cursor->recent ? cursor->recent->rows : cursor->found, 0);
+    const struct query_reader *reader = &cursor->at->reader;
+    uint64_t count = cursor->topic->source.topic->partition_count;
+    return (int64_t)((uint64_t)reader->offset * count + (uint64_t)reader->options.partition);
+}
+
+/* --- columns ---------------------------------------------------------------------------------- */
+
+/* Validates UTF-8, with a fast path for ASCII. */
+static bool is_text(struct slice bytes)
+{
+    size_t at = 0;
+    while (bytes.size - at >= 8 && !(le64_get(bytes.data + at) & UINT64_C(0x8080808080808080)))
+        at += 8;
+    while (at < bytes.size && bytes.data[at] < 0x80)
+        at++;
+    return at == bytes.size || text_is_utf8(slice_make(bytes.data + at, bytes.size - at));
+}
+
+static void result_bytes(sqlite3_context *context, struct slice bytes)
+{
+    if (!bytes.data)
+        sqlite3_result_null(context);
+    else if (is_text(bytes))
+        sqlite3_result_text64(context, (const char *)bytes.data, bytes.size, SQLITE_TRANSIENT,
+                              SQLITE_UTF8);
+    else
+        sqlite3_result_blob64(context, bytes.data, bytes.size, SQLITE_TRANSIENT);
+}
+
+static void result_blob(sqlite3_context *context, struct slice bytes)
+{
+    if (bytes.data)
+        sqlite3_result_blob64(context, bytes.data, bytes.size, SQLITE_TRANSIENT);
+}
+
+static void result_key(sqlite3_context *context, struct slice key)
+{
+    if (key.data && query_plan_key_is_text(key))
+        sqlite3_result_text64(context, (const char *)key.data, key.size, SQLITE_TRANSIENT,
+                              SQLITE_UTF8);
+    else
+        result_blob(context, key);
+}
+
+static void result_scratch(sqlite3_context *context, const struct text *scratch)
+{
+    if (scratch->failed)
+        sqlite3_result_error_nomem(context);
+    else
+        result_bytes(context, slice_or_empty(text_slice(scratch)));
+}
+
+static void result_headers(struct query_cursor *cursor, sqlite3_context *context)
+{
+    struct record record;
+    struct record_header header;
+    enum err err = query_reader_record(&cursor->at->reader, &record);
+    struct slice rest = err ? SLICE_NULL : record.headers;
+    struct text *out = &cursor->scratch;
+    text_clear(out);
+    text_add_text(out, "{");
+    while (record_headers_next(&rest, &header) == ERR_OK) {
+        if (out->size > 1)
+            text_add_text(out, ",");
+        text_add_json(out, header.key);
+        text_add_text(out, ":");
+        if (!header.value.data)
+            text_add_text(out, "null");
+        else if (!query_decode_header(&header, out))
+            text_add_json(out, header.value);
+    }
+    text_add_text(out, "}");
+    result_scratch(context, out);
+}
+
+static void add_hex(struct text *out, struct slice bytes)
+{
+    static const char digits[] = "0123456789abcdef";
+    text_add_text(out, bytes.data ? "\"" : "null");
+    for (size_t i = 0; bytes.data && i < bytes.size; i++) {
+        const char pair[] = {digits[bytes.data[i] >> 4], digits[bytes.data[i] & 15]};
+        text_add(out, slice_make(pair, sizeof(pair)));
+    }
+    text_add_text(out, bytes.data ? "\"" : "");
+}
+
+static void result_raw_headers(struct query_cursor *cursor, sqlite3_context *context)
+{
+    struct record record;
+    struct record_header header;
+    enum err err = query_reader_record(&cursor->at->reader, &record);
+    struct slice rest = err ? SLICE_NULL : record.headers;
+    struct text *out = &cursor->scratch;
+    text_clear(out);
+    text_add_text(out, "[");
+    while (record_headers_next(&rest, &header) == ERR_OK) {
+        text_add_text(out, out->size > 1 ? ",[" : "[");
+        add_hex(out, header.key);
+        text_add_text(out, ",");
+        add_hex(out, header.value);
+        text_add_text(out, "]");
+    }
+    text_add_text(out, "]");
+    result_scratch(context, out);
+}
+
+static void result_time_types(struct query_cursor *cursor, sqlite3_context *context)
+{
+    struct slice value = value_of(cursor);
+    struct slice types = query_decode_time_types(&cursor->topic->decode, &cursor->at->reader.record,
+                                                 &cursor->scratch);
+    result_bytes(context, types.data && !slice_equal(types, value) ? types : SLICE_NULL);
+}
+
+/* A stream stores the subject in the record key; a key-value bucket stores it without its
+ * prefix. */
+static struct slice stream_subject(struct query_cursor *cursor, const struct record *record)
+{
+    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
+    const struct query_source *source = &cursor->topic->source;
+    const struct broker_topic *topic = source->topic;
+    bool is_ours = cursor->at->reader.header.attributes & BATCH_DELIVERED;
+    const struct jetstream_record_context place = {
+        .topic = topic,
+        .view_prefix = cursor->topic->engine->options->view_prefix,
+        .key_prefix = topic->binding || topic->stream_config
+                          ? jetstream_record_prefix(query_source_name(source), memory)
+                          : SLICE_NULL,
+    };
+    text_clear(&cursor->scratch);
+    return is_ours || place.key_prefix.data
+               ? jetstream_record_subject(&place, is_ours, record, &cursor->scratch)
+               : SLICE_NULL;
+}
+
+static void result_subject(struct query_cursor *cursor, sqlite3_context *context)
+{
+    uint8_t scratch[BROKER_SUBJECT_VIEW_SIZE_MAX];
+    struct record record;
+    const struct broker_topic *topic = cursor->topic->source.topic;
+    const struct broker_binding *binding = topic->binding;
+    struct slice prefix = cursor->topic->engine->options->view_prefix;
+    const struct broker_subject_place place = {
+        .prefix = prefix.data ? prefix : SLICE_LITERAL("kafka"),
+        .topic = topic->name,
+        .partition = cursor->at->reader.options.partition,
+        .bound = binding ? binding->filters : NULL,
+        .bound_count = binding ? binding->count : 0,
+    };
+    if (query_reader_record(&cursor->at->reader, &record) != ERR_OK)
+        return;
+    struct slice subject = stream_subject(cursor, &record);
+    if (!subject.data && !broker_tenant_is(cursor->topic->source.caller->principal))
+        subject = broker_subject_of(&place, &record, scratch);
+    result_bytes(context, subject); /* an account's topics have subjects only if they are streams */
+}
+
+/* An unsigned 64-bit number above SQLite's integers is an id or a hash: TEXT keeps its digits. */
+static void result_number(sqlite3_context *context, struct slice value)
+{
+    int64_t integer;
+    uint64_t large;
+    double real;
+    if (query_json_integer(value, &integer))
+        sqlite3_result_int64(context, integer);
+    else if (value.size > 18 && text_parse_u64(value, &large))
+        result_bytes(context, value);
+    else if (query_json_real(value, &real))
+        sqlite3_result_double(context, real);
+    else
+        sqlite3_result_null(context);
+}
+
+static void result_field(struct query_cursor *cursor, sqlite3_context *context, size_t index)
+{
+    struct slice value = field_of(cursor, index);
+    if (cursor->has_failed) {
+        sqlite3_result_error_nomem(context);
+        return;
+    }
+    switch (query_json_kind(value)) {
+    case QUERY_JSON_TEXT:
+        result_bytes(context, query_json_text(value, &cursor->scratch));
+        break;
+    case QUERY_JSON_NUMBER:
+        result_number(context, value);
+        break;
+    case QUERY_JSON_BOOL:
+        sqlite3_result_int(context, value.data[0] == 't');
+        break;
+    case QUERY_JSON_NESTED:
+        result_bytes(context, value);
+        break;
+    default:
+        sqlite3_result_null(context);
+    }
+}
+
+void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column)
+{
+    if (cursor->lookup || cursor->recent) {
+        const int *positions =
+            cursor->recent ? cursor->recent->positions : cursor->lookup->positions;
+        sqlite3_stmt *rows = cursor->recent ? cursor->recent->rows : cursor->found;
+        sqlite3_result_value(context, sqlite3_column_value(rows, positions[column]));
+        return;
+    }
+    const struct query_reader *reader = &cursor->at->reader;
+    switch (column) {
+    case QUERY_COLUMN_TOPIC:
+        result_bytes(context, query_source_name(&cursor->topic->source));
+        break;
+    case QUERY_COLUMN_PARTITION:
+        sqlite3_result_int(context, reader->options.partition);
+        break;
+    case QUERY_COLUMN_OFFSET:
+        sqlite3_result_int64(context, reader->offset);
+        break;
+    case QUERY_COLUMN_TIMESTAMP:
+        sqlite3_result_int64(context, cursor->topic->engine->is_counting ? cursor->time_ms
+                                                                         : reader->timestamp_ms);
+        break;
+    case QUERY_COLUMN_KEY:
+        result_key(context,
+                   query_decode_key(&cursor->topic->decode, &reader->record, &cursor->scratch));
+        break;
+    case QUERY_COLUMN_RAW_KEY:
+        result_blob(context, reader->record.key);
+        break;
+    case QUERY_COLUMN_RAW_VALUE:
+        result_blob(context, reader->record.value);
+        break;
+    case QUERY_COLUMN_RAW_HEADERS:
+        result_raw_headers(cursor, context);
+        break;
+    case QUERY_COLUMN_TIME_TYPES:
+        result_time_types(cursor, context);
+        break;
+    case QUERY_COLUMN_VALUE:
+        result_bytes(context, value_of(cursor));
+        break;
+    case QUERY_COLUMN_HEADERS:
+        result_headers(cursor, context);
+        break;
+    case QUERY_COLUMN_SUBJECT:
+        result_subject(cursor, context);
+        break;
+    case QUERY_COLUMN_SIZE:
+        sqlite3_result_int64(context, (sqlite3_int64)reader->record.whole.size);
+        break;
+    default:
+        result_field(cursor, context, (size_t)column - QUERY_COLUMN_FIELDS);
+    }
+}

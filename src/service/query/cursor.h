@@ -1,0 +1,54 @@
+// The virtual table cursor: iterates over the records of a topic and returns their columns.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/heap.h"
+#include "service/query/plan.h"
+#include "service/query/reader.h"
+#include "service/query/topic.h"
+
+struct query_cursor_part {
+    struct query_reader reader;
+    struct heap_node node; /* for merging partitions by offset */
+    bool is_open;
+};
+
+struct query_cursor {
+    struct query_topic *topic;
+    struct query_plan plan;
+    struct text key; /* required record key */
+    bool has_key;
+    struct text equal; /* required value of the field plan.equal_column */
+    bool has_equal;
+    bool is_end;
+    int64_t time_ms;   /* timestamp of the current row when it represents many records */
+    int64_t newest_ms; /* timestamp of the partition's second row; INT64_MIN if there is none */
+    struct query_cursor_part *parts; /* one per partition when merging, otherwise one */
+    uint32_t part_count;
+    uint32_t partition; /* next partition to open */
+    struct heap heap;
+    struct query_cursor_part *at; /* the part that holds the current record */
+    struct query_wanted wanted;
+    uint32_t *positions; /* index of each field in wanted; UINT32_MAX if not wanted */
+    bool is_extracted;
+    bool has_failed; /* out of memory while extracting fields */
+    bool is_decoded;
+    struct slice value; /* if is_decoded: the record's value, or its JSON in decoded */
+    struct text decoded;
+    const struct query_lookup *lookup; /* source of the rows; NULL: the log */
+    sqlite3_stmt *found;               /* statement that reads from lookup */
+    struct query_recent *recent;       /* source of the rows for a newest-first plan, or NULL */
+    struct text scratch;
+};
+
+void query_cursor_init(struct query_cursor *cursor, struct query_topic *topic);
+void query_cursor_deinit(struct query_cursor *cursor);
+/* Moves to the first record. Returns ERR_NOT_FOUND and sets is_end if there are no records. */
+NODISCARD enum err query_cursor_start(struct query_cursor *cursor, const struct query_plan *plan);
+/* Like query_cursor_start(), for a plan from query_recent_choose(). */
+NODISCARD enum err query_cursor_start_recent(struct query_cursor *cursor, const char *text,
+                                             int count, sqlite3_value **values);
+NODISCARD enum err query_cursor_next(struct query_cursor *cursor);
+void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column);
+/* Returns a row id that is unique within the topic. SQLite uses it to skip duplicates. */
+int64_t query_cursor_row(const struct query_cursor *cursor);

@@ -1,0 +1,183 @@
+// Fetches the schemas that records refer to from the schema registry.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/query/decode.h"
+
+#include <stdlib.h>
+
+#include "service/query/json.h"
+
+#define KEY_HEADER   "__key_schema_id"
+#define VALUE_HEADER "__value_schema_id"
+
+struct search {
+    struct query_core_call core_call;
+    const struct query_decode *decode;
+    struct schemas_reader_find find;
+    struct schemas_reader *reader;
+};
+
+static void search_done(struct schemas_reader_find *find, struct schemas_reader *take_reader)
+{
+    struct search *search = CONTAINER_OF(find, struct search, find);
+    search->reader = take_reader;
+    query_core_call_reply(&search->core_call);
+}
+
+static void search_run(struct core *core, struct query_core_call *core_call)
+{
+    struct search *search = CONTAINER_OF(core_call, struct search, core_call);
+    const struct query_options *options = search->decode->options;
+    struct schemas *schemas =
+        options->schemas_find(options->schemas_arg, search->decode->principal);
+    if (schemas)
+        schemas_reader_find(schemas, &search->find);
+    else
+        query_core_call_reply(core_call);
+}
+
+static struct schemas_reader *find(struct query_decode *decode, const struct schemas_decode_id *id,
+                                   bool is_key)
+{
+    struct search *search = calloc(1, sizeof(*search));
+    if (!search)
+        return NULL;
+    search->decode = decode;
+    search->find = (struct schemas_reader_find){
+        .id = *id,
+        .topic = query_source_name(decode->source),
+        .is_key = is_key,
+        .done = search_done,
+    };
+    search->core_call.run = search_run;
+    query_core_call_send(decode->replies, &search->core_call);
+    if (!query_core_call_wait(&search->core_call))
+        return NULL; /* the server has stopped; search must not be freed */
+    struct schemas_reader *reader = search->reader;
+    free(search);
+    return reader;
+}
+
+static const struct schemas_reader *reader_of(struct query_decode *decode,
+                                              const struct schemas_decode_id *id, bool is_key)
+{
+    struct query_decode_cache *cache = is_key ? &decode->keys : &decode->values;
+    for (size_t i = 0; i < cache->count; i++)
+        if (schemas_decode_id_equal(&cache->known[i].id, id))
+            return cache->known[i].reader;
+    if (cache->unknown >= QUERY_DECODE_UNKNOWN_MAX)
+        return NULL;
+    size_t place = cache->count;
+    if (cache->count < QUERY_DECODE_SCHEMAS_MAX)
+        cache->count++;
+    else
+        place = cache->next++ % QUERY_DECODE_SCHEMAS_MAX;
+    struct query_decode_known *known = &cache->known[place];
+    schemas_reader_free(known->reader);
+    known->id = *id;
+    known->reader = find(decode, id, is_key);
+    cache->unknown += !known->reader;
+    return known->reader;
+}
+
+/* Returns the value of the last header with this name, or null. Most records have too few bytes
+ * after their value for such a header, and are not parsed again. */
+static struct slice header_find(const struct record *record, struct slice name)
+{
+    struct slice whole = record->whole;
+    struct slice found = SLICE_NULL;
+    struct record parsed;
+    struct record_header header;
+    if (record->value.data) {
+        const uint8_t *tail = record->value.data + record->value.size;
+        size_t size = (size_t)(whole.data + whole.size - tail);
+        if (size <= name.size || !memmem(tail, size, name.data, name.size))
+            return SLICE_NULL;
+    }
+    if (record_next(&whole, &parsed) != ERR_OK)
+        return SLICE_NULL;
+    while (record_headers_next(&parsed.headers, &header) == ERR_OK)
+        if (slice_equal(header.key, name))
+            found = header.value;
+    return found;
+}
+
+/* Returns false if no schema decodes the key or value. */
+static bool part_decode(struct query_decode *decode, const struct record *record, bool is_key,
+                        bool names_times, struct text *out)
+{
+    struct slice bytes = is_key ? record->key : record->value;
+    struct schemas_decode_id id;
+    struct schemas_decode_input input = {.payload = bytes, .names_times = names_times};
+    if (!bytes.data || !decode->options->schemas_find)
+        return false;
+    input.indexes =
+        header_find(record, is_key ? SLICE_LITERAL(KEY_HEADER) : SLICE_LITERAL(VALUE_HEADER));
+    bool has_header = input.indexes.data != NULL;
+    if (!schemas_decode_id_take(has_header ? &input.indexes : &input.payload, &id))
+        return false;
+    const struct schemas_reader *reader = reader_of(decode, &id, is_key);
+    /* A 64-bit integer, a common key, often begins like the id of an unrelated schema. */
+    bool is_doubtful = is_key && !has_header && bytes.size == sizeof(int64_t);
+    if (!reader || (is_doubtful && !schemas_reader_is_of_topic(reader)))
+        return false;
+    text_clear(out);
+    return schemas_reader_read(reader, &input, out);
+}
+
+struct slice query_decode_value(struct query_decode *decode, const struct record *record,
+                                struct text *scratch)
+{
+    return part_decode(decode, record, false, false, scratch) ? slice_or_empty(text_slice(scratch))
+                                                              : record->value;
+}
+
+struct slice query_decode_time_types(struct query_decode *decode, const struct record *record,
+                                     struct text *scratch)
+{
+    return part_decode(decode, record, false, true, scratch) ? text_slice(scratch) : SLICE_NULL;
+}
+
+struct slice query_decode_key(struct query_decode *decode, const struct record *record,
+                              struct text *scratch)
+{
+    if (!part_decode(decode, record, true, false, scratch))
+        return record->key;
+    struct slice json = text_slice(scratch);
+    if (json.size < 2 || json.data[0] != '"' || json.data[json.size - 1] != '"')
+        return slice_or_empty(json);
+    struct text plain;
+    text_init(&plain);
+    struct slice key = query_json_text(json, &plain);
+    if (key.data && key.data == (const uint8_t *)plain.data) {
+        text_deinit(scratch);
+        *scratch = plain;
+    } else {
+        text_deinit(&plain);
+    }
+    return key.data ? key : record->key;
+}
+
+bool query_decode_header(const struct record_header *header, struct text *out)
+{
+    struct slice value = header->value;
+    struct schemas_decode_id id;
+    if ((!slice_equal_text(header->key, KEY_HEADER) &&
+         !slice_equal_text(header->key, VALUE_HEADER)) ||
+        !schemas_decode_id_take(&value, &id))
+        return false;
+    text_add_text(out, "\"");
+    if (id.number < 0)
+        schemas_decode_uuid_write(out, id.guid);
+    else
+        text_add_format(out, "%d", id.number);
+    text_add_text(out, "\"");
+    return true;
+}
+
+void query_decode_deinit(struct query_decode *decode)
+{
+    for (size_t i = 0; i < decode->keys.count; i++)
+        schemas_reader_free(decode->keys.known[i].reader);
+    for (size_t i = 0; i < decode->values.count; i++)
+        schemas_reader_free(decode->values.known[i].reader);
+}

@@ -1,0 +1,369 @@
+// Opens SQLite, restricts queries to reading, and creates tables on demand.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/query/engine.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "service/query/column_names.h"
+#include "service/query/count.h"
+#include "service/query/error.h"
+#include "service/query/functions.h"
+#include "service/query/plan.h"
+#include "service/query/system.h"
+#include "service/query/table_names.h"
+#include "service/query/tables.h"
+#include "service/query/topic.h"
+
+#define PROGRESS_STEPS 200 /* SQLite VM instructions between checks for cancellation */
+#define PROGRESS_CALLS 10  /* cancellation checks per check of the limits */
+#define NAME_SIZE_MAX  256
+#define SORT_SHARE     4   /* a sort may use this fraction (1/n) of the memory for queries */
+#define SORT_PAGES_MIN 250 /* SQLite buffers at least this many pages before it spills to files */
+#define PAGE_SIZE_MIN  ((size_t)4096)
+#define PAGE_SIZE_MAX  ((size_t)65536)
+
+/* --- opening ---------------------------------------------------------------------------------- */
+
+static int authorize(void *arg, int action, const char *first, const char *second,
+                     const char *database, const char *inner)
+{
+    const struct query_engine *engine = arg;
+    if (engine->is_trusted)
+        return SQLITE_OK;
+    switch (action) {
+    case SQLITE_SELECT:
+    case SQLITE_READ:
+    case SQLITE_RECURSIVE:
+        return SQLITE_OK;
+    case SQLITE_FUNCTION:
+        return query_functions_allows(second) ? SQLITE_OK : SQLITE_DENY;
+    default:
+        return SQLITE_DENY;
+    }
+}
+
+static int progress(void *arg)
+{
+    struct query_engine *engine = arg;
+    if (++engine->progress_count % PROGRESS_CALLS != 0 &&
+        !atomic_load_explicit(&engine->meter->is_cancelled, memory_order_relaxed))
+        return 0;
+    return !query_meter_check(engine->meter);
+}
+
+static int execute(struct query_engine *engine, const char *sql)
+{
+    engine->is_trusted = true;
+    int result = sqlite3_exec(engine->db, sql, NULL, NULL, NULL);
+    engine->is_trusted = false;
+    return result;
+}
+
+static void set_limits(sqlite3 *db)
+{
+    /* The thread's stack bounds how deep expressions may nest. */
+    sqlite3_limit(db, SQLITE_LIMIT_EXPR_DEPTH, 200);
+    sqlite3_limit(db, SQLITE_LIMIT_COMPOUND_SELECT, 100);
+    sqlite3_limit(db, SQLITE_LIMIT_SQL_LENGTH, QUERY_ENGINE_SQL_SIZE_MAX);
+    sqlite3_limit(db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, 1000);
+    sqlite3_limit(db, SQLITE_LIMIT_WORKER_THREADS, 0);
+}
+
+/* Sets how much a sort buffers in memory before it spills to files, and the page size of those
+ * files. */
+static int set_sort_size(struct query_engine *engine)
+{
+    char sql[96];
+    size_t size = engine->meter->memory->budget->size_max / QUERY_MEMORY_SHARE / SORT_SHARE;
+    size_t page_size = PAGE_SIZE_MIN;
+    while (page_size < PAGE_SIZE_MAX && page_size * 2 * SORT_PAGES_MIN <= size)
+        page_size *= 2;
+    (void)snprintf(sql, sizeof(sql), "PRAGMA page_size = %zu; PRAGMA cache_size = -%zu", page_size,
+                   size / 1024 + 1);
+    return execute(engine, sql);
+}
+
+static int configure(struct query_engine *engine)
+{
+    const char *modules[] = {"json_each", "json_tree", "jsonb_each", "jsonb_tree", NULL};
+    sqlite3 *db = engine->db;
+    set_limits(db);
+    sqlite3_set_authorizer(db, authorize, engine);
+    sqlite3_progress_handler(db, PROGRESS_STEPS, progress, engine);
+    int result = sqlite3_db_config(db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
+    /* Treat "paid" as a column, never as a string, so that a mistyped name is an error. */
+    if (!result)
+        result = sqlite3_db_config(db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
+    if (!result)
+        result = sqlite3_drop_modules(db, modules); /* keeps only these modules */
+    if (!result)
+        result = query_functions_bound(db, engine->meter);
+    if (!result)
+        result = sqlite3_create_module(db, "leat_topic", &query_topic_module, engine);
+    if (!result)
+        result = sqlite3_create_module(db, "leat_system", &query_system_module, engine);
+    if (!result)
+        result = execute(engine, "ATTACH ':memory:' AS sys; PRAGMA temp_store = FILE;"
+                                 /* these tables create themselves on first use, which a query may
+                                  * not do */
+                                 "SELECT 1 FROM json_each('[]'), json_tree('[]')");
+    return result ? result : set_sort_size(engine);
+}
+
+enum err query_engine_open(struct query_engine *engine)
+{
+    engine->error_at = SIZE_MAX;
+    int result =
+        sqlite3_open_v2(":memory:", &engine->db,
+                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, "leat");
+    if (!result)
+        result = configure(engine);
+    return result ? query_engine_fail(engine, result) : ERR_OK;
+}
+
+void query_engine_close(struct query_engine *engine)
+{
+    CHECK(sqlite3_close(engine->db) == SQLITE_OK);
+    engine->db = NULL;
+    free(engine->text);
+    while (engine->topics) {
+        struct query_topic *topic = engine->topics;
+        engine->topics = topic->next;
+        query_topic_close(topic);
+    }
+}
+
+/* --- errors ----------------------------------------------------------------------------------- */
+
+static enum err fail(struct query_engine *engine, enum err err)
+{
+    engine->meter->err = err;
+    return err;
+}
+
+enum err query_engine_fail(struct query_engine *engine, int result)
+{
+    struct query_meter *meter = engine->meter;
+    if (meter->err) /* a table or the progress handler has set a more specific error */
+        return meter->err;
+    int at = sqlite3_error_offset(engine->db);
+    engine->error_at = at < 0 ? SIZE_MAX : (size_t)at;
+    switch (result & 0xff) {
+    case SQLITE_NOMEM:
+        diag_set(
+            &meter->diag,
+            "The query exceeded the memory limit for queries. Select fewer columns or groups.");
+        return fail(engine, ERR_NO_MEMORY);
+    case SQLITE_FULL:
+        diag_set(&meter->diag, "The query exceeded the disk space limit for sorting.");
+        return fail(engine, ERR_LIMIT);
+    case SQLITE_INTERRUPT:
+        diag_set(&meter->diag, "The query was cancelled.");
+        return fail(engine, ERR_CANCELLED);
+    default:
+        query_error_explain(engine, sqlite3_errmsg(engine->db));
+        return fail(engine, ERR_INVALID);
+    }
+}
+
+/* --- tables ----------------------------------------------------------------------------------- */
+
+static enum err create_table(struct query_engine *engine, const char *schema, const char *name,
+                             const char *module)
+{
+    char *sql = sqlite3_mprintf("CREATE VIRTUAL TABLE %s.\"%w\" USING %s", schema, name, module);
+    int result = sql ? execute(engine, sql) : SQLITE_NOMEM;
+    sqlite3_free(sql);
+    return result ? query_engine_fail(engine, result) : ERR_OK;
+}
+
+static const struct query_table *find_system(const struct query_engine *engine, const char *name)
+{
+    for (size_t i = 0; i < QUERY_TABLES_COUNT; i++)
+        if (sqlite3_stricmp(query_tables[i].name, name) == 0)
+            return &query_tables[i];
+    for (size_t i = 0; i < engine->options->table_count; i++)
+        if (sqlite3_stricmp(engine->options->tables[i].name, name) == 0)
+            return &engine->options->tables[i];
+    return NULL;
+}
+
+static enum err create_system_table(struct query_engine *engine, const char *name)
+{
+    const struct query_table *table = find_system(engine, name);
+    if (!table) {
+        diag_set(&engine->meter->diag,
+                 "There is no table sys.%s. The system tables are topics, partitions, settings, "
+                 "groups, lag, connections, users, acls, metrics, history and errors.",
+                 name);
+        return fail(engine, ERR_INVALID);
+    }
+    engine->systems[engine->system_count++] = table;
+    return create_table(engine, "sys", table->name, "leat_system");
+}
+
+static enum err refuse_topic(struct query_engine *engine, enum query_source_status status,
+                             const char *name)
+{
+    char near[NAME_SIZE_MAX];
+    struct query_meter *meter = engine->meter;
+    const struct query_source source = {.replies = engine->replies, .caller = engine->caller};
+    if (status == QUERY_SOURCE_FAILED || status == QUERY_SOURCE_FORBIDDEN)
+        return fail(engine, status == QUERY_SOURCE_FAILED ? ERR_IO : ERR_ACCESS);
+    if (find_system(engine, name))
+        diag_set(&meter->diag, "There is no topic %s. Did you mean sys.%s?", name, name);
+    else if (query_source_suggest(&source, slice_text(name), near, sizeof(near)))
+        diag_set(&meter->diag, "There is no topic %s. Did you mean %s?", name, near);
+    else
+        diag_set(&meter->diag, "There is no topic %s.", name);
+    return fail(engine, ERR_INVALID);
+}
+
+static bool is_created(const struct query_engine *engine, const char *name)
+{
+    for (const struct query_topic *topic = engine->topics; topic; topic = topic->next)
+        if (slice_equal_text(query_source_name(&topic->source), name))
+            return true;
+    return false;
+}
+
+static enum err create_topic_table(struct query_engine *engine, const char *name)
+{
+    struct query_topic *topic;
+    char real[NAME_SIZE_MAX];
+    size_t spelling = (uint8_t)name[0] - (size_t)QUERY_TABLE_NAMES_FIRST;
+    (void)snprintf(real, sizeof(real), "%s", name);
+    if (spelling < engine->spelling_count)
+        real[0] = engine->spellings[spelling];
+    if (is_created(engine, name)) { /* SQLite reads orders.eu as table eu in schema orders */
+        diag_set(&engine->meter->diag, "Put the topic name in double quotes: \"%s\".", name);
+        return fail(engine, ERR_INVALID);
+    }
+    enum query_source_status status = query_topic_open(engine, slice_text(real), name, &topic);
+    if (status)
+        return refuse_topic(engine, status, real);
+    query_table_names_disambiguate(engine->text, name, engine->spellings, &engine->spelling_count);
+    topic->next = engine->topics;
+    engine->topics = topic;
+    enum err err = query_column_names_apply(topic);
+    return err ? err : create_table(engine, "main", name, "leat_topic");
+}
+
+static enum err recreate_topic_table(struct query_engine *engine, struct query_topic *topic)
+{
+    char *sql = sqlite3_mprintf("DROP TABLE main.\"%w\"", topic->table);
+    int result = sql ? execute(engine, sql) : SQLITE_NOMEM;
+    sqlite3_free(sql);
+    topic->is_changed = false;
+    enum err err = result ? query_engine_fail(engine, result) : query_column_names_apply(topic);
+    return err ? err : create_table(engine, "main", topic->table, "leat_topic");
+}
+
+/* Returns the unqualified name of the column that SQLite reports as missing, or null for any other
+ * message. */
+static struct slice missing_column(const struct query_engine *engine, const char *message)
+{
+    static const char missing[] = "no such column: ", joined[] = "cannot join using column ";
+    const char *end = strstr(message, " - column not present");
+    if (end && strncmp(message, joined, sizeof(joined) - 1) == 0) {
+        message += sizeof(joined) - 1;
+        return slice_make(message, (size_t)(end - message));
+    }
+    if (strncmp(message, missing, sizeof(missing) - 1) != 0)
+        return SLICE_NULL;
+    return query_table_names_column(engine->text, message + sizeof(missing) - 1);
+}
+
+static enum err create_column(struct query_engine *engine, struct slice name, int result)
+{
+    enum err err = query_column_names_add(engine, name);
+    if (err)
+        return query_engine_fail(engine, err == ERR_NO_MEMORY ? SQLITE_NOMEM : result);
+    for (struct query_topic *topic = engine->topics; topic && !err; topic = topic->next)
+        if (topic->is_changed)
+            err = recreate_topic_table(engine, topic);
+    return err;
+}
+
+/* Creates the table or column that SQLite reports as missing. Other errors fail the query. */
+static enum err create_missing(struct query_engine *engine, int result)
+{
+    static const char missing[] = "no such table: ";
+    const char *message = sqlite3_errmsg(engine->db);
+    char name[NAME_SIZE_MAX];
+    struct slice column = result == SQLITE_ERROR ? missing_column(engine, message) : SLICE_NULL;
+    if (column.size > 0)
+        return create_column(engine, column, result);
+    if (result != SQLITE_ERROR || strncmp(message, missing, sizeof(missing) - 1) != 0)
+        return query_engine_fail(engine, result);
+    message += sizeof(missing) - 1;
+    if (strlen(message) >= sizeof(name))
+        return query_engine_fail(engine, result);
+    if (engine->table_count++ == QUERY_ENGINE_TABLES_MAX) {
+        diag_set(&engine->meter->diag, "The query has more than %d tables.",
+                 QUERY_ENGINE_TABLES_MAX);
+        return fail(engine, ERR_LIMIT);
+    }
+    memcpy(name, message, strlen(message) + 1);
+    return sqlite3_strnicmp(name, "sys.", 4) == 0 ? create_system_table(engine, name + 4)
+                                                  : create_topic_table(engine, name);
+}
+
+/* --- the query -------------------------------------------------------------------------------- */
+
+static enum err check_statement(struct query_engine *engine, sqlite3_stmt *statement,
+                                const char *rest)
+{
+    struct query_meter *meter = engine->meter;
+    sqlite3_stmt *more = NULL;
+    const char *end = (const char *)engine->sql.data + engine->sql.size;
+    int result = statement ? sqlite3_prepare_v3(engine->db, rest, (int)(end - rest), 0, &more, NULL)
+                           : SQLITE_OK;
+    sqlite3_finalize(more);
+    if (!statement)
+        diag_set(&meter->diag, "The query is empty.");
+    else if (more || result)
+        diag_set(&meter->diag, "Only one statement is allowed per query.");
+    else
+        return ERR_OK;
+    return fail(engine, ERR_INVALID);
+}
+
+/* Returns true if the query only counts and must be prepared again with the weighted count(). */
+static bool begins_counting(struct query_engine *engine)
+{
+    bool may = !engine->is_counting && engine->topics && !engine->topics->next &&
+               engine->system_count == 0;
+    struct query_count count = {.column = QUERY_COLUMN_PARTITION,
+                                .time_column = QUERY_COLUMN_TIMESTAMP};
+    engine->is_counting |= may && query_count_detect(engine->db, engine->text, &count) &&
+                           query_count_set_weight(engine->db, &engine->row_count) == SQLITE_OK;
+    engine->counts_times |= may && count.has_times;
+    return may && engine->is_counting;
+}
+
+enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
+{
+    engine->text = calloc(1, sql.size + 1);
+    if (!engine->text)
+        return query_engine_fail(engine, SQLITE_NOMEM);
+    memcpy(engine->text, sql.data, sql.size);
+    engine->sql = sql = slice_make(engine->text, sql.size);
+    while (query_meter_check(engine->meter)) {
+        const char *rest;
+        sqlite3_stmt *statement;
+        int result = sqlite3_prepare_v3(engine->db, (const char *)sql.data, (int)sql.size, 0,
+                                        &statement, &rest);
+        enum err err =
+            result ? create_missing(engine, result) : check_statement(engine, statement, rest);
+        if (!err && !result && !begins_counting(engine)) {
+            *out = statement;
+            return ERR_OK;
+        }
+        sqlite3_finalize(statement);
+        if (err)
+            return err;
+    }
+    return engine->meter->err;
+}

@@ -1,0 +1,51 @@
+// The in-memory SQLite database of one query, whose tables are topics and system tables.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include <sqlite3.h>
+
+#include "service/query/meter.h"
+#include "service/query/query.h"
+#include "service/query/source.h"
+#include "service/query/table_names.h"
+
+enum query_engine_limit {
+    QUERY_ENGINE_TABLES_MAX = 64, /* per query */
+    QUERY_ENGINE_SQL_SIZE_MAX = 1 << 20,
+};
+
+/* Used only on the query thread. */
+struct query_engine {
+    const struct query_options *options;
+    struct query_reply_queue *replies;
+    struct query_meter *meter;
+    const struct broker_caller *caller;
+    bool is_tail; /* EMIT CHANGES */
+    /* private to the engine */
+    sqlite3 *db;
+    char *text; /* copy of the query text; table names in it may be rewritten */
+    struct slice sql;
+    char spellings[QUERY_TABLE_NAMES_MAX];
+    size_t spelling_count;
+    size_t error_at;            /* byte offset in the text; SIZE_MAX if unknown */
+    struct query_topic *topics; /* topics that the query uses, last opened first */
+    /* system tables used, in order of creation */
+    const struct query_table *systems[QUERY_ENGINE_TABLES_MAX];
+    size_t system_count;
+    size_t table_count; /* topics plus system tables */
+    bool is_counting;  /* count-only query: a row represents many records (service/query/count.h) */
+    bool counts_times; /* the rows also carry a partition's minimum and maximum timestamp */
+    int64_t row_count; /* number of records that the current row represents */
+    struct diag note;  /* warning that the result may be incomplete; empty if none */
+    unsigned progress_count;
+    bool is_trusted; /* the engine's own statements bypass the authorizer */
+};
+
+/* On an error, all these functions set the meter's err and diag. */
+NODISCARD enum err query_engine_open(struct query_engine *engine);
+void query_engine_close(struct query_engine *engine);
+/* Prepares the query, creating a table for each topic that it uses. Call it once per engine. */
+NODISCARD enum err query_engine_prepare(struct query_engine *engine, struct slice sql,
+                                        sqlite3_stmt **out);
+/* Converts a failed SQLite result code into the meter's error, and returns that error. */
+enum err query_engine_fail(struct query_engine *engine, int result);

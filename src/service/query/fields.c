@@ -1,0 +1,216 @@
+// Discovers the fields of a topic's values, and extracts selected fields from a value.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/query/fields.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "service/query/json_scan.h"
+
+void query_fields_deinit(struct query_fields *fields)
+{
+    for (size_t i = 0; i < fields->count; i++)
+        free(fields->list[i].name);
+    free(fields->list);
+    *fields = (struct query_fields){0};
+}
+
+static bool name_is_legal(struct slice name)
+{
+    return name.size > 0 && name.size <= QUERY_FIELDS_NAME_SIZE_MAX &&
+           !memchr(name.data, 0, name.size) && text_is_utf8(name);
+}
+
+static bool is_alike(const struct query_field *field, struct slice name)
+{
+    return field->name_size == name.size &&
+           strncasecmp(field->name, (const char *)name.data, name.size) == 0;
+}
+
+struct query_field *query_fields_find(const struct query_fields *fields, struct slice name)
+{
+    for (size_t i = 0; i < fields->count; i++)
+        if (is_alike(&fields->list[i], name))
+            return &fields->list[i];
+    return NULL;
+}
+
+struct query_field *query_fields_add(struct query_fields *fields, struct slice name)
+{
+    if (fields->count == fields->capacity) {
+        size_t capacity = fields->count * 2 + 8;
+        struct query_field *grown = reallocarray(fields->list, capacity, sizeof(*grown));
+        if (!grown)
+            return NULL;
+        fields->list = grown;
+        fields->capacity = capacity;
+    }
+    char *name_copy = calloc(2, name.size + 1); /* holds the name and the spelling */
+    if (!name_copy)
+        return NULL;
+    struct query_field *field = &fields->list[fields->count++];
+    *field = (struct query_field){
+        .name = name_copy, .spelling = name_copy + name.size + 1, .name_size = (uint32_t)name.size};
+    memcpy(field->name, name.data, name.size);
+    memcpy(field->spelling, name.data, name.size);
+    return field;
+}
+
+/* Steps into the value's object, which may follow a byte-order mark. */
+static bool object_begin(struct slice *value)
+{
+    if (value->size > 3 && memcmp(value->data, "\xef\xbb\xbf", 3) == 0)
+        *value = slice_make(value->data + 3, value->size - 3);
+    return value->data && query_json_begin(value);
+}
+
+/* Returns the unescaped name, or null if an escape is invalid or memory runs out. */
+static struct slice name_of(const struct query_json_member *member, struct text *scratch)
+{
+    return query_json_text(slice_make(member->name.data - 1, member->name.size + 2), scratch);
+}
+
+static bool learn_member(struct query_fields *fields, struct slice name, struct slice value)
+{
+    int64_t integer;
+    enum query_json_kind kind = query_json_kind(value);
+    if (kind == QUERY_JSON_INVALID || !name_is_legal(name))
+        return true;
+    struct query_field *field = query_fields_find(fields, name);
+    if (!field && fields->count >= QUERY_FIELDS_MAX)
+        return true;
+    if (!field)
+        field = query_fields_add(fields, name);
+    if (!field)
+        return false;
+    field->has_spellings |= !slice_equal_text(name, field->name);
+    field->is_ambiguous |= field->has_spellings && field->record == fields->record_count;
+    field->record = fields->record_count;
+    field->seen |= 1u << kind;
+    field->has_fractions |= kind == QUERY_JSON_NUMBER && !query_json_integer(value, &integer);
+    return true;
+}
+
+enum err query_fields_discover(struct query_fields *fields, struct slice value)
+{
+    struct query_json_member member;
+    struct text scratch;
+    bool has_memory = true;
+    if (!object_begin(&value))
+        return ERR_OK;
+    fields->record_count++;
+    text_init(&scratch);
+    while (has_memory && query_json_next(&value, &member))
+        has_memory =
+            learn_member(fields, name_of(&member, &scratch), member.value) && !scratch.failed;
+    text_deinit(&scratch);
+    return has_memory ? ERR_OK : ERR_NO_MEMORY;
+}
+
+/* --- types ------------------------------------------------------------------------------------ */
+
+/* SQLite does not convert values in a column whose declared type contains BLOB, unless it also
+ * contains INT or TEXT. The second word records the type seen in the sample. */
+enum shown { SHOWN_MIXED, SHOWN_INTEGER, SHOWN_REAL, SHOWN_TEXT };
+static const struct {
+    const char *declared;
+    const char *beside_key; /* for comparisons with _key: numeric affinity, except for strings */
+    const char *shown;
+} types[] = {
+    [SHOWN_MIXED] = {"BLOB MIXED", "NUMERIC", ""},
+    [SHOWN_INTEGER] = {"BLOB WHOLE", "NUMERIC WHOLE", "INTEGER"},
+    [SHOWN_REAL] = {"BLOB FRACTION", "NUMERIC FRACTION", "REAL"},
+    [SHOWN_TEXT] = {"BLOB STRING", "BLOB STRING", "TEXT"},
+};
+
+static enum shown shown_of(const struct query_field *field)
+{
+    switch (field->seen & ~(1u << QUERY_JSON_NULL)) {
+    case 1u << QUERY_JSON_BOOL:
+        return SHOWN_INTEGER;
+    case 1u << QUERY_JSON_NUMBER:
+        return field->has_fractions ? SHOWN_REAL : SHOWN_INTEGER;
+    case 1u << QUERY_JSON_TEXT:
+    case 1u << QUERY_JSON_NESTED:
+    case 1u << QUERY_JSON_TEXT | 1u << QUERY_JSON_NESTED:
+        return SHOWN_TEXT;
+    default:
+        return SHOWN_MIXED;
+    }
+}
+
+const char *query_fields_type(const struct query_field *field)
+{
+    enum shown shown = shown_of(field);
+    return field->is_compared_with_key ? types[shown].beside_key : types[shown].declared;
+}
+
+const char *query_fields_reported_type(const char *declared)
+{
+    for (size_t i = 0; i < COUNT_OF(types); i++)
+        if (strcmp(declared, types[i].declared) == 0 || strcmp(declared, types[i].beside_key) == 0)
+            return types[i].shown;
+    return declared;
+}
+
+/* --- extracting ------------------------------------------------------------------------------- */
+
+/* The slow path, for names that contain escapes or differ in case. */
+static void extract_unescaped(struct query_wanted *wanted, struct slice members, bool ignores_case,
+                              struct text *scratch)
+{
+    struct query_json_member member;
+    while (!scratch->failed && query_json_next(&members, &member)) {
+        struct slice name = name_of(&member, scratch);
+        for (size_t i = 0; name.data && i < wanted->count; i++)
+            if (!wanted->values[i].data && is_alike(wanted->fields[i], name) &&
+                (ignores_case || slice_equal_text(name, wanted->fields[i]->spelling)))
+                wanted->values[i] = member.value;
+    }
+}
+
+/* Stores the member and returns true if it is a field not yet found. Sets *has_similar if it might
+ * match one in a different case. */
+static bool extract_member(struct query_wanted *wanted, const struct query_json_member *member,
+                           bool *has_similar)
+{
+    for (size_t i = 0; i < wanted->count; i++) {
+        size_t at =
+            wanted->hint + i < wanted->count ? wanted->hint + i : wanted->hint + i - wanted->count;
+        const struct query_field *field = wanted->fields[at];
+        if (field->name_size != member->name.size || wanted->values[at].data)
+            continue;
+        if (memcmp(field->spelling, member->name.data, member->name.size) != 0) {
+            *has_similar |= (((uint8_t)field->name[0] ^ member->name.data[0]) & ~0x20) == 0;
+            continue;
+        }
+        wanted->values[at] = member->value;
+        wanted->hint = at + 1 == wanted->count ? 0 : at + 1;
+        return true;
+    }
+    return false;
+}
+
+bool query_fields_extract(struct query_wanted *wanted, struct slice value)
+{
+    size_t missing = wanted->count;
+    struct query_json_member member;
+    struct text scratch;
+    bool has_similar = false;
+    for (size_t i = 0; i < wanted->count; i++)
+        wanted->values[i] = SLICE_NULL;
+    if (!object_begin(&value))
+        return true;
+    for (struct slice rest = value; missing > 0 && query_json_scan_next(&rest, &member);)
+        missing -= extract_member(wanted, &member, &has_similar);
+    bool has_escapes = missing > 0 && memchr(value.data, '\\', value.size);
+    if (missing == 0 || (!has_escapes && !has_similar))
+        return true;
+    text_init(&scratch);
+    if (has_escapes)
+        extract_unescaped(wanted, value, false, &scratch);
+    extract_unescaped(wanted, value, true, &scratch);
+    bool has_memory = !scratch.failed;
+    text_deinit(&scratch);
+    return has_memory;
+}

@@ -1,0 +1,59 @@
+// Fields of JSON values as columns: discovered in a sample, and extracted in one pass.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/query/json.h"
+
+enum query_fields_limit {
+    QUERY_FIELDS_MAX = 512,           /* fields discovered in a sample */
+    QUERY_FIELDS_NAME_SIZE_MAX = 128, /* longest field name accepted from a sample */
+    QUERY_FIELDS_NAMED_MAX =
+        1900, /* including fields that the query names; SQLite allows 2,000 columns */
+};
+
+struct query_field {
+    char *name;     /* column name: unescaped UTF-8, unique even if case is ignored */
+    char *spelling; /* preferred member name in a value; may differ from name in case */
+    uint32_t name_size;
+    uint32_t seen;   /* bit n: a value of enum query_json_kind n was seen */
+    uint64_t record; /* number of the last sampled record that had the field */
+    bool has_fractions;
+    bool has_spellings; /* the sample has variants of the name that differ in case */
+    bool is_ambiguous;  /* a single record has variants that differ in case */
+    bool is_named;      /* the query uses the field */
+    bool is_compared_with_key;
+};
+
+struct query_fields {
+    struct query_field *list;
+    size_t count;
+    size_t capacity;
+    uint64_t record_count; /* number of records sampled */
+};
+
+void query_fields_deinit(struct query_fields *fields);
+/* Records the names and types of the value's members; a value that is not an object is ignored.
+ * Errors: ERR_NO_MEMORY. */
+NODISCARD enum err query_fields_discover(struct query_fields *fields, struct slice value);
+/* Finds a field, ignoring ASCII case as SQL does. Returns NULL if it is not found. */
+struct query_field *query_fields_find(const struct query_fields *fields, struct slice name);
+/* Adds a field, which may move the others in memory. Returns NULL if out of memory. */
+struct query_field *query_fields_add(struct query_fields *fields, struct slice name);
+/* Returns the type to declare to SQLite. The type causes no conversions, so each value keeps the
+ * type it has in its record. The exception is a comparison with _key, where a number equals the
+ * string of its digits. */
+const char *query_fields_type(const struct query_field *field);
+/* Returns the type to report to clients. For a field, it describes the sample: "INTEGER", "REAL",
+ * "TEXT", or "" for mixed types. */
+const char *query_fields_reported_type(const char *declared);
+
+/* The fields that one query uses. */
+struct query_wanted {
+    const struct query_field **fields;
+    struct slice *values; /* values in the current record; null if the field is absent */
+    size_t count;
+    size_t hint; /* index of the field that probably comes next */
+};
+/* Sets values, and stops when all are found. A member with the field's exact spelling is preferred
+ * to one that differs in case. Returns false if memory runs out. */
+NODISCARD bool query_fields_extract(struct query_wanted *wanted, struct slice value);

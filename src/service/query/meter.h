@@ -1,0 +1,43 @@
+// Resource accounting and limits for a query.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include <stdatomic.h>
+
+#include "lib/base/budget.h"
+#include "lib/base/err.h"
+#include "lib/reactor/reactor.h"
+
+/* Memory of all queries, as charged to the budget. */
+struct query_memory {
+    struct budget *budget;
+    _Atomic size_t sqlite; /* bytes currently charged for SQLite */
+};
+
+struct query_meter {
+    struct os *os;
+    struct query_memory *memory;
+    _Atomic bool is_cancelled; /* set by core 0 */
+    uint64_t deadline_ns;      /* 0: no deadline */
+    /* Called periodically while the query runs. May be NULL. */
+    void (*on_tick)(struct query_meter *meter, uint64_t now_ns);
+    uint64_t records; /* records scanned */
+    uint64_t bytes;
+    uint64_t bytes_max;
+    enum err err; /* reason why the query stops; diag has the message */
+    struct diag diag;
+};
+
+/* Returns false if the query must stop; err and diag then have the reason. */
+NODISCARD bool query_meter_check(struct query_meter *meter);
+/* SQLite checks for an interrupt only in loops, but a long sequence of calls on large values
+ * allocates memory or reads temporary files. These operations fail for a query that is cancelled or
+ * past its deadline. */
+/* Call before sqlite3_initialize. */
+void query_meter_watch_allocations(void);
+/* Sets the query that the calling thread is running, or NULL. */
+void query_meter_set_current(struct query_meter *meter);
+/* Returns false if the thread's current query must stop; its meter has the reason. */
+NODISCARD bool query_meter_check_current(void);
+/* Charges SQLite's current memory use, even if that exceeds the budget. */
+void query_meter_settle(struct query_memory *memory);

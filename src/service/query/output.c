@@ -1,0 +1,209 @@
+// Writes the rows of a statement as JSON for programs, or as CSV for spreadsheets.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/query/output.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "lib/base/base64.h"
+#include "lib/base/digits.h"
+#include "service/query/fields.h"
+
+/* Makes a column name unique: a second id becomes id:1, as in SQLite's subqueries. */
+static void unique_name(sqlite3_stmt *statement, int column, struct text *out)
+{
+    const char *name = sqlite3_column_name(statement, column);
+    unsigned before = 0;
+    for (int i = 0; i < column; i++)
+        before += strcmp(sqlite3_column_name(statement, i), name) == 0;
+    text_add_text(out, name);
+    if (before > 0)
+        text_add_format(out, ":%u", before);
+}
+
+static void add_cell(struct text *out, struct slice text)
+{
+    bool is_quoted = false;
+    for (size_t i = 0; i < text.size && !is_quoted; i++)
+        is_quoted = strchr("\",\r\n;\t", text.data[i]) != NULL;
+    if (!is_quoted) {
+        text_add(out, text);
+        return;
+    }
+    text_add_text(out, "\"");
+    for (size_t i = 0; i < text.size; i++)
+        text_add(out, text.data[i] == '"' ? SLICE_LITERAL("\"\"") : slice_make(&text.data[i], 1));
+    text_add_text(out, "\"");
+}
+
+/* Prefixes an apostrophe to a string that a spreadsheet would execute as a formula. */
+static void add_csv_text(struct text *out, struct slice text)
+{
+    bool is_formula = text.size > 0 && strchr("=+-@\t\r", text.data[0]);
+    if (!is_formula) {
+        add_cell(out, text);
+        return;
+    }
+    struct text safe;
+    text_init(&safe);
+    text_add_text(&safe, "'");
+    text_add(&safe, text);
+    add_cell(out, text_slice(&safe));
+    out->failed |= safe.failed;
+    text_deinit(&safe);
+}
+
+enum err query_output_init(struct query_output *output, enum query_format format,
+                           sqlite3_stmt *statement)
+{
+    *output = (struct query_output){.format = format, .count = sqlite3_column_count(statement)};
+    text_init(&output->text);
+    output->names = calloc((size_t)output->count + 1, sizeof(*output->names));
+    if (!output->names)
+        return ERR_NO_MEMORY;
+    struct text name;
+    text_init(&name);
+    for (int i = 0; i < output->count; i++) {
+        text_clear(&name);
+        unique_name(statement, i, &name);
+        text_init(&output->names[i]);
+        text_add_text(&output->names[i], i ? "," : "{");
+        text_add_json(&output->names[i], text_slice(&name));
+        text_add_text(&output->names[i], ":");
+        if (format == QUERY_FORMAT_CSV) {
+            text_add_text(&output->text, i ? "," : "");
+            add_csv_text(&output->text, text_slice(&name));
+        }
+        output->text.failed |= output->names[i].failed || name.failed;
+    }
+    text_deinit(&name);
+    if (format == QUERY_FORMAT_CSV)
+        text_add_text(&output->text, "\r\n");
+    return output->text.failed ? ERR_NO_MEMORY : ERR_OK;
+}
+
+void query_output_deinit(struct query_output *output)
+{
+    for (int i = 0; i < output->count && output->names; i++)
+        text_deinit(&output->names[i]);
+    free(output->names);
+    text_deinit(&output->text);
+    *output = (struct query_output){0};
+}
+
+void query_output_add_columns(struct query_output *output, sqlite3_stmt *statement)
+{
+    struct text *out = &output->text;
+    text_add_text(out, "{\"@columns\":[");
+    for (int i = 0; i < output->count; i++) {
+        const struct text *name = &output->names[i];
+        const char *type = sqlite3_column_decltype(statement, i);
+        text_add_text(out, i ? ",{\"name\":" : "{\"name\":");
+        text_add(out, slice_make(name->data + 1, name->size - 2));
+        text_add_text(out, ",\"type\":");
+        text_add_json(out, slice_text(type ? query_fields_reported_type(type) : ""));
+        text_add_text(out, "}");
+    }
+    text_add_text(out, "]}\n");
+}
+
+/* --- rows ------------------------------------------------------------------------------------- */
+
+static void add_integer(struct text *out, int64_t number)
+{
+    if (number < 0)
+        text_add_text(out, "-");
+    digits_add(out, number < 0 ? -(uint64_t)number : (uint64_t)number);
+}
+
+/* Uses 15 significant digits, or 17 if that is needed to read back the same number. */
+static void add_real(struct text *out, double number)
+{
+    char text[40];
+    (void)snprintf(text, sizeof(text), "%.15g", number);
+    if (strtod(text, NULL) != number)
+        (void)snprintf(text, sizeof(text), "%.17g", number);
+    text_add_text(out, text);
+    if (!strpbrk(text, ".en"))
+        text_add_text(out, ".0");
+}
+
+static void add_base64(struct text *out, struct slice bytes)
+{
+    uint8_t *text = malloc(base64_size(bytes.size) + 1);
+    out->failed |= !text;
+    if (text)
+        text_add(out, slice_make(text, base64_write(bytes, BASE64_PADDED, text)));
+    free(text);
+}
+
+static struct slice text_of(sqlite3_stmt *statement, int column)
+{
+    const void *data = sqlite3_column_type(statement, column) == SQLITE_BLOB
+                           ? sqlite3_column_blob(statement, column)
+                           : sqlite3_column_text(statement, column);
+    return slice_make(data ? data : "", (size_t)sqlite3_column_bytes(statement, column));
+}
+
+static void add_json(struct text *out, sqlite3_stmt *statement, int column)
+{
+    switch (sqlite3_column_type(statement, column)) {
+    case SQLITE_INTEGER:
+        add_integer(out, sqlite3_column_int64(statement, column));
+        break;
+    case SQLITE_FLOAT: {
+        double number = sqlite3_column_double(statement, column);
+        if (isfinite(number))
+            add_real(out, number);
+        else
+            text_add_text(out, "null");
+        break;
+    }
+    case SQLITE_TEXT:
+        text_add_json(out, text_of(statement, column));
+        break;
+    case SQLITE_BLOB:
+        text_add_text(out, "{\"base64\":\"");
+        add_base64(out, text_of(statement, column));
+        text_add_text(out, "\"}");
+        break;
+    default:
+        text_add_text(out, "null");
+    }
+}
+
+static void add_csv(struct text *out, sqlite3_stmt *statement, int column)
+{
+    switch (sqlite3_column_type(statement, column)) {
+    case SQLITE_INTEGER:
+        add_integer(out, sqlite3_column_int64(statement, column));
+        break;
+    case SQLITE_FLOAT:
+        add_real(out, sqlite3_column_double(statement, column));
+        break;
+    case SQLITE_TEXT:
+        add_csv_text(out, text_of(statement, column));
+        break;
+    case SQLITE_BLOB:
+        add_base64(out, text_of(statement, column));
+        break;
+    default:
+        break;
+    }
+}
+
+void query_output_add_row(struct query_output *output, sqlite3_stmt *statement)
+{
+    struct text *out = &output->text;
+    for (int i = 0; i < output->count; i++) {
+        if (output->format == QUERY_FORMAT_CSV) {
+            text_add_text(out, i ? "," : "");
+            add_csv(out, statement, i);
+        } else {
+            text_add(out, text_slice(&output->names[i]));
+            add_json(out, statement, i);
+        }
+    }
+    text_add_text(out, output->format == QUERY_FORMAT_CSV ? "\r\n" : "}\n");
+}

@@ -1,0 +1,24 @@
+// Formats result rows as JSON lines or CSV.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include <sqlite3.h>
+
+#include "lib/base/text.h"
+#include "service/query/query.h"
+
+struct query_output {
+    enum query_format format;
+    struct text *names; /* JSON: each column's key, with quotes and colon */
+    int count;
+    struct text text; /* output that has not been sent yet */
+};
+
+/* Errors: ERR_NO_MEMORY. */
+NODISCARD enum err query_output_init(struct query_output *output, enum query_format format,
+                                     sqlite3_stmt *statement);
+void query_output_deinit(struct query_output *output);
+/* Appends the column list, such as {"@columns":[{"name":"total","type":"REAL"}]}. */
+void query_output_add_columns(struct query_output *output, sqlite3_stmt *statement);
+/* Appends the current row. Sets text.failed if out of memory. */
+void query_output_add_row(struct query_output *output, sqlite3_stmt *statement);

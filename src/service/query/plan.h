@@ -1,0 +1,62 @@
+// Query planning: the conditions and ordering that SQLite pushes down to a topic's log.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include <sqlite3.h>
+
+#include "service/query/batches.h"
+
+/* Columns of every topic; fields of its JSON values follow. */
+enum query_column {
+    QUERY_COLUMN_TOPIC,
+    QUERY_COLUMN_PARTITION,
+    QUERY_COLUMN_OFFSET,
+    QUERY_COLUMN_TIMESTAMP,
+    QUERY_COLUMN_KEY,
+    QUERY_COLUMN_VALUE,
+    QUERY_COLUMN_HEADERS,
+    QUERY_COLUMN_SUBJECT,
+    QUERY_COLUMN_SIZE,
+    QUERY_COLUMN_RAW_KEY, /* the stored bytes; hidden from SELECT * */
+    QUERY_COLUMN_RAW_VALUE,
+    QUERY_COLUMN_RAW_HEADERS,
+    QUERY_COLUMN_TIME_TYPES,
+    QUERY_COLUMN_FIELDS,
+};
+
+enum query_plan_order {
+    QUERY_PLAN_ANY = 0, /* one partition after another, each in ascending order */
+    QUERY_PLAN_BACKWARD = 1,
+    QUERY_PLAN_MERGED = 2, /* all partitions merged by offset */
+    QUERY_PLAN_RECENT = 4, /* by timestamp, newest first; see service/query/recent.h */
+};
+
+enum query_plan_limit {
+    QUERY_PLAN_MERGED_MAX = 64, /* maximum number of merged partitions; each needs buffers */
+};
+
+/* Topic statistics for query_plan_choose(), which implements SQLite's xBestIndex. */
+struct query_plan_topic {
+    uint32_t partition_count;
+    int64_t record_count; /* estimate over all partitions */
+};
+NODISCARD int query_plan_choose(const struct query_plan_topic *topic, sqlite3_index_info *info);
+
+/* The chosen plan with its values. */
+struct query_plan {
+    uint64_t columns; /* bit n: column n is used; bit 63 covers all higher columns */
+    int order;        /* enum query_plan_order */
+    struct query_range offsets;
+    struct query_range partitions; /* the range [low, high) */
+    sqlite3_value *key;            /* required key; NULL matches any */
+    bool is_key_exact;             /* the key is a constant string, which SQLite does not recheck */
+    int equal_column;              /* column that must have the value equal; -1 if none */
+    sqlite3_value *equal;
+    bool is_narrow;     /* other conditions also restrict the scan */
+    bool is_empty;      /* no record can match */
+    bool has_text_time; /* a lower bound on _timestamp is a non-numeric string */
+};
+void query_plan_read(struct query_plan *plan, int number, const char *text, sqlite3_value **values);
+/* Returns true if _key is TEXT rather than a BLOB. A key with a zero byte is usually a binary
+ * number. */
+bool query_plan_key_is_text(struct slice key);

@@ -1,0 +1,73 @@
+// The common interface of the three schema types: source text, imports and canonical forms.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/arena.h"
+#include "lib/base/text.h"
+
+enum schemas_type { SCHEMAS_AVRO, SCHEMAS_JSON, SCHEMAS_PROTOBUF, SCHEMAS_TYPE_COUNT };
+
+/* A schema that another one refers to. */
+struct schemas_import {
+    struct slice name; /* a type's full name, the text of a $ref, or the path of an import */
+    struct slice text;
+    bool is_direct; /* false: only referenced by another import */
+};
+
+struct schemas_source {
+    enum schemas_type type;
+    struct slice text;
+    const struct schemas_import *imports; /* in dependency order */
+    size_t import_count;
+    uint64_t seed;   /* seed for hash maps */
+    bool folds_maps; /* drop all map entry types of a Protobuf descriptor, even if indexes change */
+};
+
+enum schemas_form {
+    SCHEMAS_FORM_PLAIN,      /* the canonical text that is stored */
+    SCHEMAS_FORM_EQUAL,      /* for equality within a subject; never stored */
+    SCHEMAS_FORM_NORMALIZED, /* with normalize=true */
+    SCHEMAS_FORM_RESOLVED,   /* Avro: with imported types inlined */
+    SCHEMAS_FORM_DESCRIPTOR, /* Protobuf: FileDescriptorProto in base64 */
+};
+
+struct schemas_parsed;
+
+/* "AVRO", "JSON", "PROTOBUF". */
+const char *schemas_parsed_type_name(enum schemas_type type);
+NODISCARD bool schemas_parsed_type_read(struct slice name, enum schemas_type *out);
+
+/* Parses a schema into the arena. On ERR_INVALID, `diag` has the reason. is_lenient, meant for
+ * schemas stored long ago, rejects only schemas that cannot be interpreted. */
+NODISCARD enum err schemas_parsed_create(const struct schemas_source *source, bool is_lenient,
+                                         struct arena *arena, struct schemas_parsed **out,
+                                         struct diag *diag);
+void schemas_parsed_write(const struct schemas_parsed *parsed, enum schemas_form form,
+                          struct arena *arena, struct text *out);
+
+/* Strips the byte order mark that some editors put at the start of a file. */
+struct slice schemas_parsed_without_bom(struct slice text);
+
+/* Sets `diag` to the message, with '%' replaced by the name, and returns ERR_INVALID. */
+enum err schemas_parsed_refuse(struct diag *diag, const char *message, struct slice name);
+
+/* A record key or value, without its schema id. */
+struct schemas_decode_input {
+    struct slice payload;
+    /* Protobuf's message indexes, if a header carries them after the id. Null if the id and the
+     * indexes precede the payload. */
+    struct slice indexes;
+    /* Write each date or timestamp as the name of its Avro logical type instead of a number. */
+    bool names_times;
+};
+/* Appends the payload as JSON. Returns false, leaving partial output, if the payload does not match
+ * the schema. */
+NODISCARD bool schemas_parsed_decode(const struct schemas_parsed *parsed,
+                                     const struct schemas_decode_input *input, struct text *out);
+
+struct schemas_diffs;
+/* Checks whether the reader's schema can read data written with the writer's. Both must have the
+ * same type. allows_properties is compatibilityPolicy LENIENT, for JSON schemas. */
+void schemas_parsed_compare(const struct schemas_parsed *reader,
+                            const struct schemas_parsed *writer, bool allows_properties,
+                            struct schemas_diffs *diffs);

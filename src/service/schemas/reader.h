@@ -1,0 +1,33 @@
+// Record readers: self-contained copies of a schema, looked up by id.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/schemas/decode.h"
+#include "service/schemas/schemas.h"
+
+struct schemas_reader;
+
+struct schemas_reader_find {
+    struct schemas_job job; /* private; its request stays empty */
+    struct schemas_decode_id id;
+    /* Ids are per context, so the context with the subject TOPIC-key or TOPIC-value is preferred.
+     * Must stay valid until done() is called. */
+    struct slice topic;
+    bool is_key;
+    /* Called once, on core 0. The callee owns the reader, which is NULL if there is no such
+     * schema. */
+    void (*done)(struct schemas_reader_find *find, struct schemas_reader *take_reader);
+    struct schemas_reader *reader; /* private */
+};
+/* Call on core 0. */
+void schemas_reader_find(struct schemas *schemas, struct schemas_reader_find *find);
+
+/* The following functions may be called on any thread, but not concurrently. */
+
+/* Appends the payload as JSON. Returns false if it does not match the schema. */
+NODISCARD bool schemas_reader_read(const struct schemas_reader *reader,
+                                   const struct schemas_decode_input *input, struct text *out);
+/* Returns true if the schema is a version of the subject TOPIC-key or TOPIC-value. */
+bool schemas_reader_is_of_topic(const struct schemas_reader *reader);
+/* Accepts NULL. */
+void schemas_reader_free(struct schemas_reader *reader);

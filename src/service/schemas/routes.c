@@ -1,0 +1,193 @@
+// Finds the route for a method and a path.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/schemas/routes.h"
+
+#include "service/schemas/call.h"
+
+void schemas_routes_response_init(struct schemas_response *response)
+{
+    *response = (struct schemas_response){.status = 200};
+    text_init(&response->body);
+    arena_init(&response->arena, 0);
+}
+
+void schemas_routes_response_deinit(struct schemas_response *response)
+{
+    text_deinit(&response->body);
+    arena_deinit(&response->arena);
+}
+
+/* --- constant responses ----------------------------------------------------------------------- */
+
+static void root(struct schemas_call *call)
+{
+    text_add_text(call->out, "{}");
+}
+
+static void cluster_id(struct schemas_call *call)
+{
+    text_add_text(call->out, "{\"scope\":{\"path\":[],\"clusters\":{}},\"id\":\"\"}");
+}
+
+static void server_version(struct schemas_call *call)
+{
+    text_add_text(call->out, "{\"version\":\"leat " LEAT_VERSION "\",\"commitId\":\"\"}");
+}
+
+static void deployment(struct schemas_call *call)
+{
+    text_add_text(call->out, "{\"attributes\":[]}");
+}
+
+static void associations(struct schemas_call *call)
+{
+    text_add_text(call->out, "[]");
+}
+
+/* --- routes ----------------------------------------------------------------------------------- */
+
+/* '*' matches any one path segment. */
+static const struct route {
+    const char *method;
+    const char *path;
+    schemas_route_fn fn;
+    bool is_change;
+} ROUTES[] = {
+    {"GET", "/", root, false},
+    {"POST", "/", root, false},
+    {"GET", "/subjects", schemas_routes_subjects, false},
+    {"GET", "/subjects/*/versions", schemas_routes_versions, false},
+    {"GET", "/subjects/*/versions/*", schemas_routes_version, false},
+    {"GET", "/subjects/*/versions/*/schema", schemas_routes_version_text, false},
+    {"GET", "/subjects/*/versions/*/referencedby", schemas_routes_version_referenced_by, false},
+    {"GET", "/subjects/*/metadata", schemas_routes_version_with_metadata, false},
+    {"POST", "/subjects/*/versions", schemas_routes_register, true},
+    {"POST", "/subjects/*", schemas_routes_lookup, false},
+    {"DELETE", "/subjects/*", schemas_routes_subject_delete, true},
+    {"DELETE", "/subjects/*/versions/*", schemas_routes_version_delete, true},
+    {"GET", "/schemas/ids/*", schemas_routes_id, false},
+    {"GET", "/schemas/ids/*/schema", schemas_routes_id_text, false},
+    {"GET", "/schemas/ids/*/subjects", schemas_routes_id_subjects, false},
+    {"GET", "/schemas/ids/*/versions", schemas_routes_id_versions, false},
+    {"GET", "/schemas/guids/*", schemas_routes_guid, false},
+    {"GET", "/schemas/guids/*/ids", schemas_routes_guid_ids, false},
+    {"GET", "/schemas/types", schemas_routes_types, false},
+    {"GET", "/schemas", schemas_routes_schemas, false},
+    {"POST", "/compatibility/subjects/*/versions", schemas_routes_check, false},
+    {"POST", "/compatibility/subjects/*/versions/*", schemas_routes_check_version, false},
+    {"GET", "/config", schemas_routes_config, false},
+    {"GET", "/config/*", schemas_routes_config, false},
+    {"PUT", "/config", schemas_routes_config_put, true},
+    {"PUT", "/config/*", schemas_routes_config_put, true},
+    {"DELETE", "/config", schemas_routes_config_delete, true},
+    {"DELETE", "/config/*", schemas_routes_config_delete, true},
+    {"GET", "/mode", schemas_routes_mode, false},
+    {"GET", "/mode/*", schemas_routes_mode, false},
+    {"PUT", "/mode", schemas_routes_mode_put, true},
+    {"PUT", "/mode/*", schemas_routes_mode_put, true},
+    {"DELETE", "/mode", schemas_routes_mode_delete, true},
+    {"DELETE", "/mode/*", schemas_routes_mode_delete, true},
+    {"GET", "/contexts", schemas_routes_contexts, false},
+    {"DELETE", "/contexts/*", schemas_routes_context_delete, true},
+    {"GET", "/v1/metadata/id", cluster_id, false},
+    {"GET", "/v1/metadata/version", server_version, false},
+    {"GET", "/v1/metadata/deployment", deployment, false},
+    {"GET", "/associations/resources/*/*", associations, false},
+};
+
+/* Returns the next path segment without its slash, or a null slice at the end. */
+static struct slice step_next(struct slice *path)
+{
+    while (path->size > 0 && path->data[0] == '/')
+        *path = slice_make(path->data + 1, path->size - 1);
+    if (path->size == 0)
+        return SLICE_NULL;
+    const uint8_t *end = memchr(path->data, '/', path->size);
+    struct slice step = slice_make(path->data, end ? (size_t)(end - path->data) : path->size);
+    *path = slice_make(path->data + step.size, path->size - step.size);
+    return step;
+}
+
+static bool path_matches(const char *pattern, struct slice path, struct slice args[3])
+{
+    struct slice wanted = slice_text(pattern);
+    size_t count = 0;
+    for (;;) {
+        struct slice step = step_next(&path);
+        struct slice part = step_next(&wanted);
+        if (!step.data || !part.data)
+            return !step.data && !part.data;
+        if (slice_equal_text(part, "*"))
+            args[count++] = step;
+        else if (!slice_equal(part, step))
+            return false;
+    }
+}
+
+/* Strips a /contexts/NAME prefix and returns the rest of the path. */
+static struct slice context_take(struct slice path, struct slice *out_context)
+{
+    struct slice rest = path;
+    if (!slice_equal_text(slice_or_empty(step_next(&rest)), "contexts"))
+        return path;
+    struct slice context = step_next(&rest);
+    if (!context.data || rest.size < 2)
+        return path;
+    *out_context = context;
+    return rest;
+}
+
+static const struct route *route_find(const struct schemas_request *request,
+                                      struct slice *out_context, struct slice args[3],
+                                      bool *out_has_path)
+{
+    struct slice path = context_take(request->path, out_context);
+    for (size_t i = 0; i < COUNT_OF(ROUTES); i++) {
+        struct slice found[3] = {SLICE_NULL};
+        if (!path_matches(ROUTES[i].path, path, found))
+            continue;
+        *out_has_path = true;
+        memcpy(args, found, sizeof(found));
+        if (slice_equal_text(request->method, ROUTES[i].method))
+            return &ROUTES[i];
+    }
+    return NULL;
+}
+
+bool schemas_routes_is_change(const struct schemas_request *request)
+{
+    struct slice context = SLICE_NULL;
+    struct slice args[3];
+    bool has_path = false;
+    const struct route *route = route_find(request, &context, args, &has_path);
+    return route && route->is_change;
+}
+
+void schemas_routes_serve(struct schemas_state *state, const struct schemas_request *request,
+                          struct schemas_response *response)
+{
+    struct schemas_call call = {
+        .state = state,
+        .request = request,
+        .response = response,
+        .arena = &response->arena,
+        .out = &response->body,
+    };
+    bool has_path = false;
+    const struct route *route = route_find(request, &call.context, call.args, &has_path);
+    for (size_t i = 0; i < COUNT_OF(call.args); i++)
+        if (call.args[i].data)
+            call.args[i] = schemas_call_decode(&call, call.args[i]);
+    if (call.context.data)
+        call.context = schemas_call_decode(&call, call.context);
+    if (route)
+        route->fn(&call);
+    else if (has_path)
+        schemas_call_fail(&call, SCHEMAS_CODE_METHOD, "HTTP 405 Method Not Allowed", SLICE_NULL);
+    else
+        schemas_call_fail(&call, SCHEMAS_CODE_NOT_FOUND, "HTTP 404 Not Found", SLICE_NULL);
+    if (call.out->failed) {
+        call.out->failed = false;
+        schemas_call_fail(&call, SCHEMAS_CODE_NO_MEMORY, "The server is out of memory", SLICE_NULL);
+    }
+}

@@ -1,0 +1,28 @@
+// The audit log: configuration changes and denied requests, as records of an internal topic.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/broker.h"
+#include "lib/base/text.h"
+
+extern const struct broker_module audit_module;
+
+#define AUDIT_TOPIC "__audit_log"
+/* Limit on the bytes of events queued for writing; further events are only counted. */
+#define AUDIT_QUEUE_SIZE_MAX ((size_t)8 << 20)
+/* Limits on the distinct denials tracked per minute. */
+#define AUDIT_REFUSALS_MAX      1024
+#define AUDIT_REFUSALS_SIZE_MAX ((size_t)1 << 20)
+
+enum audit_kind {
+    AUDIT_CHANGE,
+    AUDIT_REFUSAL, /* an identical event within a minute is counted, not written */
+};
+
+/* Whether leat.audit.log is on. */
+bool audit_is_on(struct core *core);
+/* Queues an event; any core may call it. event is one JSON object without secrets, and is
+ * copied. */
+void audit_write(struct core *core, enum audit_kind kind, const struct text *event);
+/* Writes the pending counts. Call on core 0, before the broker drains. */
+void audit_finish(struct core *core);

@@ -1,0 +1,200 @@
+// Members of streams groups: heartbeats, descriptions. KIP-1071.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A streams group is stored in __consumer_offsets like any other group. state/membership/streams.h
+// is its state machine, and responses wait until its records are durable (turn.c).
+#include "state/group/streams.h"
+
+#include "broker/account.h"
+#include "state/group/coordinator.h"
+#include "state/group/settings.h"
+
+struct group_streams_config group_streams_config(struct core *core, struct slice group_id)
+{
+    struct group_settings settings;
+    const struct broker_settings *broker = broker_settings_now(core);
+    group_settings_get(core, group_id, &settings);
+    return (struct group_streams_config){
+        .session_ms = settings.streams_session_timeout_ms,
+        .heartbeat_ms = settings.streams_heartbeat_interval_ms,
+        .interval_ms = settings.streams_assignment_interval_ms,
+        .initial_delay_ms = settings.streams_initial_rebalance_delay_ms,
+        .standby_count =
+            MIN(settings.streams_num_standby_replicas, broker->group_streams_max_standby_replicas),
+        .size_max = broker->group_streams_max_size};
+}
+
+enum err group_streams_delete(struct group_entry *entry)
+{
+    CHECK(entry->streams->members.count == 0);
+    membership_streams_record_none(entry->streams);
+    if (entry->streams->is_broken) {
+        group_turn_void(entry, ERR_NO_MEMORY);
+        return ERR_NO_MEMORY;
+    }
+    group_entry_streams_free(entry);
+    return ERR_OK;
+}
+
+/* --- heartbeats --- */
+
+/* Converts a group without members to a streams group; its offsets are kept. */
+static enum err group_begin(struct group_entry *entry)
+{
+    const struct group *classic = &entry->group;
+    if (entry->consumer || entry->share || classic->members.count > 0 || classic->pending.count > 0)
+        return ERR_NOT_FOUND;
+    if (entry->stored || entry->group_writes > 0) {
+        struct group_append *write = group_turn_write(entry);
+        enum err err = write ? ERR_OK : ERR_NO_MEMORY;
+        if (!err)
+            err = group_write_has_group(write) ? ERR_BUSY : group_write_tombstone(write);
+        if (err)
+            return err;
+    }
+    membership_classic_reset(&entry->group, ERR_REBALANCE);
+    return group_entry_streams_new(entry) ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err heartbeat_apply(struct core *core, struct group_entry *entry,
+                                struct streams_heartbeat *beat)
+{
+    bool is_begun = false;
+    if (!group_turn_is_ready(entry))
+        return ERR_LOADING;
+    if (!entry->streams) {
+        enum err err = beat->member_epoch == 0 ? group_begin(entry) : ERR_NOT_FOUND;
+        if (err == ERR_NOT_FOUND)
+            group_coordinator_diag(&beat->call, "Group", beat->group_id, "is not a streams group");
+        if (err)
+            return err;
+        is_begun = true;
+    }
+    const struct group_streams_config config = group_streams_config(core, beat->group_id);
+    enum err err = membership_streams_heartbeat(entry->streams, beat, &config);
+    if (!err && entry->streams->is_broken)
+        err = ERR_NO_MEMORY;
+    if (err && is_begun) /* undo the group that was created only for this member */
+        group_turn_void(entry, ERR_BUSY);
+    if (!err && beat->member_epoch >= 0)
+        group_internal_topics_create(entry, beat);
+    return err;
+}
+
+static void heartbeat_serve(struct core *core, struct broker_call *call)
+{
+    struct streams_heartbeat *beat = CONTAINER_OF(call, struct streams_heartbeat, call);
+    struct group_partition *partition;
+    bool joins = beat->member_epoch == 0;
+    if (group_coordinator_enter(core, call, beat->group_id, joins, &partition) == STATELOG_WAIT)
+        return;
+    struct group_entry *entry = group_coordinator_find(core, beat->group_id);
+    if (!entry && !joins) {
+        group_coordinator_diag(call, "Streams group", beat->group_id, "not found");
+        broker_call_finish(core, call, ERR_NOT_FOUND);
+        return;
+    }
+    if (!entry)
+        entry = group_entry_new(partition, beat->group_id);
+    if (!entry) {
+        broker_call_finish(core, call, ERR_NO_MEMORY);
+        return;
+    }
+    enum err err = heartbeat_apply(core, entry, beat);
+    group_turn_answer(entry, call, err);
+    group_turn_end(entry);
+    group_entry_settle(entry);
+}
+
+/* --- request validation --- */
+
+static bool topic_is_bad(struct streams_heartbeat *beat, struct slice name)
+{
+    enum broker_topic_name_error fault = broker_topic_name_validate(name);
+    if (fault == BROKER_TOPIC_NAME_OK && !broker_topic_name_is_internal(name) &&
+        broker_account_is_shared(beat->group_id, name))
+        return false;
+    diag_set(&beat->call.diag, "The topology uses an invalid or prohibited topic name: %.*s",
+             (int)MIN(name.size, (size_t)BROKER_TOPIC_NAME_SIZE_MAX), (const char *)name.data);
+    return true;
+}
+
+static bool subtopology_is_bad(struct streams_heartbeat *beat,
+                               const struct streams_subtopology *sub)
+{
+    for (size_t i = 0; i < sub->source_count; i++)
+        if (topic_is_bad(beat, sub->sources[i]))
+            return true;
+    for (size_t i = 0; i < sub->sink_count; i++)
+        if (topic_is_bad(beat, sub->sinks[i]))
+            return true;
+    for (size_t i = 0; i < sub->repartition_count; i++)
+        if (topic_is_bad(beat, sub->repartitions[i].name))
+            return true;
+    for (size_t i = 0; i < sub->changelog_count; i++)
+        if (topic_is_bad(beat, sub->changelogs[i].name))
+            return true;
+    return false;
+}
+
+static enum err heartbeat_validate(struct streams_heartbeat *beat)
+{
+    const struct slice names[] = {beat->member_id,   beat->rack_id,    beat->client_id,
+                                  beat->client_host, beat->process_id, beat->endpoint.host};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (names[i].size > GROUP_ID_SIZE_MAX) {
+            diag_set(&beat->call.diag, "An id or name in the request is too long.");
+            return ERR_INVALID;
+        }
+    enum err err = membership_streams_check(beat);
+    for (size_t s = 0; beat->topology && s < beat->topology->count && !err; s++)
+        if (subtopology_is_bad(beat, &beat->topology->items[s]))
+            err = ERR_TOPOLOGY;
+    return err;
+}
+
+void group_streams_heartbeat(struct core *core, struct streams_heartbeat *beat)
+{
+    beat->status_count = 0;
+    beat->has_tasks = false;
+    beat->has_endpoints = false;
+    enum err err = heartbeat_validate(beat);
+    if (err)
+        broker_call_fail(core, &beat->call, err);
+    else
+        broker_call_to_owner(core, &beat->call, heartbeat_serve);
+}
+
+/* --- describe --- */
+
+static void describe_serve(struct core *core, struct broker_call *call)
+{
+    struct streams_describe *out = CONTAINER_OF(call, struct streams_describe, call);
+    struct group_partition *partition;
+    if (out->group_id.size == 0) {
+        broker_call_finish(core, call, ERR_GROUP_ID);
+        return;
+    }
+    if (group_coordinator_enter(core, call, out->group_id, false, &partition) == STATELOG_WAIT)
+        return;
+    struct group_entry *entry = group_coordinator_find(core, out->group_id);
+    if (!entry) {
+        group_coordinator_diag(call, "Group", out->group_id, "not found");
+        broker_call_finish(core, call, ERR_NOT_FOUND);
+        return;
+    }
+    enum err err = group_turn_is_ready(entry) ? ERR_OK : ERR_LOADING;
+    if (!err && !entry->streams) {
+        group_coordinator_diag(call, "Group", out->group_id, "is not a streams group");
+        err = ERR_NOT_FOUND;
+    }
+    if (!err)
+        err = membership_streams_view_all(entry->streams, out);
+    group_turn_answer(entry, call, err); /* respond only once the described state is durable */
+}
+
+void group_streams_describe(struct core *core, struct streams_describe *describe)
+{
+    describe->member_count = 0;
+    broker_call_to_owner(core, &describe->call, describe_serve);
+}

@@ -1,0 +1,12 @@
+// Members of streams groups: join, tasks, description. KIP-1071.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/broker.h"
+#include "state/membership/streams_calls.h"
+
+/* Calls are served on core 0. Slices stay valid until done. */
+
+void group_streams_heartbeat(struct core *core, struct streams_heartbeat *beat);
+
+void group_streams_describe(struct core *core, struct streams_describe *describe);

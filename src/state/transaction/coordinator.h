@@ -1,0 +1,129 @@
+// The coordinator of all transactions, on core 0; private to this room.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/broker.h"
+#include "broker/statelog/statelog.h"
+#include "state/group/entry.h"
+#include "state/transaction/state.h"
+
+#define TRANSACTION_TOPIC "__transaction_state"
+/* Limit on the time a call is parked while its partition loads. */
+#define TRANSACTION_LOAD_WAIT_MS 1000
+/* Small, for early compaction: the log is read at every start. */
+#define TRANSACTION_SEGMENT_SIZE "1048576"
+/* Delay before a retry: the first, and the limit for its doubling. */
+#define TRANSACTION_RETRY_MS     200
+#define TRANSACTION_RETRY_MS_MAX 10000
+/* Limit on one transaction's markers in flight. */
+#define TRANSACTION_MARKERS_MAX 256
+/* Maximum interval between checks whether an idle transactional id has expired. */
+#define TRANSACTION_CHECK_MS 3600000
+#define TRANSACTION_NEVER_MS INT64_MAX
+
+/* A partition of __transaction_state. */
+struct transaction_partition {
+    struct statelog_partition log;
+    struct transaction_ids *transactions;
+    struct list entries; /* of transaction_entry.node */
+};
+
+/* A transactional id. */
+struct transaction_entry {
+    struct transaction transaction;
+    struct transaction_partition *partition;
+    struct list node;
+    struct core_timer timer;
+    int64_t timer_ms;  /* TRANSACTION_NEVER_MS: not set */
+    int64_t abort_ms;  /* monotonic: timeout of the ongoing transaction */
+    int64_t retry_ms;  /* TRANSACTION_NEVER_MS: no retry due */
+    unsigned failures; /* since the last success */
+    struct list parked;
+    struct list enders; /* EndTxn calls: answered when all partitions have their markers */
+    struct transaction_write *gathering; /* write of added partitions; sent later in this turn */
+    struct core_task gathered;
+    bool is_asking;   /* waits for a producer id */
+    bool is_leaving;  /* its tombstone is in flight */
+    bool is_stale;    /* the durable state is older than the state in memory */
+    bool is_settling; /* transaction_entry_settle() is running */
+    bool is_lost;     /* another node coordinates the id; freed once unreferenced */
+    unsigned markers; /* in flight */
+    unsigned writes;  /* in flight */
+};
+
+struct transaction_ids {
+    struct core *core;
+    struct map by_id;
+    struct statelog log;
+    /* At start all partitions are loaded one by one, to finish decided transactions. */
+    bool is_starting;
+    bool is_draining;                   /* the server is stopping */
+    struct transaction_partition limbo; /* holds the entries with is_lost set */
+    struct core_task start;
+    struct core_timer start_again; /* retries the load after an error */
+};
+
+/* --- coordinator.c --- */
+/* On core 0. */
+struct transaction_ids *transaction_coordinator(struct core *core);
+/* statelog_enter() for the id's partition. */
+enum statelog_entry_result
+transaction_coordinator_enter(struct core *core, struct broker_call *call, struct slice id,
+                              bool create, struct transaction_partition **out_partition);
+int64_t transaction_coordinator_now_ms(const struct transaction_ids *transactions);
+
+/* --- transaction.c --- */
+/* group_above.check */
+enum err transaction_check(struct core *core, const struct group_offset_commit *commit,
+                           int32_t partition);
+
+/* --- load.c --- */
+/* statelog_ops.record and .loaded. */
+enum err transaction_load_record(struct statelog_partition *log, const struct batch_header *header,
+                                 const struct record *record);
+void transaction_load_end(struct statelog_partition *log, enum err err);
+/* statelog_ops.lost */
+void transaction_load_lost(struct statelog_partition *log);
+
+/* --- entry.c --- */
+struct transaction_entry *transaction_entry_find(struct transaction_ids *transactions,
+                                                 struct slice id);
+/* NULL: out of memory or budget. */
+struct transaction_entry *transaction_entry_new(struct transaction_partition *partition,
+                                                struct slice id);
+void transaction_entry_free(struct transaction_entry *entry);
+/* Call when another node has become the id's coordinator. Fails the waiting calls and frees the
+ * entry, now or later. */
+void transaction_entry_lose(struct transaction_entry *entry);
+/* Parks a call that cannot be served now; an add may join adds that are not sent yet. */
+bool transaction_entry_park(struct transaction_entry *entry, struct transaction_call *call,
+                            bool is_add);
+/* Parks the call before all others. */
+void transaction_entry_park_first(struct transaction_entry *entry, struct transaction_call *call);
+/* The call's decision is durable: parks it until readers see the result, see
+ * TRANSACTION_VISIBLE_MS. */
+void transaction_entry_end_park(struct transaction_entry *entry, struct transaction_call *call);
+void transaction_entry_end_answer(struct transaction_entry *entry);
+/* Schedules a retry after a failure. */
+void transaction_entry_retry(struct transaction_entry *entry);
+/* The same for a transition without a call of its own; waiting calls get the error. */
+void transaction_entry_fail(struct transaction_entry *entry, enum err err);
+/* Call after every change of an entry: writes markers, serves parked calls, sets the timer, or
+ * frees the entry if unused. */
+void transaction_entry_settle(struct transaction_entry *entry);
+
+/* --- write.c --- */
+/* Writes next, applies it and answers call (may be NULL). */
+void transaction_write_move(struct transaction_entry *entry, struct transaction_call *call);
+/* The same later in this turn, with one write for all calls. */
+void transaction_write_gather(struct transaction_entry *entry, struct transaction_call *call);
+/* Writes the current state again. */
+void transaction_write_again(struct transaction_entry *entry);
+void transaction_write_tombstone(struct transaction_entry *entry);
+void transaction_write_gathered(struct core *core, struct core_task *task);
+/* Fails the gathered calls with err, without writing them. */
+void transaction_write_drop(struct transaction_entry *entry, enum err err);
+
+/* --- markers.c --- */
+/* Sends the markers that are not in flight. */
+void transaction_markers_send(struct transaction_entry *entry);

@@ -1,0 +1,112 @@
+// The state machine of one transactional id: pure, with time passed in and writes returned.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Empty -> Ongoing -> PrepareCommit -> CompleteCommit -> Ongoing ..., the same with Abort;
+// PrepareAbort also follows Empty and Complete directly (KIP-890: an abort of an empty
+// transaction). Every transition is written as `next` before it takes effect.
+#pragma once
+
+#include "lib/base/budget.h"
+#include "lib/base/map.h"
+#include "state/transaction/transaction.h"
+
+/* The highest epoch given to a producer; the one above is for fencing. */
+#define TRANSACTION_EPOCH_LAST 32766
+
+/* Kafka's numbers, as stored in the log. */
+enum transaction_state {
+    TRANSACTION_EMPTY,
+    TRANSACTION_ONGOING,
+    TRANSACTION_PREPARE_COMMIT,
+    TRANSACTION_PREPARE_ABORT,
+    TRANSACTION_COMPLETE_COMMIT,
+    TRANSACTION_COMPLETE_ABORT,
+    TRANSACTION_DEAD,
+    TRANSACTION_PREPARE_EPOCH_FENCE, /* name only: fencing is a PrepareAbort with a higher epoch */
+    TRANSACTION_STATE_COUNT
+};
+
+struct transaction_value {
+    int64_t producer_id;
+    int64_t producer_id_previous; /* -1: none */
+    int64_t producer_id_next;     /* -1: none; takes effect when the markers are written */
+    int16_t epoch;                /* -1: never issued */
+    int16_t epoch_last;           /* -1: none; the producer's previous epoch, for its retries */
+    int32_t timeout_ms;
+    enum transaction_state state;
+    int64_t start_ms; /* wall clock; -1: none */
+    int64_t update_ms;
+    int16_t version; /* 2: the epoch grew with the decision (KIP-890); else 0 */
+};
+
+/* A partition of the transaction. */
+struct transaction_part {
+    struct list node;
+    struct slice key; /* partition (4 bytes), then the topic's name; its bytes follow */
+    bool is_new;      /* not durable yet */
+    void *marker;     /* in flight; belongs to the owner */
+    size_t size;
+};
+
+struct transaction {
+    struct slice id; /* separately allocated */
+    struct transaction_value now;
+    struct transaction_value next; /* while is_moving */
+    bool is_moving;
+    struct map by_key;
+    struct list parts;
+    struct budget *budget;
+};
+
+/* The next step of a call. */
+enum transaction_step {
+    TRANSACTION_STAY,    /* answer with the error or the present state */
+    TRANSACTION_MOVE,    /* write next, apply it, then answer */
+    TRANSACTION_FENCE,   /* the same, but serve the call again when the transaction is complete */
+    TRANSACTION_WANT_ID, /* serve the call again with a new producer id */
+};
+
+/* ERR_NO_MEMORY. Copies id; now has no epoch yet. */
+NODISCARD enum err transaction_state_init(struct transaction *transaction, struct slice id,
+                                          struct budget *budget, uint64_t seed);
+void transaction_state_deinit(struct transaction *transaction);
+/* Returns to the initial state. */
+void transaction_state_reset(struct transaction *transaction);
+
+/* Steps of calls. Not allowed during a transition (except adds after adds) or before completion. */
+NODISCARD enum err transaction_state_claim(struct transaction *transaction,
+                                           const struct transaction_init *init, int64_t now_ms,
+                                           enum transaction_step *out);
+NODISCARD enum err transaction_state_add(struct transaction *transaction,
+                                         const struct transaction_add *add, int64_t now_ms,
+                                         enum transaction_step *out);
+NODISCARD enum err transaction_state_end(struct transaction *transaction,
+                                         const struct transaction_end *end, int64_t now_ms,
+                                         enum transaction_step *out);
+/* The transaction's timeout has passed: starts PrepareAbort with a higher epoch. */
+void transaction_state_expire(struct transaction *transaction, int64_t now_ms);
+/* All markers are written. Takes effect at once: after a restart the durable state leads to the
+ * same. */
+void transaction_state_complete(struct transaction *transaction, int64_t now_ms);
+/* next is durable (_apply), or could not be written (_forget). */
+void transaction_state_apply(struct transaction *transaction);
+void transaction_state_forget(struct transaction *transaction);
+/* Fills in the producer id and epoch for the answer of EndTxn. */
+void transaction_state_result(const struct transaction *transaction, struct transaction_call *out);
+
+bool transaction_state_is_allowed(enum transaction_state from, enum transaction_state to);
+bool transaction_state_is_prepared(const struct transaction *transaction);
+/* Whether no transaction is open: the id may be deleted once expired. */
+bool transaction_state_is_over(const struct transaction *transaction);
+const char *transaction_state_name(enum transaction_state state);
+
+/* --- its partitions --- */
+struct transaction_part *transaction_part_find(const struct transaction *transaction,
+                                               struct slice topic, int32_t partition);
+/* Finds or adds the partition; NULL: out of memory or budget. */
+struct transaction_part *transaction_part_get(struct transaction *transaction, struct slice topic,
+                                              int32_t partition);
+void transaction_part_remove(struct transaction *transaction, struct transaction_part *part);
+void transaction_part_remove_all(struct transaction *transaction);
+int32_t transaction_part_partition(const struct transaction_part *part);
+struct slice transaction_part_topic(const struct transaction_part *part);

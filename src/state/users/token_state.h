@@ -1,0 +1,19 @@
+// The table of delegation tokens and its records; private to this room.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/table.h"
+#include "state/users/token.h"
+
+extern const struct broker_table_kind users_token_table;
+
+/* Computes the token's HMAC. Returns false if OpenSSL is out of memory. */
+NODISCARD bool users_token_sign(struct slice secret, struct slice id,
+                                uint8_t out[USERS_TOKEN_HMAC_SIZE]);
+
+/* Encodes a token as a DelegationTokenRecord of Kafka's metadata log. */
+void users_token_record_encode(const struct users_token *token, struct text *out);
+/* Appends a name to the encoded renewers of a token. */
+void users_token_record_add_renewer(struct text *renewers, struct slice name);
+/* The strings point into value; the HMAC is not set. ERR_CORRUPT. */
+NODISCARD enum err users_token_record_decode(struct slice value, struct users_token *out);

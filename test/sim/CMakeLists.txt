@@ -1,0 +1,6 @@
+# A cluster of real nodes in one process, on a simulated kernel and under a simulated controller.
+add_executable(sim_cluster_model_test cluster_model_test.c)
+target_compile_options(sim_cluster_model_test PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}/test")
+target_link_libraries(sim_cluster_model_test PRIVATE leat_server cmocka)
+add_test(NAME sim_cluster_model_test COMMAND sim_cluster_model_test)
+set_tests_properties(sim_cluster_model_test PROPERTIES TIMEOUT 300 LABELS unit)

@@ -1,0 +1,351 @@
+// Connections of the model controller: requests from nodes, and pending metadata Fetches.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "sim/cluster_model_controller.h"
+
+#define SNAPSHOT_PIECE_BYTES ((size_t)4000)
+
+/* A node's connection. */
+struct link {
+    struct list node;
+    struct controller *controller;
+    struct conn *conn;
+    bool is_waiting; /* a metadata Fetch is pending */
+    struct wire_kafka_frame frame;
+    int64_t offset; /* fetch offset of the pending request */
+    uint64_t until_ns;
+};
+
+static inline void link_respond(struct link *link, const struct wire_kafka_frame *frame,
+                                const struct kafka_codec *codec, const void *response)
+{
+    int16_t version = frame->header.request_api_version;
+    struct wire_writer w;
+    wire_writer_init_growing(&w);
+    wire_kafka_frame_response_start(&w, frame, version,
+                                    wire_kafka_codec_size(codec, response, version));
+    codec->encode(response, version, &w);
+    ENSURE(link->controller->host.world, w.error == ERR_OK);
+    (void)conn_write(link->conn, wire_writer_output(&w));
+    wire_writer_deinit(&w);
+}
+
+/* --- the metadata ----------------------------------------------------------------------------- */
+
+static inline void metadata_respond(struct link *link, const struct wire_kafka_frame *frame,
+                                    int64_t offset, int16_t error)
+{
+    struct controller *c = link->controller;
+    char host[16];
+    (void)snprintf(host, sizeof(host), "10.0.0.%u", c->host.address);
+    struct kafka_fetch_response_node_endpoint node = {
+        .node_id = CONTROLLER_ID, .host = slice_text(host), .port = CONTROLLER_PORT};
+    struct kafka_fetch_response response;
+    struct kafka_fetch_response_topic topic;
+    struct kafka_fetch_response_partition partition;
+    kafka_fetch_response_init(&response);
+    kafka_fetch_response_topic_init(&topic);
+    kafka_fetch_response_partition_init(&partition);
+    response.responses = &topic;
+    response.responses_count = 1;
+    response.node_endpoints = &node;
+    response.node_endpoints_count = 1;
+    topic.topic_id = (struct uuid){{[15] = 1}};
+    topic.partitions = &partition;
+    topic.partitions_count = 1;
+    partition.error_code = error;
+    partition.current_leader.leader_id = CONTROLLER_ID;
+    partition.current_leader.leader_epoch = c->epoch;
+    if (!error && offset < c->snapshot_end) {
+        partition.snapshot_id.end_offset = c->snapshot_end;
+        partition.snapshot_id.epoch = c->snapshot_epoch;
+    } else if (!error) {
+        partition.high_watermark = c->end;
+        partition.records.bytes = log_from(c, offset);
+        partition.records.size = partition.records.bytes.size;
+    }
+    link_respond(link, frame, &kafka_fetch_response_codec, &response);
+}
+
+static inline void on_metadata(struct link *link, const struct wire_kafka_frame *frame,
+                               struct arena *arena)
+{
+    struct controller *c = link->controller;
+    struct kafka_fetch_request request;
+    ENSURE(c->host.world, kafka_fetch_request_decode(frame->body, frame->header.request_api_version,
+                                                     arena, &request) == ERR_OK);
+    const struct kafka_fetch_request_partition *asked = &request.topics[0].partitions[0];
+    if (asked->current_leader_epoch != c->epoch) {
+        metadata_respond(link, frame, 0, CLUSTER_CODE_FENCED_EPOCH);
+    } else if (asked->fetch_offset < c->end || asked->high_watermark < c->end) {
+        metadata_respond(link, frame, asked->fetch_offset, CLUSTER_CODE_NONE);
+    } else {
+        link->is_waiting = true;
+        link->frame = *frame;
+        link->frame.body = link->frame.header.client_id = SLICE_NULL;
+        link->offset = asked->fetch_offset;
+        link->until_ns = core_now_ns(c->host.core) + (uint64_t)request.max_wait_ms * MS;
+    }
+}
+
+/* Serves the snapshot in chunks, so that a newer snapshot can interrupt the transfer. */
+static inline void on_snapshot(struct link *link, const struct wire_kafka_frame *frame,
+                               struct arena *arena)
+{
+    struct controller *c = link->controller;
+    struct kafka_fetch_snapshot_request request;
+    struct kafka_fetch_snapshot_response response;
+    struct kafka_fetch_snapshot_response_topic_snapshot topic;
+    struct kafka_fetch_snapshot_response_partition_snapshot partition;
+    ENSURE(c->host.world,
+           kafka_fetch_snapshot_request_decode(frame->body, frame->header.request_api_version,
+                                               arena, &request) == ERR_OK);
+    const struct kafka_fetch_snapshot_request_partition_snapshot *asked =
+        &request.topics[0].partitions[0];
+    kafka_fetch_snapshot_response_init(&response);
+    kafka_fetch_snapshot_response_topic_snapshot_init(&topic);
+    kafka_fetch_snapshot_response_partition_snapshot_init(&partition);
+    response.topics = &topic;
+    response.topics_count = 1;
+    topic.name = request.topics[0].name;
+    topic.partitions = &partition;
+    topic.partitions_count = 1;
+    if (asked->snapshot_id.end_offset == c->snapshot_end) {
+        size_t position = (size_t)asked->position;
+        partition.position = asked->position;
+        partition.size = (int64_t)c->snapshot.size;
+        partition.unaligned_records.size = MIN(c->snapshot.size - position, SNAPSHOT_PIECE_BYTES);
+        partition.unaligned_records.bytes =
+            slice_make(c->snapshot.data + position, partition.unaligned_records.size);
+    } else {
+        partition.error_code = CODE_NO_SNAPSHOT;
+    }
+    link_respond(link, frame, &kafka_fetch_snapshot_response_codec, &response);
+}
+
+static inline void links_respond(struct controller *c, bool is_all)
+{
+    list_for_each (node, &c->links) {
+        struct link *link = LIST_ENTRY(node, struct link, node);
+        if (!link->is_waiting || (!is_all && link->until_ns > core_now_ns(c->host.core)))
+            continue;
+        link->is_waiting = false;
+        metadata_respond(link, &link->frame, link->offset, CLUSTER_CODE_NONE);
+    }
+}
+
+static inline void links_wake(struct controller *c)
+{
+    links_respond(c, true);
+}
+
+/* --- other requests --------------------------------------------------------------------------- */
+
+static inline void on_versions(struct link *link, const struct wire_kafka_frame *frame)
+{
+    struct kafka_api_versions_response_api_version keys[] = {
+        {KAFKA_API_FETCH, 4, 18},           {KAFKA_API_API_VERSIONS, 0, 4},
+        {KAFKA_API_ELECT_LEADERS, 0, 2},    {KAFKA_API_ALTER_PARTITION, 2, 3},
+        {KAFKA_API_DESCRIBE_CLUSTER, 0, 2}, {KAFKA_API_BROKER_REGISTRATION, 0, 4},
+        {KAFKA_API_BROKER_HEARTBEAT, 0, 2}, {KAFKA_API_ASSIGN_REPLICAS_TO_DIRS, 0, 0},
+        {KAFKA_API_FETCH_SNAPSHOT, 0, 1},
+    };
+    struct kafka_api_versions_response response;
+    kafka_api_versions_response_init(&response);
+    response.api_keys = keys;
+    response.api_keys_count = COUNT_OF(keys);
+    link_respond(link, frame, &kafka_api_versions_response_codec, &response);
+}
+
+static inline void on_describe(struct link *link, const struct wire_kafka_frame *frame)
+{
+    struct kafka_describe_cluster_response response;
+    kafka_describe_cluster_response_init(&response);
+    response.cluster_id = SLICE_LITERAL(CLUSTER_ID);
+    response.controller_id = CONTROLLER_ID;
+    response.endpoint_type = 2;
+    link_respond(link, frame, &kafka_describe_cluster_response_codec, &response);
+}
+
+/* Nodes request elections only for partitions without a leader. */
+static inline void on_elections(struct link *link, const struct wire_kafka_frame *frame)
+{
+    struct kafka_elect_leaders_response response;
+    kafka_elect_leaders_response_init(&response);
+    leaders_elect(link->controller);
+    records_write(link->controller);
+    link_respond(link, frame, &kafka_elect_leaders_response_codec, &response);
+}
+
+#define DECODE(type)                                                                               \
+    struct kafka_##type##_request request;                                                         \
+    struct kafka_##type##_response response;                                                       \
+    kafka_##type##_response_init(&response);                                                       \
+    ENSURE(c->host.world,                                                                          \
+           kafka_##type##_request_decode(frame->body, frame->header.request_api_version, arena,    \
+                                         &request) == ERR_OK)
+
+static inline void link_take(struct link *link, const struct wire_kafka_frame *frame,
+                             struct arena *arena)
+{
+    struct controller *c = link->controller;
+    switch ((int)frame->api->key) {
+    case KAFKA_API_API_VERSIONS:
+        on_versions(link, frame);
+        return;
+    case KAFKA_API_DESCRIBE_CLUSTER:
+        on_describe(link, frame);
+        return;
+    case KAFKA_API_FETCH:
+        on_metadata(link, frame, arena);
+        return;
+    case KAFKA_API_FETCH_SNAPSHOT:
+        on_snapshot(link, frame, arena);
+        return;
+    case KAFKA_API_ELECT_LEADERS:
+        on_elections(link, frame);
+        return;
+    case KAFKA_API_BROKER_REGISTRATION: {
+        DECODE(broker_registration);
+        response.error_code = on_registration(c, &request, &response);
+        link_respond(link, frame, &kafka_broker_registration_response_codec, &response);
+        return;
+    }
+    case KAFKA_API_BROKER_HEARTBEAT: {
+        DECODE(broker_heartbeat);
+        response.error_code = on_heartbeat(c, &request, &response);
+        link_respond(link, frame, &kafka_broker_heartbeat_response_codec, &response);
+        return;
+    }
+    case KAFKA_API_ALTER_PARTITION: {
+        DECODE(alter_partition);
+        response.error_code = on_alter(c, &request, &response, arena);
+        link_respond(link, frame, &kafka_alter_partition_response_codec, &response);
+        return;
+    }
+    case KAFKA_API_ASSIGN_REPLICAS_TO_DIRS: {
+        DECODE(assign_replicas_to_dirs);
+        response.error_code = on_assign_dirs(c, &request);
+        link_respond(link, frame, &kafka_assign_replicas_to_dirs_response_codec, &response);
+        return;
+    }
+    default:
+        fail_msg("unexpected request to the controller: %s", frame->api->name);
+    }
+}
+
+/* --- connections ------------------------------------------------------------------------------ */
+
+static inline void link_on_open(struct conn *conn, void *arg)
+{
+    struct controller *c = arg;
+    struct link *link = calloc(1, sizeof(*link));
+    ENSURE(c->host.world, link);
+    link->controller = c;
+    link->conn = conn;
+    list_init(&link->node);
+    list_push_back(&c->links, &link->node);
+    conn_set_state(conn, link);
+}
+
+static inline struct conn_taken link_on_input(struct conn *conn, struct buf_range range)
+{
+    struct link *link = conn_state(conn);
+    struct slice input = buf_range_slice(range);
+    struct wire_kafka_frame frame;
+    struct arena arena;
+    if (input.size < 4 || input.size < 4 + be32_get(input.data))
+        return (struct conn_taken){0, input.size < 4 ? 4 : 4 + be32_get(input.data)};
+    size_t size = be32_get(input.data);
+    ENSURE(link->controller->host.world,
+           wire_kafka_frame_parse(slice_make(input.data + 4, size), &frame) == ERR_OK);
+    arena_init(&arena, 0);
+    link_take(link, &frame, &arena);
+    arena_deinit(&arena);
+    return (struct conn_taken){4 + size, 0};
+}
+
+static inline void link_on_close(struct conn *conn, enum conn_close_reason reason)
+{
+    struct link *link = conn_state(conn);
+    list_remove(&link->node);
+    free(link);
+}
+
+/* --- the controller --------------------------------------------------------------------------- */
+
+static inline void controller_timer_run(struct core *core, struct core_timer *timer)
+{
+    struct controller *c = CONTAINER_OF(timer, struct controller, timer);
+    sessions_expire(c);
+    links_respond(c, false);
+    core_timer_set(core, timer, core_now_ns(core) + POLL_MS * MS);
+}
+
+/* Writes the initial records: features, min.insync.replicas, and a topic without leaders. */
+static inline void metadata_begin(struct controller *c)
+{
+    struct cluster_record topic = {.type = CLUSTER_RECORD_TOPIC};
+    feature_add(c, "metadata.version", 30);
+    feature_add(c, "eligible.leader.replicas.version", 1);
+    default_add(c, "min.insync.replicas", "2");
+    records_write(c);
+    if (dice(c->host.world, 2)) /* the topic is newer than the snapshot */
+        snapshot_create(c);
+    kafka_topic_record_init(&topic.topic);
+    topic.topic.name = SLICE_LITERAL(TOPIC_NAME);
+    topic.topic.topic_id = topic_id;
+    record_add(c, &topic);
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        c->partitions[i] = (struct model_partition){.members = 0xe, .in_sync = 0xe, .leader = -1};
+        for (int32_t j = 0; j < BROKERS; j++)
+            c->partitions[i].replicas[j] = 1 + (i + j) % BROKERS;
+        partition_add(c, i);
+    }
+    records_write(c);
+}
+
+static inline void controller_open(struct controller *c, struct world *world)
+{
+    static const struct conn_ops ops = {
+        .on_open = link_on_open, .on_input = link_on_input, .on_close = link_on_close};
+    struct listener_options listen = {
+        .address_size = sizeof(struct sockaddr_in), .ops = &ops, .arg = c};
+    struct diag diag;
+    list_init(&c->links);
+    codec_output_init(&c->log, METADATA_SIZE_MAX);
+    codec_output_init(&c->snapshot, METADATA_SIZE_MAX);
+    build_init(&c->build, METADATA_SIZE_MAX);
+    c->epoch = 1;
+    c->on_grown = links_wake;
+    host_init(&c->host, world, "controller");
+    host_boot(&c->host);
+    host_address(&c->host, CONTROLLER_PORT, &listen.address);
+    ENSURE(world, listener_open(c->host.core, &listen, &c->listener, &diag) == ERR_OK);
+    core_timer_init(&c->timer, controller_timer_run);
+    core_timer_set(c->host.core, &c->timer, 0);
+    metadata_begin(c);
+}
+
+static inline void controller_close(struct controller *c)
+{
+    core_timer_cancel(c->host.core, &c->timer);
+    host_settle(&c->host);
+    host_halt(&c->host);
+    codec_output_deinit(&c->log);
+    codec_output_deinit(&c->snapshot);
+    build_deinit(&c->build);
+}
+
+/* Simulates a controller failover: the metadata stays, and all broker sessions restart. */
+static inline void controller_change(struct controller *c)
+{
+    c->epoch++;
+    for (int32_t id = 1; id <= BROKERS; id++)
+        c->brokers[id].heartbeat_ns = core_now_ns(c->host.core);
+    for (unsigned i = 0; i < c->host.world->host_count; i++)
+        if (c->host.world->hosts[i] != &c->host)
+            os_fake_net_reset(c->host.world->net, c->host.address,
+                              c->host.world->hosts[i]->address);
+}

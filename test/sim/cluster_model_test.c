@@ -1,0 +1,693 @@
+// Three nodes of a cluster on simulated machines, under a model of Kafka's controller.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Each seed is one history: producers and consumers run while machines lose power, pause, fill
+// their disks and flip bits, and the links between them fail. Some histories compact the topic. The
+// controller takes snapshots and changes cluster-wide defaults. LEAT_SEED=<n> runs only that seed,
+// LEAT_SEEDS=<n> runs n seeds starting from it; LEAT_TEST_LOG=1 shows the nodes' logs.
+#include <errno.h>
+
+#include "sim/cluster_model_clients.h"
+#include "sim/cluster_model_links.h"
+#include "sim/cluster_model_logs.h"
+
+#define SEED_COUNT      12
+#define BEGIN_MS        5000
+#define FAULTS_MS       60000
+#define GAP_MS_MAX      4000  /* between two faults */
+#define DURATION_MS_MAX 15000 /* duration of a fault */
+#define HEAL_MS         60000
+#define BACK_MS         15000 /* includes the expiry of the old session */
+#define FOLLOWED_MS     2000
+#define HOUR_MS         3600000
+#define DISK_BYTES      ((uint64_t)1 << 30)
+
+/* Faults injected into a node. */
+enum fault {
+    FAULT_POWER,     /* immediate power loss */
+    FAULT_POWER_CUT, /* power loss at one of the next writes */
+    FAULT_KILL,      /* process killed; the page cache survives */
+    FAULT_STOP,      /* graceful shutdown */
+    FAULT_PAUSE,
+    FAULT_SLOW, /* slow CPU */
+    FAULT_SLOW_DISK,
+    FAULT_FULL_DISK,
+    FAULT_DISK_ERROR, /* one write or sync fails */
+    FAULT_CLOCK,      /* the clock jumps */
+    FAULT_COUNT
+};
+
+struct trial {
+    struct world world;
+    struct controller controller;
+    struct node nodes[BROKERS + 1]; /* by id */
+    struct clients clients;
+    bool keeps_all; /* a cluster-wide default overrides the nodes' retention */
+    bool is_flipped[PARTITIONS];
+    uint64_t compacted; /* records missing from a replica at the end */
+    uint64_t until_ns[BROKERS + 1][FAULT_COUNT];
+    uint64_t cut_until_ns[HOSTS_MAX + 1][HOSTS_MAX + 1]; /* 0 if the link is up */
+};
+
+static uint64_t later_ns(struct trial *t, uint64_t ms_max)
+{
+    return t->world.now_ns + (1 + dice(&t->world, ms_max)) * MS;
+}
+
+/* --- machines --------------------------------------------------------------------------------- */
+
+static bool is_up(const struct node *node)
+{
+    return node->host.reactor != NULL;
+}
+
+/* Unsynced writes may be lost after a power loss, but survive if only the process is killed. */
+static void node_kill(struct trial *t, struct node *node, bool is_power)
+{
+    struct os_fake *fake = node->host.fake;
+    struct os_fake_crash_policy policy = is_power ? OS_FAKE_CRASH_RANDOM : OS_FAKE_CRASH_KEEP_ALL;
+    for (unsigned i = 1; i <= HOSTS_MAX && !is_power; i++)
+        if (i != node->host.address)
+            os_fake_net_reset(t->world.net, node->host.address, i);
+    os_fake_net_power(fake, false);
+    if (!os_fake_power_is_off(fake))
+        os_fake_cut_power(fake, os_fake_operation_count(fake) + 1, false);
+    node_close(node);
+    os_fake_crash(fake, dice(&t->world, UINT64_MAX), policy);
+    t->until_ns[node->id][FAULT_POWER] = later_ns(t, DURATION_MS_MAX);
+}
+
+/* Starts the node; a failed start is retried a little later. */
+static void node_try(struct trial *t, struct node *node)
+{
+    struct os_fake *fake = node->host.fake;
+    if (node_start(node))
+        return;
+    os_fake_crash(fake, dice(&t->world, UINT64_MAX),
+                  os_fake_power_is_off(fake) ? OS_FAKE_CRASH_RANDOM : OS_FAKE_CRASH_KEEP_ALL);
+    t->until_ns[node->id][FAULT_POWER] = later_ns(t, 1000);
+}
+
+static void node_look(struct trial *t, struct node *node)
+{
+    if (!is_up(node)) {
+        if (t->until_ns[node->id][FAULT_POWER] <= t->world.now_ns)
+            node_try(t, node);
+    } else if (os_fake_power_is_off(node->host.fake)) {
+        node_kill(t, node, true);
+    } else if (node->has_left) {
+        node_close(node);
+        os_fake_kill(node->host.fake);
+        t->until_ns[node->id][FAULT_POWER] = later_ns(t, 3000);
+    }
+}
+
+/* --- faults ----------------------------------------------------------------------------------- */
+
+/* Resizes the disk so that free_bytes remain free. */
+static void disk_size_set(struct node *node, uint64_t free_bytes)
+{
+    struct os *os = node->host.os;
+    struct os_space space;
+    os_fake_capacity_set(node->host.fake, DISK_BYTES);
+    ENSURE(node->host.world, os->ops->space(os, "/", &space) == 0);
+    os_fake_capacity_set(node->host.fake, space.total_bytes - space.free_bytes + free_bytes);
+}
+
+static void fault_on_node(struct trial *t, struct node *node)
+{
+    struct os_fake *fake = node->host.fake;
+    struct os *os = node->host.os;
+    enum fault kind = (enum fault)dice(&t->world, FAULT_COUNT);
+    uint64_t until_ns = later_ns(t, DURATION_MS_MAX);
+    t->until_ns[node->id][kind] = until_ns;
+    if (host_logger(&node->host))
+        (void)fprintf(stderr, "%8.3f %-10s gets fault %d until %.3f\n",
+                      (double)t->world.now_ns / 1e9, node->host.name, kind, (double)until_ns / 1e9);
+    switch (kind) {
+    case FAULT_POWER:
+    case FAULT_KILL:
+        node_kill(t, node, kind == FAULT_POWER);
+        break;
+    case FAULT_POWER_CUT:
+        os_fake_cut_power(fake, os_fake_operation_count(fake) + 1 + dice(&t->world, 100),
+                          dice(&t->world, 2));
+        break;
+    case FAULT_STOP:
+        if (!node->is_leaving)
+            node_leave(node);
+        break;
+    case FAULT_PAUSE:
+        node->host.next_turn_ns = until_ns;
+        break;
+    case FAULT_SLOW:
+        node->host.turn_ns = (1 + dice(&t->world, 50)) * MS;
+        break;
+    case FAULT_SLOW_DISK:
+        node->host.worker_ns_max = dice(&t->world, 500) * MS;
+        break;
+    case FAULT_FULL_DISK:
+        node->host.was_full = true;
+        disk_size_set(node, dice(&t->world, (uint64_t)1 << 20));
+        break;
+    case FAULT_DISK_ERROR:
+        node->has_bad_disk = true;
+        os_fake_fault_clear(fake);
+        os_fake_fault_add(
+            fake, &(struct os_fake_fault){.kind = dice(&t->world, 2) ? OS_FAKE_WRITE : OS_FAKE_SYNC,
+                                          .skip = dice(&t->world, 100),
+                                          .count = 1,
+                                          .error = EIO,
+                                          .forget = true});
+        break;
+    default:
+        os_fake_wall_set(fake,
+                         os->ops->wall_ms(os) + (int64_t)dice(&t->world, 2 * HOUR_MS) - HOUR_MS);
+    }
+}
+
+static void link_cut(struct trial *t, unsigned from, unsigned to, uint64_t until_ns)
+{
+    os_fake_net_cut(t->world.net, from, to, true);
+    t->cut_until_ns[from][to] = until_ns;
+}
+
+static void fault_on_net(struct trial *t)
+{
+    unsigned from = 1 + (unsigned)dice(&t->world, t->world.host_count);
+    unsigned to = 1 + (unsigned)dice(&t->world, t->world.host_count);
+    uint64_t until_ns = later_ns(t, DURATION_MS_MAX);
+    switch (dice(&t->world, 5)) {
+    case 0:
+        link_cut(t, to, from, until_ns);
+        link_cut(t, from, to, until_ns);
+        break;
+    case 1:
+        link_cut(t, from, to, until_ns);
+        break;
+    case 2:
+        os_fake_net_reset(t->world.net, from, to);
+        break;
+    case 3:
+        controller_change(&t->controller);
+        break;
+    default:
+        t->controller.host.next_turn_ns = until_ns;
+    }
+}
+
+/* Reassigns a partition, so that a replica is removed and later rebuilt from scratch. */
+static void replicas_move(struct trial *t)
+{
+    unsigned all = (1u << (BROKERS + 1)) - 2;
+    unsigned target = dice(&t->world, 2) ? all : all & ~(1u << (1 + dice(&t->world, BROKERS)));
+    int32_t partition = (int32_t)dice(&t->world, PARTITIONS);
+    reassign(&t->controller, partition, target);
+    if (host_logger(&t->controller.host))
+        (void)fprintf(stderr, "%8.3f %-10s moves partition %d to %x\n",
+                      (double)t->world.now_ns / 1e9, "controller", partition, target);
+}
+
+/* Corrupts each partition at most once, in fully replicated records, so that a good replica
+ * remains. */
+static void damage(struct trial *t)
+{
+    struct node *node = &t->nodes[1 + dice(&t->world, BROKERS)];
+    int32_t partition = (int32_t)dice(&t->world, PARTITIONS);
+    int64_t high_watermark = t->is_flipped[partition] ? 0 : INT64_MAX;
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        const struct cluster_replica *replica = replica_of(&t->nodes[id], partition);
+        high_watermark =
+            MIN(high_watermark,
+                replica ? MIN(replica->mark.high_watermark, store_log_durable(replica->log)) : 0);
+    }
+    if (high_watermark == 0)
+        return;
+    node_kill(t, node, false);
+    t->is_flipped[partition] = bit_flip(node, partition, high_watermark);
+}
+
+static void metadata_change(struct trial *t)
+{
+    static const char *const limits[] = {NULL, "-1", "150000", "400000"};
+    struct controller *c = &t->controller;
+    if (dice(&t->world, 2)) {
+        snapshot_create(c);
+        return;
+    }
+    const char *limit = limits[dice(&t->world, COUNT_OF(limits))];
+    default_add(c, t->keeps_all ? "log.index.interval.bytes" : "log.retention.bytes", limit);
+    records_write(c);
+}
+
+static void fault(struct trial *t)
+{
+    if (dice(&t->world, 6) == 0)
+        metadata_change(t);
+    if (dice(&t->world, 3) == 0)
+        damage(t);
+    if (dice(&t->world, 10) == 0) {
+        replicas_move(t);
+        return;
+    }
+    if (dice(&t->world, 20) == 0) { /* all nodes lose power */
+        for (int32_t id = 1; id <= BROKERS; id++)
+            if (is_up(&t->nodes[id]))
+                node_kill(t, &t->nodes[id], true);
+        return;
+    }
+    struct node *node = &t->nodes[1 + dice(&t->world, BROKERS)];
+    if (dice(&t->world, 2))
+        fault_on_net(t);
+    else if (is_up(node))
+        fault_on_node(t, node);
+}
+
+/* Ends the faults that have expired, or all faults. */
+static void faults_end(struct trial *t, bool is_all)
+{
+    uint64_t now_ns = is_all ? UINT64_MAX : t->world.now_ns;
+    struct os *os = t->clients.host.os; /* its clock is correct */
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        struct node *node = &t->nodes[id];
+        if (is_all) {
+            t->until_ns[id][FAULT_POWER] = 0;
+            node->host.next_turn_ns = 0;
+            os_fake_cut_power(node->host.fake, 0, false);
+            os_fake_wall_set(node->host.fake, os->ops->wall_ms(os));
+        }
+        if (t->until_ns[id][FAULT_FULL_DISK] <= now_ns)
+            os_fake_capacity_set(node->host.fake, DISK_BYTES);
+        if (t->until_ns[id][FAULT_SLOW] <= now_ns)
+            node->host.turn_ns = TURN_NS;
+        if (t->until_ns[id][FAULT_SLOW_DISK] <= now_ns)
+            node->host.worker_ns_max = WORKER_NS;
+    }
+    for (unsigned from = 1; from <= t->world.host_count; from++)
+        for (unsigned to = 1; to <= t->world.host_count; to++)
+            if (t->cut_until_ns[from][to] && t->cut_until_ns[from][to] <= now_ns) {
+                t->cut_until_ns[from][to] = 0;
+                os_fake_net_cut(t->world.net, from, to, false);
+            }
+    if (is_all)
+        t->controller.host.next_turn_ns = 0;
+}
+
+static void run(struct trial *t, uint64_t until_ns)
+{
+    while (world_step(&t->world, until_ns))
+        for (int32_t id = 1; id <= BROKERS; id++)
+            node_look(t, &t->nodes[id]);
+}
+
+/* --- invariants ------------------------------------------------------------------------------- */
+
+static bool is_healed(const struct trial *t)
+{
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        const struct node *node = &t->nodes[id];
+        if (!is_up(node) || node->is_leaving || !is_active(&t->controller, id) ||
+            cluster_lifecycle_epoch(node->cluster->lifecycle) != t->controller.brokers[id].epoch)
+            return false;
+    }
+    for (int32_t i = 0; i < PARTITIONS; i++)
+        if (t->controller.partitions[i].in_sync != 0xe)
+            return false;
+    return true;
+}
+
+static bool is_written(const struct trial *t)
+{
+    return clients_are_done(&t->clients);
+}
+
+static const struct store_log *log_of(const struct node *node, int32_t partition)
+{
+    const struct cluster_replica *replica = replica_of(node, partition);
+    return replica ? replica->log : NULL;
+}
+
+static int64_t start_of(void *arg, int32_t partition)
+{
+    const struct trial *t = arg;
+    int64_t start = 0;
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        const struct store_log *log = log_of(&t->nodes[id], partition);
+        start = MAX(start, log ? store_log_start(log) : 0);
+    }
+    return start;
+}
+
+static bool is_whole(const struct trial *t)
+{
+    for (int32_t i = 0; i < PARTITIONS; i++)
+        for (int32_t id = 1; id <= BROKERS; id++) {
+            const struct store_log *log = log_of(&t->nodes[id], i);
+            if (!log || store_log_durable(log) != store_log_end(log_of(&t->nodes[1], i)) ||
+                !list_empty(&replica_of(&t->nodes[id], i)->mark.damaged_node))
+                return false;
+        }
+    return is_healed(t);
+}
+
+/* Prints the cluster's state, to explain why it has not recovered. */
+static void state_print(const struct trial *t)
+{
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        const struct model_broker *broker = &t->controller.brokers[id];
+        printf("broker %d: %s epoch=%lld fenced=%d leaving=%d seen=%lld of %lld\n", id,
+               is_up(&t->nodes[id]) ? "up" : "down", (long long)broker->epoch, broker->is_fenced,
+               broker->is_leaving, (long long)broker->seen, (long long)t->controller.end);
+    }
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        const struct model_partition *partition = &t->controller.partitions[i];
+        printf("partition %d: leader=%d epoch=%d,%d in sync=%x eligible=%x\n", i, partition->leader,
+               partition->leader_epoch, partition->partition_epoch, partition->in_sync,
+               partition->eligible);
+        for (int32_t id = 1; id <= BROKERS; id++) {
+            const struct store_log *log = log_of(&t->nodes[id], i);
+            if (log)
+                printf("  at %d: from %lld to %lld\n", id, (long long)store_log_start(log),
+                       (long long)store_log_end(log));
+        }
+    }
+    for (unsigned i = 0; i < WRITERS; i++)
+        printf("writer %u: partition=%d made=%u waits=%d leader=%d epoch=%d error=%d\n", i,
+               t->clients.writers[i].partition, t->clients.writers[i].made,
+               t->clients.writers[i].batch.size > 0, t->clients.writers[i].leader,
+               t->clients.writers[i].leader_epoch, t->clients.writers[i].code);
+}
+
+static void run_until(struct trial *t, bool (*is_so)(const struct trial *t), uint64_t until_ns)
+{
+    while (!is_so(t)) {
+        if (t->world.now_ns >= until_ns)
+            state_print(t);
+        ENSURE(&t->world, t->world.now_ns < until_ns);
+        run(t, t->world.now_ns + 100 * MS);
+    }
+}
+
+/* Restarts nodes that have offline partitions after a disk error. */
+static void offline_restart(struct trial *t)
+{
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        struct node *node = &t->nodes[id];
+        bool is_offline = node->has_bad_disk && is_up(node); /* its catalogue may be offline */
+        os_fake_fault_clear(node->host.fake);
+        node->has_bad_disk = false;
+        for (int32_t i = 0; i < PARTITIONS; i++) {
+            const struct store_log *log = log_of(node, i);
+            is_offline |= log && store_log_state(log) != ERR_OK;
+        }
+        if (is_offline)
+            node_kill(t, node, false);
+    }
+}
+
+/* Waits until all replicas are in sync, all pending batches are written, and all replicas have
+ * them. Returns the time taken. */
+static uint64_t heal(struct trial *t)
+{
+    uint64_t begun_ns = t->world.now_ns, until_ns = begun_ns + HEAL_MS * MS;
+    offline_restart(t);
+    faults_end(t, true);
+    for (int32_t i = 0; i < PARTITIONS; i++)
+        reassign(&t->controller, i, (1u << (BROKERS + 1)) - 2);
+    run_until(t, is_healed, until_ns);
+    t->clients.is_over = true;
+    run_until(t, is_written, until_ns);
+    run_until(t, is_whole, until_ns);
+    return t->world.now_ns - begun_ns;
+}
+
+static void read_done(struct store_read *read)
+{
+}
+
+struct span {
+    int64_t from;
+    int64_t to;
+};
+
+/* Reads the span from this node's replica. Returns false if part of it has been deleted or is being
+ * repaired. */
+static bool log_read(struct trial *t, const struct node *node, int32_t partition, struct span span,
+                     struct codec_output *out)
+{
+    struct store_log *log = (struct store_log *)(uintptr_t)log_of(node, partition);
+    int64_t offset = span.from, end = span.to;
+    while (offset < end) {
+        struct store_read read = {.offset = offset,
+                                  .offset_limit = end,
+                                  .size_max = 1 << 20,
+                                  .want_one = true,
+                                  .want_memory = true,
+                                  .result = ERR_AGAIN,
+                                  .done = read_done};
+        enum err err = store_log_read(log, &read);
+        while (err == ERR_AGAIN) {
+            run(t, t->world.now_ns + MS);
+            err = read.result;
+        }
+        if ((err == ERR_OUT_OF_RANGE && offset < store_log_start(log)) || !is_whole(t)) {
+            store_read_release(&read);
+            return false;
+        }
+        if (err)
+            printf("%s reads %d:%lld of %lld to %lld: %s\n", node->host.name, partition,
+                   (long long)offset, (long long)store_log_start(log),
+                   (long long)store_log_end(log), err_name(err));
+        ENSURE(&t->world, err == ERR_OK && read.offset_next > offset);
+        for (unsigned i = 0; i < read.chunk_count; i++)
+            ENSURE(&t->world,
+                   codec_output_add(out, buf_range_slice(read.chunks[i].bytes)) == ERR_OK);
+        offset = read.offset_next;
+        store_read_release(&read);
+    }
+    return true;
+}
+
+/* Checks that each producer's records appear once and in order, including all acknowledged
+ * records. */
+struct counts {
+    struct trial *t;
+    int32_t partition;
+    uint32_t seen[WRITERS + LEADER_ACK_WRITERS];
+};
+
+static void record_count(void *arg, int64_t offset, uint64_t record)
+{
+    struct counts *counts = arg;
+    uint32_t *seen = &counts->seen[(record >> 32) - 1];
+    record_known(&counts->t->clients, counts->partition, offset, record);
+    ENSURE(&counts->t->world,
+           (record >> 32) - 1 >= WRITERS || *seen == 0 || (uint32_t)record == *seen + 1);
+    *seen = (uint32_t)record;
+}
+
+/* Prints the first batches in which two logs differ. */
+static void difference_print(struct slice one, struct slice other)
+{
+    struct batch_header a = {0}, b = {0};
+    while (batch_header_read(one, &a) == ERR_OK && batch_header_read(other, &b) == ERR_OK &&
+           a.size == b.size && memcmp(one.data, other.data, a.size) == 0) {
+        one = slice_make(one.data + a.size, one.size - a.size);
+        other = slice_make(other.data + b.size, other.size - b.size);
+    }
+    printf("offset %lld epoch %d size %u producer %lld, and %lld epoch %d size %u producer %lld\n",
+           (long long)a.base_offset, a.leader_epoch, a.size, (long long)a.producer_id,
+           (long long)b.base_offset, b.leader_epoch, b.size, (long long)b.producer_id);
+}
+
+/* Reads the logs of all replicas, indexed by id, and returns the offset range that was read. */
+static struct span logs_read(struct trial *t, int32_t partition, struct codec_output *logs)
+{
+    for (;;) {
+        run_until(t, is_whole, t->world.now_ns + HEAL_MS * MS);
+        /* late records may follow */
+        struct span span = {start_of(t, partition), store_log_end(log_of(&t->nodes[1], partition))};
+        bool is_there = true;
+        for (int32_t id = 1; id <= BROKERS && is_there; id++) {
+            logs[id].size = 0;
+            is_there = log_read(t, &t->nodes[id], partition, span, &logs[id]);
+        }
+        if (is_there)
+            return span;
+    }
+}
+
+static void log_check_all(struct trial *t, int32_t partition, struct codec_output *logs)
+{
+    struct counts counts = {.t = t, .partition = partition};
+    struct span span = logs_read(t, partition, logs);
+    ENSURE(&t->world, !t->keeps_all || span.from == 0);
+    for (int32_t id = 1; id <= BROKERS && t->clients.is_compacted; id++)
+        t->compacted +=
+            (uint64_t)span.to -
+            survivors_check(&t->clients, partition, slice_make(logs[id].data, logs[id].size));
+    if (t->clients.is_compacted)
+        return;
+    struct slice first = slice_make(logs[1].data, logs[1].size);
+    for (int32_t id = 2; id <= BROKERS; id++) {
+        struct slice other = slice_make(logs[id].data, logs[id].size);
+        if (!slice_equal(first, other)) {
+            state_print(t);
+            difference_print(first, other);
+        }
+        ENSURE(&t->world, slice_equal(first, other));
+    }
+    (void)records_walk(&t->world, first, 0, record_count, &counts);
+    for (unsigned i = 0; i < WRITERS; i++)
+        if (t->clients.writers[i].partition == partition)
+            ENSURE(&t->world, counts.seen[i] == t->clients.writers[i].made ||
+                                  (counts.seen[i] == 0 && span.from > 0));
+}
+
+static void logs_check(struct trial *t)
+{
+    struct codec_output logs[BROKERS + 1];
+    for (int32_t id = 1; id <= BROKERS; id++)
+        codec_output_init(&logs[id], (size_t)64 << 20);
+    for (int32_t i = 0; i < PARTITIONS; i++)
+        log_check_all(t, i, logs);
+    for (int32_t id = 1; id <= BROKERS; id++)
+        codec_output_deinit(&logs[id]);
+}
+
+struct totals {
+    uint64_t acked; /* records */
+    uint64_t read;
+    uint64_t elections;
+    uint64_t deleted; /* by retention */
+    uint64_t compacted;
+    uint64_t flips;
+    uint64_t heal_ns_max;
+};
+
+static struct trial *trial_new(uint64_t seed)
+{
+    struct trial *t = calloc(1, sizeof(*t));
+    world_init(&t->world, seed);
+    controller_open(&t->controller, &t->world);
+    t->keeps_all = dice(&t->world, 2);
+    if (t->keeps_all)
+        default_add(&t->controller, "log.retention.bytes", "-1");
+    t->clients.is_compacted = t->keeps_all && dice(&t->world, 2);
+    if (t->clients.is_compacted) {
+        default_add(&t->controller, "log.cleanup.policy", "compact");
+        default_add(&t->controller, "log.cleaner.min.cleanable.ratio", "0.01");
+    }
+    records_write(&t->controller);
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        node_init(&t->nodes[id], &t->world, id, &t->controller.host);
+        t->nodes[id].settings.log_retention_bytes = 4 * SEGMENT_BYTES;
+        t->clients.nodes[id] = &t->nodes[id].host;
+        ENSURE(&t->world, node_start(&t->nodes[id]));
+    }
+    t->clients.start_of = start_of;
+    t->clients.arg = t;
+    clients_open(&t->clients, &t->world, &t->controller);
+    return t;
+}
+
+static void trial_free(struct trial *t)
+{
+    clients_close(&t->clients);
+    for (int32_t id = 1; id <= BROKERS; id++)
+        node_close(&t->nodes[id]);
+    controller_close(&t->controller);
+    world_deinit(&t->world);
+    free(t);
+}
+
+static void run_seed(uint64_t seed, struct totals *totals)
+{
+    struct trial *t = trial_new(seed);
+    run(t, BEGIN_MS * MS);
+    uint64_t gap_ms_max = dice(&t->world, 4) ? GAP_MS_MAX : GAP_MS_MAX / 10;
+    while (t->world.now_ns < FAULTS_MS * MS) {
+        fault(t);
+        run(t, later_ns(t, gap_ms_max));
+        faults_end(t, false);
+    }
+    uint64_t heal_ns = heal(t);
+    totals->heal_ns_max = MAX(totals->heal_ns_max, heal_ns);
+    logs_check(t);
+    totals->acked += t->clients.acked_count;
+    totals->read += t->clients.read_count;
+    totals->elections += t->controller.election_count;
+    totals->compacted += t->compacted;
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        totals->deleted += (uint64_t)start_of(t, i);
+        totals->flips += t->is_flipped[i];
+    }
+    trial_free(t);
+}
+
+/* Returns true if all followers are fetching the first partition from its leader. */
+static bool is_followed(const struct trial *t)
+{
+    const struct node *node = &t->nodes[t->controller.partitions[0].leader];
+    const struct store_log_key key = {topic_id, 0};
+    const struct cluster_replica *replica = cluster_replicas_find(node->replicas, &key);
+    const struct cluster_isr *isr = replica ? replica->isr : NULL;
+    bool is_so = isr && isr->epoch == t->controller.partitions[0].leader_epoch;
+    for (size_t i = 0; is_so && i < isr->follower_count; i++)
+        is_so = isr->followers[i].end >= 0;
+    return is_so;
+}
+
+/* After a leader's power loss, its followers get neither a response nor a connection reset. The
+ * leader restarts and is re-elected before their requests time out. */
+static void leader_without_power(void **state)
+{
+    struct trial *t = trial_new(1);
+    struct model_partition *partition = &t->controller.partitions[0];
+    run(t, BEGIN_MS * MS);
+    struct node *leader = &t->nodes[partition->leader];
+    run_until(t, is_followed, t->world.now_ns + BEGIN_MS * MS);
+    node_kill(t, leader, true);
+    t->until_ns[leader->id][FAULT_POWER] = t->world.now_ns + 1000 * MS;
+    run(t, t->world.now_ns + 1000 * MS);
+    run_until(t, is_healed, t->world.now_ns + BACK_MS * MS);
+    partition->leader = leader->id;
+    partition->leader_epoch++;
+    partition->partition_epoch++;
+    partition_add(&t->controller, 0);
+    records_write(&t->controller);
+    run_until(t, is_followed, t->world.now_ns + FOLLOWED_MS * MS);
+    trial_free(t);
+}
+
+static uint64_t number_of(const char *name, uint64_t otherwise)
+{
+    const char *text = getenv(name);
+    return text ? strtoull(text, NULL, 10) : otherwise;
+}
+
+static void random_histories(void **state)
+{
+    uint64_t first = number_of("LEAT_SEED", 1);
+    uint64_t count = number_of("LEAT_SEEDS", getenv("LEAT_SEED") ? 1 : SEED_COUNT);
+    struct totals totals = {0};
+    for (uint64_t seed = first; seed < first + count; seed++)
+        run_seed(seed, &totals);
+    print_message("%llu histories: %llu records acknowledged, %llu read, %llu deleted, "
+                  "%llu elections, healed after %.1f s at most\n",
+                  (unsigned long long)count, (unsigned long long)totals.acked,
+                  (unsigned long long)totals.read, (unsigned long long)totals.deleted,
+                  (unsigned long long)totals.elections, (double)totals.heal_ns_max / 1e9);
+    print_message("%llu bits flipped, %llu records compacted\n", (unsigned long long)totals.flips,
+                  (unsigned long long)totals.compacted);
+    assert_true(count < SEED_COUNT || (totals.flips > 0 && totals.compacted > 0));
+    assert_true(totals.acked > 200 * count && totals.read > 200 * count);
+    assert_true(totals.elections >= count);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(leader_without_power),
+                                       cmocka_unit_test(random_histories)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
