@@ -1,4 +1,4 @@
-"""The rows of three brokers: leatd and Apache Kafka under the same Java controller and load."""
+"""Three-broker benchmarks: leatd and Apache Kafka with the same Java controller and load."""
 # SPDX-License-Identifier: Apache-2.0
 import itertools
 import os
@@ -15,10 +15,10 @@ NODES = (1, 2, 3)
 SIDES = ("leatd", "kafka")
 CLUSTER_ID = "4L6g3nShT-eMCtK--X86sw"
 SESSION_MS = 9000  # Kafka's own default
-GONE_S = 40        # longer than any broker is missed
+GONE_S = 40        # longer than it takes to detect a dead broker
 WARM_ROUNDS = 24
-WARM_CALM = 3      # rounds in a row
-RATE_S = 0.002     # between the records whose acknowledgements are watched
+WARM_CALM = 3      # consecutive rounds without improvement that end the warm-up
+RATE_S = 0.002     # interval between the records whose acknowledgements are timed
 GIB = 1 << 30
 CONTROLLER = """process.roles=controller
 node.id=100
@@ -42,8 +42,8 @@ leat.cluster.member=broker
 
 
 class Cluster:
-    """A controller, and three brokers of one kind. Every process may use every CPU, with the same
-    share of it."""
+    """A controller and three brokers of one kind. Every process may use every CPU, with an equal
+    share."""
 
     def __init__(self, bench, side):
         self.bench, self.side = bench, side
@@ -70,7 +70,7 @@ class Cluster:
                 "log_level": 0, "reconnect.backoff.ms": 20, "reconnect.backoff.max.ms": 100}
 
     def start(self, name, text=None):
-        """text: of its settings, when it starts for the first time."""
+        """Starts a node. `text` is its configuration, given only on the first start."""
         file = self.bench.folder / f"{name}.properties"
         is_java = self.side == "kafka" or name == "controller"
         if text:
@@ -79,7 +79,7 @@ class Cluster:
         if text and name == "controller":
             self.bench.run_tool(["java", "-cp", self.jars, "kafka.tools.StorageTool", "format",
                                  "--cluster-id", CLUSTER_ID, "--config", file, "--standalone"])
-        elif text and is_java:  # as that tool would, in no time
+        elif text and is_java:  # writes what StorageTool would, without starting a JVM
             (self.folder / str(name)).mkdir()
             (self.folder / f"{name}/meta.properties").write_text(
                 f"version=1\ncluster.id={CLUSTER_ID}\nnode.id={name}\n")
@@ -89,7 +89,8 @@ class Cluster:
         self.servers[name] = self.bench.launch([str(part) for part in command], pinned=False)
 
     def make_topic(self, name, leader, **config):
-        """Its one partition has a replica on each broker; returns when all are in sync."""
+        """Creates a one-partition topic with a replica on each broker, and waits until all are in
+        sync."""
         at = NODES.index(leader)
         topic = self.client("admin").NewTopic(
             name, 1, replica_assignment=[[*NODES[at:], *NODES[:at]]], config=config)
@@ -101,9 +102,9 @@ class Cluster:
             except self.client().KafkaException as error:
                 if error.args[0].name() == "TOPIC_ALREADY_EXISTS":
                     break
-                time.sleep(0.2)  # a broker is not there yet
+                time.sleep(0.2)  # a broker has not registered yet
         self.await_in_sync(name, until_s)
-        # The leader may learn of it later than who was asked.
+        # The leader may learn of the topic later than the broker that was queried.
         self.bench.outcome(self.bench.generator(
             None, mode="ready", port=self.ports[leader], topic=name, setup="none", pinned=False,
             batch_records=1, seconds=60), self.servers[leader])
@@ -128,7 +129,7 @@ class Cluster:
 
 
 class Produce:
-    """A producer for each broker, which leads one partition, has acks=all and fills its window."""
+    """One producer per broker, with acks=all and a full window. Each broker leads one partition."""
 
     def __init__(self, metrics, **shape):
         self.metrics, self.shape = metrics, shape
@@ -146,7 +147,8 @@ class Produce:
                 "p99_us": max(each["p99_us"] for each in found)}
 
     def warm(self, bench, cluster):
-        """Until no record costs less CPU than before: three JVMs compile for long."""
+        """Runs the load until CPU time per record stops falling: three JVMs take long to
+        compile."""
         best, calm = float("inf"), 0
         for _ in range(WARM_ROUNDS):
             now = self.load(bench, cluster, kafka.WARM_S)["cpu_s_m"]
@@ -169,7 +171,7 @@ class Produce:
 
 
 class Watch:
-    """A producer that sends a record every few milliseconds, and when each was acknowledged."""
+    """A producer that sends a record every few milliseconds and records acknowledgement times."""
 
     def __init__(self, cluster, topic):
         self.producer = cluster.client().Producer({
@@ -186,7 +188,7 @@ class Watch:
             self.producer.poll(RATE_S)
 
     def gap_s(self, begun_s, length_s):
-        """The longest time without an acknowledgement since then, when they have come back."""
+        """Waits until length_s after begun_s; returns the longest gap between acknowledgements."""
         until_s = begun_s + length_s
         while time.monotonic() < until_s:
             time.sleep(0.1)
@@ -200,7 +202,7 @@ class Watch:
 
 
 class End:
-    """The broker that leads is stopped in order, and another one killed."""
+    """Measures the write outage when a leader is stopped cleanly, and when another is killed."""
 
     metrics = (("stop_ms", "ms without writes, stopped", 0), ("kill_ms", "ms, killed", 0))
 
@@ -226,8 +228,8 @@ class End:
 
 
 class CatchUp:
-    """A broker with an empty disk copies a partition from its leader's disk. All brokers have the
-    same disk, so beside it is the rate at which dd copies a file there."""
+    """A broker with an empty disk replicates a partition from its leader's disk. All brokers share
+    one disk, so the rate at which dd copies a file on it is reported for comparison."""
 
     metrics = (("mb_s", "MB/s", 0), ("cpu_s_gb", "CPU s/GB", 2))
 
@@ -259,7 +261,7 @@ class CatchUp:
 
     @staticmethod
     def forget(folder):
-        """The segments, by size: none is in the page cache any more."""
+        """Evicts the segments from the page cache and returns them, sorted by size."""
         os.sync()
         found = sorted(folder.rglob("*.log"), key=lambda path: path.stat().st_size)
         for path in found:
@@ -281,7 +283,7 @@ class CatchUp:
 
     @staticmethod
     def begin(cluster, size):
-        """When the copy has begun: a start takes one program longer than the other."""
+        """Returns the time at which replication begins, to exclude the differing startup times."""
         folder = pathlib.Path(cluster.folder / "3")
         while not any(path.stat().st_blocks > 8192 for path in folder.rglob("*.log")):
             time.sleep(0.005)
@@ -289,7 +291,7 @@ class CatchUp:
 
 
 def rows(load):
-    """The rows; the metrics are the runner's."""
+    """Returns the benchmark rows. `load` lists the runner's metrics."""
     metrics = [each for each in load if each[0] in ("records_s", "cpu_s_m", "p50_us", "p99_us")]
     return {
         "cluster-16k": ("three brokers, three replicas: 100 B records, 16 KiB batches, 5 in flight "

@@ -1,9 +1,9 @@
-// Opens a page in Chromium with an empty cache, and prints when it was there: console.mjs URL WHAT.
+// Prints the load time of a page in Chromium with an empty cache: console.mjs URL WHAT.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The page is there when the first frame is drawn that shows an element matching the selector WHAT.
-// Chromium is driven by its own protocol: a library for tests would watch each request, which slows
-// the browser down.
+// The page counts as loaded at the first frame that shows an element matching the selector WHAT.
+// Chromium is driven over the DevTools protocol: a test library would observe each request, which
+// slows the browser down.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 const LOADS = 9
-const SETTLE_MS = 500 // until the start of a tab is over
+const SETTLE_MS = 500 // time for a new tab to finish starting
 const [url, what] = process.argv.slice(2)
 const profile = mkdtempSync(join(tmpdir(), 'leat-bench-'))
 const browser = spawn('chromium', [
@@ -37,7 +37,7 @@ const call = (method, params = {}, sessionId = undefined) => new Promise((resolv
   browser.stdio[3].write(`${JSON.stringify({ id: calls, method, params, sessionId })}\0`)
 })
 
-/** Runs in the page. A task that a frame posts runs when the frame is drawn. */
+/** Runs in the page. A task posted from a frame callback runs after the frame is drawn. */
 function watch(selector) {
   const { document, MutationObserver, performance, requestAnimationFrame } = globalThis
   const measure = () => ({
@@ -54,7 +54,7 @@ function watch(selector) {
   })
 }
 
-/** In an empty tab without a cache, as somebody has who is about to type an address. */
+/** Loads the page in a blank tab with an empty cache, like a user who types the address. */
 async function load() {
   const { browserContextId } = await call('Target.createBrowserContext')
   const { targetId } = await call('Target.createTarget', { url: 'about:blank', browserContextId })
@@ -72,7 +72,7 @@ async function load() {
 
 const loads = []
 try {
-  await load() // the browser's own start
+  await load() // not counted: includes the browser's startup
   while (loads.length < LOADS) loads.push(await load())
 } finally {
   call('Browser.close')

@@ -1,4 +1,4 @@
-"""The row of the console's first page in Chromium, beside a page of plain text."""
+"""Benchmarks loading the console's first page in Chromium against a plain text page."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
@@ -7,7 +7,7 @@ import subprocess
 FOLDER = pathlib.Path(__file__).resolve().parent
 METRICS = (("p50_ms", "p50 ms", 0), ("max_ms", "slowest ms", 0), ("kb", "kB", 1))
 TOPICS = 8
-# side: (path, what is on the page when it is there)
+# side: (path, selector that matches once the page has loaded)
 PAGES = {"text": ("healthz", "pre"), "leatd": ("", ".stats")}
 
 

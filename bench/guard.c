@@ -1,9 +1,9 @@
-// Measures how long the guard takes to decide about a topic, with few ACLs and with many.
+// Measures the time to authorize access to a topic, with few ACLs and with many.
 // SPDX-License-Identifier: Apache-2.0
 //
-// bench_guard COUNT SECONDS: one line of JSON. Half of the ACLs are for topics, a fifth for
-// prefixes of five lengths, the others for groups; a hundred users share them. The questions are
-// those of a client that reads a thousand topics, one after another.
+// bench_guard COUNT SECONDS prints one line of JSON. Half of the ACLs are for topics, a fifth for
+// prefixes of five lengths, and the rest for groups, spread over a hundred users. The checks
+// simulate a client that reads a thousand topics in turn.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -67,7 +67,7 @@ int main(int count, char **words)
     }
     for (unsigned i = 0; i < TOPICS; i++)
         (void)write_name(&names[i], "orders-eu-", 6, i * 10 % (unsigned)(acls + 10));
-    static struct stats_times times; /* of a thousand questions */
+    static struct stats_times times; /* time per thousand checks */
     uint64_t start_ns = stats_now_ns(), end_ns = start_ns, asked = 0, allowed = 0;
     while (end_ns - start_ns < (uint64_t)seconds * 1000000000) {
         uint64_t before_ns = end_ns;

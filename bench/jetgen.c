@@ -1,8 +1,8 @@
-// Loads JetStream, leatd's or nats-server's, over raw sockets from one thread, and measures it.
+// Single-threaded JetStream load generator for leatd and nats-server, using raw sockets.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Every mode follows a window: something goes out when an answer came in, and what goes out at once
-// goes out in one write.
+// Every mode uses a window: each response allows a new request, and requests that are ready
+// together are sent in one write.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +12,7 @@
 
 #define IN_FLIGHT_MAX 8192
 #define WORKERS_MAX   32
-#define CALLS         100 /* requests to the API at once */
+#define CALLS         100 /* API requests in flight */
 #define SIZE_MAX_OF   (1u << 20)
 #define NS_PER_S      1000000000u
 #define SLOT_DIGITS   4
@@ -47,10 +47,10 @@ struct options {
 
 struct gen {
     struct options options;
-    struct jetpeer calls; /* for requests to the API */
+    struct jetpeer calls; /* connection for API requests */
     struct stats_run run;
     uint64_t end_ns;
-    uint64_t consumers; /* that were made */
+    uint64_t consumers; /* number created so far */
     uint64_t published;
     uint64_t random;
     uint64_t sent_ns[IN_FLIGHT_MAX];
@@ -126,7 +126,7 @@ static void streams_create(struct gen *gen)
     }
 }
 
-/* Asks for it. config: members, each behind a comma. out: its name. */
+/* Requests a new consumer. config: JSON members, each preceded by a comma. out: its name. */
 static void consumer_create(struct gen *gen, const char *config, char out[24])
 {
     char subject[256], body[2048];
@@ -152,9 +152,9 @@ static void run_end(struct gen *gen)
     stats_run_print(&gen->run, gen->options.json);
 }
 
-// --- one request after the other, or several at once ---------------------------------------------
+// --- sequential and pipelined requests -----------------------------------------------------------
 
-/* Writes the number behind text, which it lengthens; digits: at least as many. */
+/* Appends the number to text with at least `digits` digits, and updates *size. */
 static void add_number(char *text, size_t *size, uint64_t number, unsigned digits)
 {
     char memory[24];
@@ -178,7 +178,7 @@ static uint64_t random_next(struct gen *gen)
     return gen->random >> 33;
 }
 
-/* Sends a message to its stream, or asks for one, with the slot's inbox. */
+/* Publishes or requests a message, with the slot's inbox as the reply subject. */
 static void send_slot(struct gen *gen, struct jetpeer *peer, uint64_t slot, uint64_t now_ns)
 {
     const struct options *options = &gen->options;
@@ -204,7 +204,7 @@ static void send_slot(struct gen *gen, struct jetpeer *peer, uint64_t slot, uint
     gen->sent_ns[slot] = now_ns;
 }
 
-/* The slot of an answer, which is no error. */
+/* Returns the slot of a response, which must not be an error. */
 static uint64_t slot_of(const struct gen *gen, const struct jetpeer_message *answer)
 {
     uint64_t slot = 0;
@@ -225,7 +225,7 @@ static bool may_send(const struct gen *gen, uint64_t now_ns)
     return gen->options.seconds ? now_ns < gen->end_ns : gen->published < gen->options.count;
 }
 
-/* Answers that are there; what follows them goes out. Their number. */
+/* Handles the received responses and sends the next requests. Returns the number of responses. */
 static uint64_t window_turn(struct gen *gen, struct jetpeer *peer)
 {
     struct jetpeer_message answer;
@@ -262,13 +262,13 @@ static void run_window(struct gen *gen)
     run_end(gen);
 }
 
-// --- consumers that pull -------------------------------------------------------------------------
+// --- pull consumers ------------------------------------------------------------------------------
 
 struct worker {
     struct jetpeer *peer;
     struct slice inbox;
-    char subject[256]; /* to ask on */
-    uint64_t left;     /* messages that were asked for and are to come */
+    char subject[256]; /* subject for pull requests */
+    uint64_t left;     /* messages requested but not yet received */
     uint64_t asked_ns;
 };
 
@@ -289,7 +289,7 @@ static void worker_ask(struct gen *gen, struct worker *worker, uint64_t now_ns)
     worker->asked_ns = now_ns;
 }
 
-/* Takes what is there; the number of messages. */
+/* Handles the received messages and returns their number. */
 static uint64_t worker_turn(struct gen *gen, struct worker *worker, bool is_acked)
 {
     struct jetpeer_message message;
@@ -297,7 +297,7 @@ static uint64_t worker_turn(struct gen *gen, struct worker *worker, bool is_acke
     if (!jetpeer_read(worker->peer))
         return 0;
     while (jetpeer_next(worker->peer, &message)) {
-        if (!message.reply.data) { /* a status: the request is over */
+        if (!message.reply.data) { /* a status message ends the pull request */
             if (message.header.size < 12 || memcmp(message.header.data + 9, "40", 2) != 0)
                 stats_die_of("no message: %.*s", (int)message.header.size,
                              (const char *)message.header.data);
@@ -324,7 +324,7 @@ static void pull_consumer(struct gen *gen, bool is_acked, char name[24])
     jetpeer_answers(&gen->calls, 1);
 }
 
-/* One consumer after the other reads the whole stream. */
+/* Reads the whole stream repeatedly, each time with a new pull consumer. */
 static void pull_all(struct gen *gen, struct worker *worker)
 {
     const struct options *options = &gen->options;
@@ -364,7 +364,7 @@ static void run_pull(struct gen *gen)
     run_end(gen);
 }
 
-/* One client publishes, others work on what there is, and acknowledge it. */
+/* One client publishes while workers pull the messages and acknowledge them. */
 static void run_work(struct gen *gen)
 {
     struct jetpeer peers[WORKERS_MAX + 1];
@@ -403,7 +403,7 @@ static void run_work(struct gen *gen)
     run_end(gen);
 }
 
-// --- consumers that are sent what there is -------------------------------------------------------
+// --- push consumers ------------------------------------------------------------------------------
 
 static void push_consumer(struct gen *gen, const char *deliver)
 {
@@ -416,7 +416,7 @@ static void push_consumer(struct gen *gen, const char *deliver)
     jetpeer_answers(&gen->calls, 1);
 }
 
-/* Takes what is there, and answers flow control; the number of messages. */
+/* Handles the received messages and replies to flow control. Returns the number of messages. */
 static uint64_t push_turn(struct jetpeer *peer)
 {
     struct jetpeer_message message;
@@ -434,7 +434,7 @@ static uint64_t push_turn(struct jetpeer *peer)
     return count;
 }
 
-/* One consumer after the other is sent the whole stream. */
+/* Reads the whole stream repeatedly, each time with a new push consumer. */
 static void run_push(struct gen *gen)
 {
     struct jetpeer peer;
@@ -453,7 +453,7 @@ static void run_push(struct gen *gen)
     run_end(gen);
 }
 
-/* From one client through the stream to another that watches it, one message at a time. */
+/* Sends one message at a time from a publisher through the stream to a subscriber. */
 static void run_live(struct gen *gen)
 {
     struct jetpeer peers[2];
@@ -495,8 +495,8 @@ static double rss_kb(uint64_t pid)
     return (double)kb;
 }
 
-/* Consumers, each with a subject of its own, that have nothing to do; in turn on the streams, of
- * which nats-server lets each have 1,000. */
+/* Creates idle consumers, each with its own subject. They are spread round-robin over the streams,
+ * because nats-server allows 1,000 per stream. */
 static void run_consumers(struct gen *gen)
 {
     char config[256], name[24], stream[128], number[24] = "";

@@ -1,4 +1,4 @@
-// Speaks as much of NATS as a load on JetStream needs.
+// Implements the part of the NATS protocol that the JetStream load generator needs.
 // SPDX-License-Identifier: Apache-2.0
 #include "bench/jetpeer.h"
 
@@ -56,7 +56,7 @@ static size_t number_of(struct slice text)
     return number;
 }
 
-/* The words of a line; their count. */
+/* Splits a line into words and returns their count. */
 static size_t split(struct slice line, struct slice words[WORDS_MAX])
 {
     size_t count = 0;
@@ -71,7 +71,7 @@ static size_t split(struct slice line, struct slice words[WORDS_MAX])
     return count;
 }
 
-/* A line that is no message. */
+/* Handles a protocol line other than a message. */
 static void take_line(struct jetpeer *peer, struct slice line)
 {
     if (line.data[0] == '-')
@@ -163,7 +163,7 @@ void jetpeer_wait(const struct jetpeer *peers, size_t count)
     for (size_t i = 0; i < count; i++)
         fds[i] = (struct pollfd){peers[i].link.fd, POLLIN, 0};
     if (poll(fds, count, WAIT_MS) == 0)
-        stats_die_of("nothing for %d ms", WAIT_MS);
+        stats_die_of("no data received for %d ms", WAIT_MS);
 }
 
 void jetpeer_ask(struct jetpeer *peer, const char *subject, const char *body)

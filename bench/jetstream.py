@@ -1,4 +1,4 @@
-"""The rows of JetStream: leatd and nats-server under the same load, with bench_jetgen."""
+"""JetStream benchmarks: leatd and nats-server under the same load from bench_jetgen."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
@@ -10,14 +10,14 @@ FLOW = (("records_s", "messages/s", 0), ("cpu_s_m", "CPU s/M messages", 4))
 LATE = (*FLOW, ("p50_us", "p50 us", 0), ("p99_us", "p99 us", 0))
 MEMORY = (*LATE, ("grown_mb", "RSS grown MB", 1))
 IDLE = (("kb_consumer", "kB/consumer", 2), ("idle_cpu_ms_s", "idle CPU ms/s", 3))
-# nats-server acknowledges before anything is synced, unless it is told otherwise; leatd never does.
+# By default nats-server acknowledges before it syncs; leatd never does.
 SYNCS = {"nats-server": "2m", "nats-server+sync": "always"}
 PRELOAD = {"mode": "publish", "in_flight": 4000, "seconds": 0}
 SMALL = 128
 
 
 def servers(bench, has_sync):
-    """{side: (command, environment)} of what can be measured here."""
+    """Returns {side: (command, environment)} for the servers available on this machine."""
     found = {}
     peer = nats.peer_path(bench.arguments.build)
     for side, sync in SYNCS.items() if peer else ():
@@ -31,7 +31,7 @@ def servers(bench, has_sync):
 
 
 class Jetstream:
-    """One load; every side in turn, with a process of its own. before: loads that prepare it."""
+    """Runs one load against each server in turn, in a new process. `before` lists setup loads."""
 
     def __init__(self, metrics=FLOW, before=(), has_sync=False, is_memory=False, **load):
         self.metrics = metrics
@@ -80,7 +80,8 @@ def read(text, count=500_000, metrics=FLOW, **load):
 
 
 def bucket(**more):
-    """What clients ask for to make a key-value bucket, beside name and subject."""
+    """Returns the stream configuration that clients use for a key-value bucket, with name and
+    subject."""
     members = {"max_msgs_per_subject": 1, "allow_rollup_hdrs": True, "deny_delete": True,
                "allow_direct": True, "discard": "new", **more}
     return {"stream": "KV_bench", "subject": "$KV.bench",

@@ -1,16 +1,16 @@
-"""The row of a producer beside a query that reads another topic."""
+"""Benchmarks a producer while a query reads another topic."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
 import threading
 
-# a text that no record has: every record is read and looked at
+# No record contains this string, so every record is read and compared.
 QUERY = "SELECT count(*) AS found FROM old WHERE _value LIKE '%no record has this%'"
 OLD_BATCHES = 1 << 14  # 256 MiB
 
 
 class Reader(threading.Thread):
-    """Asks again as soon as the answer is there."""
+    """Repeats the query as soon as the response arrives."""
 
     def __init__(self, port):
         super().__init__(daemon=True)

@@ -1,4 +1,4 @@
-"""The rows of TLS: what it adds to a request, a connection and a login."""
+"""TLS benchmarks: the overhead per request, per connection and per login."""
 # SPDX-License-Identifier: Apache-2.0
 import re
 import socket
@@ -12,7 +12,7 @@ HELLO = bytes.fromhex("0000000a0012000000000001ffff")  # ApiVersions
 
 
 class Secured:
-    """leatd with a plain port and one with TLS, and a certificate of its own."""
+    """leatd with a plaintext port, a TLS port and a self-signed certificate."""
 
     def serve(self, bench):
         bench.fresh_data()
@@ -31,8 +31,8 @@ class Secured:
 
 
 class Load(Secured):
-    """The same load plain and over TLS. `plain+aes` is the plain one and what `openssl speed` takes
-    for as many bytes."""
+    """Runs the same load in plaintext and over TLS. `plain+aes` is the plaintext cost plus the time
+    that `openssl speed` needs for the same number of bytes."""
 
     metrics = COST
 
@@ -69,7 +69,7 @@ class Load(Secured):
 
 
 class Fetch(Load):
-    """Reads what was written shortly before."""
+    """Fetches recently written records."""
 
     def serve(self, bench):
         server = super().serve(bench)
@@ -81,7 +81,7 @@ class Fetch(Load):
 
 
 class Idle(Secured):
-    """What connections take that have said hello and wait."""
+    """Measures the memory of connections that are idle after one ApiVersions request."""
 
     metrics = (("kb", "KB/connection", 1),)
 
@@ -114,7 +114,7 @@ class Idle(Secured):
 
 
 class Handshakes(Secured):
-    """One client that connects again and again, to leatd and to openssl's server."""
+    """One client reconnects repeatedly, to leatd and to `openssl s_server`."""
 
     metrics = (("per_s", "handshakes/s", 0),)
 

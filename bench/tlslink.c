@@ -1,8 +1,8 @@
-// Passes plain connections on over TLS, so that the load generator, which speaks none, has it.
+// Proxies plaintext connections over TLS, for the load generator, which has no TLS support.
 // SPDX-License-Identifier: Apache-2.0
 //
-// bench_tlslink PORT TO: both on 127.0.0.1. A thread a connection; certificates are not checked.
-// bench_tlslink 0 TO SECONDS: makes connections one after the other, and prints how many a second.
+// bench_tlslink PORT TO: both on 127.0.0.1. One thread per connection; no certificate checks.
+// bench_tlslink 0 TO SECONDS: connects repeatedly and prints the connections per second.
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -46,7 +46,7 @@ static bool send_all(int fd, const uint8_t *data, size_t size)
     return true;
 }
 
-/* Everything that has arrived. False: the end. */
+/* Forwards all available data from the server. Returns false if the connection has ended. */
 static bool pass_back(const struct link *link, uint8_t *piece)
 {
     for (;;) {
@@ -58,7 +58,7 @@ static bool pass_back(const struct link *link, uint8_t *piece)
     }
 }
 
-/* The server may want to be read before it reads on. */
+/* Forwards data to the server, which may stop reading until its own output has been read. */
 static bool pass_on(const struct link *link, const uint8_t *data, int size, uint8_t *piece)
 {
     for (int sent; (sent = SSL_write(link->ssl, data, size)) <= 0;) {

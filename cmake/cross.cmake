@@ -1,5 +1,5 @@
-# Toolchain of a build for another architecture, against Debian packages unpacked into a folder.
-# Wants LEAT_TRIPLET (aarch64-linux-gnu) and LEAT_SYSROOT (the folder).
+# Toolchain file for cross builds against Debian packages unpacked into a directory.
+# Requires LEAT_TRIPLET (such as aarch64-linux-gnu) and LEAT_SYSROOT (that directory).
 set(CMAKE_TRY_COMPILE_PLATFORM_VARIABLES LEAT_TRIPLET LEAT_SYSROOT)
 string(REGEX MATCH "^[^-]+" CMAKE_SYSTEM_PROCESSOR "${LEAT_TRIPLET}")
 set(CMAKE_SYSTEM_NAME Linux)

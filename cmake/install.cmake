@@ -1,4 +1,4 @@
-# What `cmake --install` installs: programs, man pages, completion, unit, configuration, licence.
+# Install rules: programs, man pages, shell completions, systemd unit, configuration, licence.
 include(GNUInstallDirs)
 if(LEAT_FUZZ)
   return()
@@ -14,7 +14,7 @@ install(CODE "set(LEAT_BUILD \"${CMAKE_BINARY_DIR}\")
 set(LEAT_SYSCONFDIR \"${CMAKE_INSTALL_SYSCONFDIR}\")")
 install(SCRIPT cmake/install_service.cmake)
 
-# Man pages and completion are output of the programs: a cross build has them with an emulator only.
+# Man pages and completions come from running the programs, so a cross build needs an emulator.
 if(LEAT_SANITIZE OR LEAT_FUZZ OR LEAT_COVERAGE OR
    (CMAKE_CROSSCOMPILING AND NOT CMAKE_CROSSCOMPILING_EMULATOR))
   return()

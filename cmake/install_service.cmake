@@ -1,4 +1,4 @@
-# Runs during `cmake --install`: the unit, its user, and a configuration where there is none yet.
+# Run by `cmake --install`: installs the systemd unit, its user, and a configuration if none exists.
 set(source ${CMAKE_CURRENT_LIST_DIR}/../etc)
 cmake_path(IS_ABSOLUTE LEAT_SYSCONFDIR is_absolute)
 if(is_absolute)
@@ -9,7 +9,7 @@ else()
   set(folder ${CMAKE_INSTALL_PREFIX}/${LEAT_SYSCONFDIR}/leat)
 endif()
 
-# The unit names the paths of this installation.
+# Substitute this installation's paths into the unit.
 file(READ ${source}/leat.service unit)
 string(REPLACE "/usr/bin/leat" "${CMAKE_INSTALL_PREFIX}/bin/leat" unit "${unit}")
 string(REPLACE "/etc/leat" "${folder}" unit "${unit}")
@@ -19,7 +19,7 @@ file(INSTALL DESTINATION ${CMAKE_INSTALL_PREFIX}/lib/systemd/system
 file(INSTALL DESTINATION ${CMAKE_INSTALL_PREFIX}/lib/sysusers.d
      TYPE FILE FILES ${source}/sysusers.conf RENAME leat.conf)
 
-# A configuration that somebody may have changed stays.
+# Keep an existing configuration, which may have been edited.
 if(EXISTS $ENV{DESTDIR}${folder}/leat.conf)
   message(STATUS "Kept: $ENV{DESTDIR}${folder}/leat.conf")
 else()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Answers the questions of .ci/run: which tests to repeat, which are slow, which files to check."""
+"""Tells .ci/run which tests to repeat, which are slow, and which files to check."""
 # SPDX-License-Identifier: Apache-2.0
 import argparse
 import dataclasses
@@ -27,7 +27,7 @@ class Result:
 
 
 def results_of(log: str) -> list[Result]:
-    """The tests in the output of ctest, each with what it printed if it failed."""
+    """Parses ctest's output into results; those of failed tests include their output."""
     results: list[Result] = []
     for line in log.splitlines():
         if found := RESULT.match(line):

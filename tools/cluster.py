@@ -11,7 +11,7 @@ import urllib.request
 
 CONTROLLER_PORT = 19092
 BROKERS = (1, 2, 3)
-KAFKA_PORT, NATS_PORT, HTTP_PORT = 9091, 4221, 8221  # each broker adds its number
+KAFKA_PORT, NATS_PORT, HTTP_PORT = 9091, 4221, 8221  # each broker adds its id
 START_S = 60
 JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp")
 
@@ -43,7 +43,7 @@ http: "127.0.0.1:{http}"
 
 
 class Cluster:
-    """What is there stays in the folder, and is there again at the next start."""
+    """The cluster's processes. Its data stays in the directory and is reused at the next start."""
 
     def __init__(self, leatd: str, jars: str, folder: pathlib.Path) -> None:
         self.leatd, self.java, self.folder = leatd, (*JAVA, jars), folder
@@ -63,7 +63,7 @@ class Cluster:
         return done.stdout
 
     def launch(self, name: str, command: tuple[str, ...]) -> None:
-        """In a session of its own, so that Ctrl-C reaches this program alone."""
+        """Starts a process in its own session, so that Ctrl-C reaches only this program."""
         with open(self.folder / f"{name}.log", "ab") as log:
             self.processes[name] = subprocess.Popen(command, stdout=log, stderr=log,
                                                     start_new_session=True)
@@ -108,7 +108,7 @@ class Cluster:
         sys.exit("\n".join((f"cluster: {name}: {why}; the end of {path}:", *last)))
 
     def stop(self) -> None:
-        """Brokers first: they leave in order while there is a controller."""
+        """Stops the brokers first, since a clean shutdown needs the controller."""
         names = [name for name in self.processes if name != "controller"]
         for some in (names, ["controller"]):
             for name in some:

@@ -6,7 +6,7 @@ set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
 number=$(sed -n 's/^project(leat VERSION \([0-9.]*\).*/\1/p' "$root/CMakeLists.txt")
 
-# etc/commit: git archive replaces its text by the same three words.
+# In a release archive, git archive has expanded etc/commit to the same three fields.
 if [ -e "$root/.git" ]; then
     words=$(git -C "$root" log -1 --format='%ct %h %(describe:tags)')
 else

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds the web console and makes the C file that puts it into leatd."""
+"""Builds the web console and generates the C file that embeds it in leatd."""
 # SPDX-License-Identifier: Apache-2.0
 import argparse
 import gzip
@@ -24,7 +24,8 @@ ENTRY = '    {{"/{path}", "{type}", "\\"{tag}\\"", {name}, {name}_end, {is_packe
 
 
 def build(npm: str, source: pathlib.Path, work: pathlib.Path) -> None:
-    """Packages and result lie in work; the sources stay as they are."""
+    """Builds in `work`, which receives the npm packages and the output; `source` is not
+    modified."""
     work.mkdir(parents=True, exist_ok=True)
     is_new = False
     for name in ("package.json", "package-lock.json"):
@@ -43,7 +44,7 @@ def run(command: list[str], folder: pathlib.Path) -> None:
 
 
 def embed(built: pathlib.Path) -> str:
-    """The table of the files below a folder, with their compressed bytes."""
+    """Returns C source with a table of the files under `built` and their compressed bytes."""
     text, table = HEAD, ""
     for number, file in enumerate(sorted(path for path in built.rglob("*.*") if path.is_file())):
         if file.suffix not in TYPES:

@@ -21,8 +21,8 @@ from image_oci import Layout
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 USER = 65532
 DATA = "var/lib/leat"
-# What the image has besides the libraries: a shell with its tools, the texts of common licences,
-# who signs the certificates of other servers, and time zones.
+# Packages in the image besides the libraries: a shell with its tools, common licence texts, CA
+# certificates and time zones.
 EXTRA_PACKAGES = ["busybox-static", "base-files", "ca-certificates", "tzdata"]
 COPIED = re.compile(r"usr/share/(common-licenses|zoneinfo(?!/right/|/posix/))/")
 AUTHORITIES = "usr/share/ca-certificates/mozilla/"
@@ -34,7 +34,7 @@ TOOLS = """[ awk base64 basename cat chmod chown cp cut date dd df diff dirname 
 
 
 def run(*command: str, **environment: str) -> None:
-    """Runs a command without a word, unless it fails."""
+    """Runs a command and shows its output only if it fails."""
     done = subprocess.run(command, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, env=os.environ | environment)
     if done.returncode != 0:
@@ -60,7 +60,7 @@ class Builder:
         self.owners: set[str] = {"base-files"}
 
     def install(self) -> None:
-        """Puts the stripped programs into stage: from the machine's own build, or cross built."""
+        """Installs the stripped programs into the stage, from the native build or a cross build."""
         build = self.options.build
         if self.architecture != self.options.native:
             build = self.folder / "build"
@@ -73,7 +73,7 @@ class Builder:
             DESTDIR=str(self.stage))
 
     def copy(self, layer: Layer, path: str, mode: int = 0o644) -> None:
-        """Copies what path leads to in the sysroot, and notes whose it is."""
+        """Copies the file that `path` resolves to in the sysroot, and records its package."""
         found = self.sysroot.resolve(path)
         self.owners |= {self.sysroot.owners[path], self.sysroot.owners[found]}
         layer.file(found, (self.sysroot.folder / found).read_bytes(), mode)
@@ -81,7 +81,7 @@ class Builder:
             layer.link(path, posixpath.relpath(found, posixpath.dirname(path)))
 
     def libraries(self) -> Layer:
-        """What changes with Debian alone: libraries, shell, licences."""
+        """Returns the layer that changes only with Debian: libraries, shell, licences."""
         layer = Layer(self.options.epoch)
         for name in image_packages.MERGED:
             layer.link(name, f"usr/{name}")
@@ -101,13 +101,13 @@ class Builder:
         for owner in sorted(self.owners):
             text = self.sysroot.folder / self.sysroot.resolve(f"usr/share/doc/{owner}/copyright")
             layer.file(f"usr/share/doc/{owner}/copyright", text.read_bytes())
-            # Where scanners of images look for packages without a package manager.
+            # Image scanners look here for packages when there is no package manager.
             layer.file(f"var/lib/dpkg/status.d/{owner}", self.sysroot.controls[owner].encode())
         self.system(layer)
         return layer
 
     def authorities(self, layer: Layer) -> None:
-        """All in one file, where OpenSSL looks for them."""
+        """Adds the CA certificates as one bundle, at OpenSSL's default location."""
         paths = [path for path in sorted(self.sysroot.owners) if path.startswith(AUTHORITIES)]
         self.owners |= {self.sysroot.owners[path] for path in paths}
         layer.file("etc/ssl/certs/ca-certificates.crt",
@@ -125,7 +125,7 @@ class Builder:
         layer.link("var/run", "../run")
 
     def programs(self) -> Layer:
-        """What changes with Leat."""
+        """Returns the layer that changes with Leat."""
         layer = Layer(self.options.epoch)
         for name in ("leatd", "leat"):
             layer.file(f"usr/bin/{name}", (self.stage / "usr/bin" / name).read_bytes(), 0o755)
@@ -138,7 +138,7 @@ class Builder:
         layer.file("usr/bin/bash", (scripts / "bash.sh").read_bytes(), 0o755)
         layer.file("entrypoint", (scripts / "entrypoint.sh").read_bytes(), 0o755)
         layer.file("etc/kafka/docker/run", (scripts / "run.sh").read_bytes(), 0o755)
-        # The names of Confluent's image; test libraries change these files before they start it.
+        # The paths of Confluent's image; test libraries edit these files before they start it.
         folder = "etc/confluent/docker"
         layer.folder(folder, owner=USER)
         for name in ("run", "launch"):

@@ -1,4 +1,4 @@
-"""Layers, images and their index in the OCI layout, the same bytes for the same content."""
+"""Writes layers, images and their index in the OCI layout, reproducibly."""
 # SPDX-License-Identifier: Apache-2.0
 import gzip
 import hashlib
@@ -12,7 +12,7 @@ TYPE = "application/vnd.oci.image."
 
 
 class Layer:
-    """Files of one layer by their path, without a slash in front."""
+    """The files of one layer, keyed by path without a leading slash."""
 
     def __init__(self, epoch: int) -> None:
         self.epoch = epoch
@@ -48,7 +48,7 @@ class Layer:
 
 
 class Layout:
-    """A folder in the OCI layout that images are written into."""
+    """A directory in the OCI layout that images are written to."""
 
     def __init__(self, folder: pathlib.Path) -> None:
         self.folder = folder
@@ -82,7 +82,7 @@ class Layout:
         self.manifests.append({**manifest, "platform": platform})
 
     def finish(self, name: str, annotations: dict[str, str]) -> None:
-        """Writes the index of all images under one name, which container engines give them."""
+        """Writes the index of all images. Container engines tag them with `name`."""
         index = self.document("index.v1+json", {
             "schemaVersion": 2, "mediaType": TYPE + "index.v1+json", "manifests": self.manifests,
             "annotations": annotations})

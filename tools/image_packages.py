@@ -1,4 +1,4 @@
-"""Debian packages of any architecture, unpacked into a folder that a compiler takes for a root."""
+"""Unpacks Debian packages of any architecture into a sysroot for the compiler."""
 # SPDX-License-Identifier: Apache-2.0
 import io
 import os
@@ -10,17 +10,17 @@ import subprocess
 import tarfile
 
 TRIPLETS = {"amd64": "x86_64-linux-gnu", "arm64": "aarch64-linux-gnu"}
-# Folders that Debian's packages still name at the top.
+# Top-level directories that Debian's packages still use instead of those in /usr.
 MERGED = ("bin", "lib", "lib64", "sbin")
 
 
 class PackagesError(Exception):
-    """An image cannot be built from the packages; the text says why."""
+    """An image cannot be built from the packages; the message says why."""
 
 
 def download(architecture: str, names: list[str], folder: pathlib.Path) -> list[pathlib.Path]:
-    """The packages with all that they depend on, by apt with a state of its own in folder: what is
-    installed on the machine, and for which architectures, neither matters nor changes."""
+    """Downloads the packages and their dependencies. apt keeps its state in `folder`, so the host's
+    installed packages and architectures are neither used nor changed."""
     archives = folder / "cache/archives"
     for part in ("state/lists/partial", "cache/archives/partial"):
         (folder / part).mkdir(parents=True, exist_ok=True)
@@ -33,7 +33,7 @@ def download(architecture: str, names: list[str], folder: pathlib.Path) -> list[
     }
     apt = ["apt-get", "-qq", *(f"-o{name}={value}" for name, value in options.items())]
     install = [*apt, "--no-install-recommends", "--yes", "install"]
-    # A source for another architecture may fail; what counts is that the packages are found.
+    # Updating a source may fail for a foreign architecture; only missing packages are an error.
     subprocess.run([*apt, "update"], check=False)
     plan = subprocess.run([*install, "--simulate", *names], capture_output=True, text=True,
                           check=False)
@@ -56,7 +56,7 @@ def merged(path: str) -> str:
 
 
 class Sysroot:
-    """Unpacked packages, and which package each file is from."""
+    """Unpacked packages, and the package that owns each file."""
 
     def __init__(self, folder: pathlib.Path, packages: list[pathlib.Path]) -> None:
         self.folder = folder
@@ -98,15 +98,15 @@ class Sysroot:
         elif file := archive.extractfile(entry):
             path.write_bytes(file.read())
             path.chmod(entry.mode & 0o755)
-            # Headers that look new would be compiled again.
+            # Keep the mtime: headers that look new would trigger a rebuild.
             os.utime(path, (entry.mtime, entry.mtime))
 
     def resolve(self, path: str) -> str:
-        """Where the links of path lead to, below the folder."""
+        """Resolves the symbolic links in `path`; the result is relative to the sysroot."""
         return str((self.folder / path).resolve().relative_to(self.folder.resolve()))
 
     def libraries(self, triplet: str, programs: list[pathlib.Path]) -> dict[str, str]:
-        """What the programs need to run: the path that is looked for, and the file behind it."""
+        """Returns the programs' shared libraries, as {lookup path: resolved file}."""
         found: dict[str, str] = {}
         rest = list(programs)
         while rest:

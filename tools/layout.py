@@ -450,7 +450,7 @@ def name_prefixes(tree: Tree, path: pathlib.Path) -> Iterator[str]:
         split_of = any((tree.root / path.parent / (stem + end)).exists() for end in (".h", ".c"))
         if count < len(parts) and not split_of:
             continue
-        yield room if stem == room else f"{room}_{stem}"
+        yield stem if f"{stem}_".startswith(f"{room}_") else f"{room}_{stem}"
         if room in SHORT_NAME_ROOMS:
             yield stem
     for file, prefix in PREFIXES_ALLOWED:

@@ -15,7 +15,7 @@ def anchors_of(text: str) -> set[str]:
 
 
 def exists(file: pathlib.Path, name: str) -> bool:
-    """Whether the file has a test with this name, or a section if it is a page of the manual."""
+    """Returns whether the file has a test with this name or, for a manual page, a section."""
     if not file.is_file():
         return False
     text = file.read_text(encoding="utf-8")
@@ -26,7 +26,7 @@ def exists(file: pathlib.Path, name: str) -> bool:
 
 
 def problems(page: pathlib.Path) -> Iterator[tuple[int, str]]:
-    """The line number and the description of each mistake."""
+    """Yields the line number and the description of each error."""
     lines = page.read_text(encoding="utf-8").splitlines()
     targets = {}
     for number, line in enumerate(lines, 1):

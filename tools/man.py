@@ -35,7 +35,7 @@ class Page:
         self.lines += [".TP", f"\\fB{escape(tag)}\\fR", escape(" ".join(text.split()))]
 
     def literal(self, text: str) -> None:
-        """Text whose lines stay as they are."""
+        """Adds preformatted text."""
         self.begin_paragraph()
         self.lines += [".nf", *(escape(line) for line in text.rstrip().split("\n")), ".fi"]
 
@@ -56,7 +56,8 @@ OPTION = re.compile(r" {2,8}((?:-[\w-]+, )*-[\w-]+(?: \[?[A-Z]+\]?(?:\[=[A-Z]+\]
 
 
 def options_of(help_text: str) -> Iterator[tuple[str, str]]:
-    """The rows "  -x, --long VALUE  what it does" of a help text; deeper lines continue a row."""
+    """Yields the rows "  -x, --long VALUE  description" of a help text. Lines with a deeper indent
+    continue a row."""
     found: list[list[str]] = []
     for line in help_text.splitlines():
         if match := OPTION.fullmatch(line):
@@ -69,7 +70,7 @@ def options_of(help_text: str) -> Iterator[tuple[str, str]]:
 
 
 def words_behind_options(help_text: str) -> str:
-    """The last paragraph of a help text: what holds for all options."""
+    """Returns the last paragraph of a help text, which applies to all options."""
     return help_text.rstrip().rpartition("\n\n")[2]
 
 

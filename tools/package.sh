@@ -23,7 +23,7 @@ stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 trap 'exit 1' HUP INT TERM
 
-# The documentation that Debian asks for in every package.
+# Adds the documentation that Debian requires in every package.
 add_documents() {
     documents="$stage/$1/usr/share/doc/$1"
     mkdir -p "$documents"
@@ -36,11 +36,11 @@ add_documents() {
     } | gzip -9n >"$documents/changelog.Debian.gz"
     overrides="$stage/$1/usr/share/lintian/overrides"
     mkdir -p "$overrides"
-    printf '# Nobody uploads this package to Debian.\n%s: initial-upload-closes-no-bugs\n' "$1" \
+    printf '# This package is not uploaded to Debian.\n%s: initial-upload-closes-no-bugs\n' "$1" \
         >"$overrides/$1"
 }
 
-# pack NAME DEPENDS: makes the package of what lies in $stage/NAME.
+# pack NAME DEPENDS: builds a package from the files in $stage/NAME.
 pack() {
     tree="$stage/$1"
     mkdir -p "$tree/DEBIAN"
@@ -57,7 +57,7 @@ pack() {
     echo "$package"
 }
 
-# What the programs need, by the names of Debian's packages.
+# Prints the Debian packages of the shared libraries that the programs need.
 libraries() {
     mkdir -p "$stage/libraries/debian"
     touch "$stage/libraries/debian/control"

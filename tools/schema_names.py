@@ -1,4 +1,4 @@
-# Which fields of a Kafka message name something that belongs to an account, as tables in C.
+# Generates C tables of the Kafka message fields that name an account's resources.
 # SPDX-License-Identifier: Apache-2.0
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from schema_model import Message
 from schema_model import SchemaError
 from schema_model import Struct
 
-# What a field is the name of, where its own name says it. Others have `is=...` in their schema.
+# Field names that imply the kind of resource. Other fields have `is=...` in their schema.
 KNOWN = {
     "topic": """topic topic_name topic_names subscribed_topic_names source_topics
         repartition_sink_topics""",
@@ -31,7 +31,8 @@ ATTRIBUTES = ("topic", "id", "resource", "subscription", "assignment", "words", 
 
 
 def kind_of(field: Field) -> str:
-    """A text that nobody has decided on is a mistake: it might show one account another's."""
+    """Returns what a field names. An unclassified string is an error: it could leak one account's
+    names to another."""
     if field.struct or field.kind not in ("string", "bytes"):
         return "none"
     kind = field.names or (KINDS.get(field.name) if field.kind == "string" else "none")
@@ -69,7 +70,7 @@ def row(struct: Struct, field: Field) -> str:
 
 
 def tables(message: Message) -> list[str]:
-    """Lines of C: a table for each struct that has names, the inner ones first."""
+    """Returns lines of C: a table for each struct that has names, inner structs first."""
     lines = []
     for struct in message.structs:
         if not has_names(struct):

@@ -1,4 +1,4 @@
-// Builds the pages into build/, or serves them as they are edited: build.mjs [--serve LEATD].
+// Builds the console into build/, or runs a development server: build.mjs [--serve LEATD].
 // SPDX-License-Identifier: Apache-2.0
 import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -6,7 +6,7 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-// The packages lie in the current folder, the sources beside this file, which a build leaves alone.
+// Packages are in the current directory. The sources are beside this file and are not modified.
 const home = dirname(fileURLToPath(import.meta.url))
 const esbuild = createRequire(join(process.cwd(), 'package.json'))('esbuild')
 const options = {
@@ -21,7 +21,7 @@ const options = {
   logLevel: 'warning',
 }
 
-/** The page with the names of its script and its style. */
+/** Returns index.html with the file names of its script and stylesheet filled in. */
 function page(script, style) {
   return readFileSync(join(home, 'src/index.html'), 'utf8')
     .replace('main.js', script)

@@ -1,4 +1,4 @@
-// The rules for the console's TypeScript: eslint's and typescript-eslint's own recommendations.
+// Lint rules for the console's TypeScript: the recommended sets of eslint and typescript-eslint.
 // SPDX-License-Identifier: Apache-2.0
 import js from '@eslint/js'
 import ts from 'typescript-eslint'

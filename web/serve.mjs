@@ -1,9 +1,9 @@
-// Serves the pages as they are edited; everything else is asked of a running leatd.
+// Development server: rebuilds the console on each load and proxies other requests to leatd.
 // SPDX-License-Identifier: Apache-2.0
 import http from 'node:http'
 import { URL } from 'node:url'
 
-/** Passes a request on, as if it came from a page of leatd itself. */
+/** Proxies a request, with Host and Origin rewritten as if leatd had served the page. */
 function pass(leatd, request, response) {
   const headers = { ...request.headers, host: leatd.host }
   if (headers.origin) headers.origin = leatd.origin

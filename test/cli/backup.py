@@ -1,4 +1,4 @@
-"""leat backup: the copy is one moment of a server under load, which goes on undisturbed."""
+"""leat backup: takes a point-in-time copy of a server under load without disturbing it."""
 # SPDX-License-Identifier: Apache-2.0
 import fcntl
 import os
@@ -31,7 +31,7 @@ def producer(address, **settings):
 
 
 class Worker(threading.Thread):
-    """Does one step again and again until it is stopped; keeps what went wrong."""
+    """Repeats step() until it is stopped, and saves any exception."""
 
     def __init__(self, address):
         super().__init__(daemon=True)
@@ -51,7 +51,7 @@ class Worker(threading.Thread):
         raise NotImplementedError
 
     def finish(self):
-        """After the last step."""
+        """Called after the last step."""
 
     def stop(self):
         self.ended.set()
@@ -59,7 +59,7 @@ class Worker(threading.Thread):
 
 
 class Orders(Worker):
-    """Records with values of their own; known has those that were acknowledged."""
+    """Produces records with unique values; `known` lists the acknowledged ones."""
 
     def __init__(self, address, topic):
         super().__init__(address)
@@ -83,7 +83,7 @@ class Orders(Worker):
 
 
 class Latest(Worker):
-    """Rising numbers for a few keys of a compacted topic."""
+    """Produces increasing numbers for a few keys of a compacted topic."""
 
     def __init__(self, address, topic):
         super().__init__(address)
@@ -153,7 +153,7 @@ class Reader(Worker):
 
 
 class Topics(Worker):
-    """Makes topics with a record in each, and deletes them."""
+    """Creates topics, writes a record to each and deletes them."""
 
     def __init__(self, address):
         super().__init__(address)
@@ -218,7 +218,7 @@ class BackupCase(command.CommandCase):
         return self.leat_both("backup", str(target), "--data", str(self.server.data), code=code)
 
     def restored(self, name):
-        """A server on a backup, whose own data folder lies in the folder of that name."""
+        """Starts a server on the backup whose data directory is inside the directory `name`."""
         server = leatd.Server(folder=self.folder / name, cores=2)
         self.addCleanup(server.close)
         return server.start()
@@ -230,7 +230,8 @@ class LoadTest(BackupCase):
     config = "kafka {\n  log.cleaner.backoff.ms: 50\n}\n"
 
     def judge(self, copy, before, workers):
-        """before: what each worker knew when the backup began."""
+        """Checks a restored server. `before` has each worker's acknowledged state at the start of
+        the backup."""
         orders, latest, pairs, reader = workers
         by_place = {}
         for partition in range(PARTITIONS):
@@ -340,7 +341,7 @@ class CommandTest(BackupCase):
             lambda: not (self.server.data / "backup.links").exists(), DEADLINE_S))
 
     def test_a_topic_that_is_deleted_meanwhile(self):
-        """A full pipe holds the command at its first message, when all links are made."""
+        """A full pipe blocks the command at its first message, after all links are created."""
         name = self.make_topic()
         self.leat("produce", name, "a", "b")
         self.server.restart()
@@ -365,7 +366,7 @@ class CommandTest(BackupCase):
                          [(0, None, b"a"), (1, None, b"b")])
 
     def ask(self):
-        """Begins a backup by hand: the connection, and what the server said."""
+        """Starts a backup over the control socket; returns the connection and the response."""
         client = socket.socket(socket.AF_UNIX)
         self.addCleanup(client.close)
         client.settimeout(DEADLINE_S)
@@ -404,7 +405,7 @@ class CommandTest(BackupCase):
 
 
 class StoppedTest(command.CommandCase):
-    """A server of its own, in a folder whose path is too long for a socket."""
+    """Uses its own server, in a directory whose path is too long for a Unix socket."""
 
     def test_with_and_without_a_server(self):
         top = pathlib.Path(tempfile.mkdtemp(prefix="leat-backup-"))

@@ -1,4 +1,4 @@
-"""leat and records that the disk has lost: consume ends, doctor says what to do."""
+"""leat after records are lost on disk: consume terminates and doctor suggests a remedy."""
 # SPDX-License-Identifier: Apache-2.0
 import re
 import unittest
@@ -32,7 +32,7 @@ class DamageTest(command.CommandCase):
 
 
 class GroupsTest(command.CommandCase):
-    """The offsets of a group are lost with all logs."""
+    """All logs are lost, including the committed offsets of a group."""
 
     @classmethod
     def setUpClass(cls):
@@ -49,7 +49,7 @@ class GroupsTest(command.CommandCase):
                 if "damaged" in row["what"]]
 
     def test_groups_heal(self):
-        """Once it is known what is left of them, their log is written anew."""
+        """Once the surviving group state is known, the groups' log is rewritten."""
         self.assertEqual(self.leat("consume", damaged.TOPIC, "-g", "billing", "-e"), "")
         self.assertTrue(case.eventually(lambda: self.damaged() == [damaged.TOPIC],
                                         20 * case.SLOWER, 0.2), self.damaged())

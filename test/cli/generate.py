@@ -1,4 +1,4 @@
-"""What leat generates for other programs asks for metrics that a server has, with their labels."""
+"""Files that leat generates for other programs use only metrics and labels that exist."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
@@ -14,7 +14,7 @@ from lib import exposition
 from lib import jetstream
 from lib import leatd
 
-# A name with what follows; functions have a parenthesis there.
+# A metric name and its label selector; a function name is followed by a parenthesis instead.
 METRIC = re.compile(r"\b((?:leat|nats|process)_\w+|up\b)(?:\{([^}]*)\})?")
 GROUPED = re.compile(r"\bby \(([^)]*)\)")
 SHOWN = re.compile(r"\{\{ ?(?:\$labels\.)?(\w+) ?\}\}")
@@ -42,14 +42,14 @@ class Generate(command.CommandCase):
         with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/metrics") as page:
             self.page = page.read()
         families = exposition.read(self.page.decode())
-        self.labels = {}  # by name of a series
+        self.labels = {}  # series name: label names
         for family in families.values():
             for name, labels in family.series:
                 self.labels.setdefault(name, set()).update(dict(labels))
         self.labels["up"] = set()
 
     def promtool(self, *arguments, data=b""):
-        """What it says of the data."""
+        """Runs promtool on the data and returns its output."""
         binary = os.environ.get("LEAT_PROMTOOL") or shutil.which("promtool")
         self.assertTrue(binary, "no promtool: ./dev test unpacks it")
         done = subprocess.run([binary, *arguments], input=data, check=False, capture_output=True)
@@ -96,7 +96,7 @@ class Generate(command.CommandCase):
         self.assertIn(f"{len(expressions)} rules found", self.promtool("check", "rules", file))
 
     def test_metrics(self):
-        """Their names and help follow the customs, but where they are those of nats-server."""
+        """Metric names and help follow Prometheus conventions, except nats-server's metrics."""
         own = [line for line in self.page.splitlines(keepends=True)
                if not re.match(rb"(# (HELP|TYPE) )?nats_", line)]
         self.assertGreater(len(own), 100)

@@ -1,4 +1,4 @@
-"""leat over a slow link: what waits its turn is not late."""
+"""leat over a slow link: records that are still queued do not time out."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import subprocess
@@ -7,7 +7,7 @@ import unittest
 
 from lib import command
 
-RATE, SIZE, TIMEOUT = "20mbit", 20000000, "3s"  # 8 s on the way
+RATE, SIZE, TIMEOUT = "20mbit", 20000000, "3s"  # the transfer takes 8 s
 
 
 class SlowLinkTest(command.CommandCase):

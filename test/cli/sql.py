@@ -1,4 +1,4 @@
-"""leat sql: formats, mistakes, logins, and a person at a terminal."""
+"""leat sql: output formats, errors, logins and interactive use."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import json
@@ -12,18 +12,18 @@ import unittest
 from lib import command
 from lib import sql
 
-PARTIAL = 8  # some rows came before the error
+PARTIAL = 8  # exit code: some rows were printed before the error
 
 
 class SqlCommandCase(sql.SqlCase, command.CommandCase):
-    """What the tests share."""
+    """Base class of the leat sql tests."""
 
     def ask(self, *args, **more):
         return self.leat("sql", *args, "--http", f"127.0.0.1:{self.http_port}", **more)
 
 
 class FormatsTest(SqlCommandCase):
-    """Without logins."""
+    """Tests against a server without authentication."""
 
     def test_formats(self):
         query = "SELECT 1 AS n, 'ä' AS word, NULL AS none UNION ALL SELECT 20, 'x' || char(27), 0.5"
@@ -51,7 +51,7 @@ class FormatsTest(SqlCommandCase):
         self.ask(query, "--max-rows", "many", code=command.USAGE)
 
     def test_errors_in_csv(self):
-        """The message arrives, also after rows."""
+        """The error message is shown even after rows have been printed."""
         query = ("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
                  "SELECT iif(i < 20000, i, 'oops') ->> '$' AS number FROM n")
         done = self.leat_both("sql", query, "--format", "csv", "--http",
@@ -67,7 +67,7 @@ class FormatsTest(SqlCommandCase):
                        env=command.environment(self.server.address))
         os.close(slave)
         text = b""
-        with contextlib.suppress(OSError):  # the end of a terminal
+        with contextlib.suppress(OSError):  # a closed pty raises OSError
             while piece := os.read(master, 4096):
                 text += piece
         return text.decode()
@@ -84,7 +84,7 @@ class FormatsTest(SqlCommandCase):
         self.assertIn("\n'=1+2\\x1b,", self.on_a_terminal("group", "list", "--format", "csv"))
 
     def test_a_terminal(self):
-        """Tab completes, arrows bring back what was asked."""
+        """Tab completes, and the arrow keys recall earlier queries."""
         with tempfile.TemporaryDirectory() as folder:
             child, terminal = pty.fork()
             if child == 0:
@@ -110,7 +110,7 @@ class FormatsTest(SqlCommandCase):
             said("SELECT name FROM sys.topics")
             said("sql> ")
             os.write(terminal, b"quit;\r")
-            with contextlib.suppress(OSError):  # the end of a terminal
+            with contextlib.suppress(OSError):  # a closed pty raises OSError
                 while os.read(terminal, 4096):
                     pass
             self.assertEqual(os.waitpid(child, 0)[1], 0)
@@ -121,7 +121,7 @@ class FormatsTest(SqlCommandCase):
 
 
 class LoginTest(SqlCommandCase):
-    """Users with passwords."""
+    """Tests against a server with password authentication."""
 
     kafka = "anonymous: true"
     settings = 'authorization { users: [{ user: "ann", password: "secret" }] }'

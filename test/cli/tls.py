@@ -1,4 +1,4 @@
-"""leat over TLS: the settings of librdkafka serve every command."""
+"""leat over TLS: every command accepts librdkafka's settings."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
@@ -33,7 +33,7 @@ class TlsTest(case.ServerCase):
         self.assertEqual(sorted(self.leat("consume", topic, "-e").split()), ["one", "two"])
         self.assertIn(topic, self.leat("topic", "list"))
         self.assertRegex(self.leat("doctor"), "the certificate of .* expires in less than 2 days"
-                         r"(.|\n)*0 problems, 1 warning")  # those of tests last two
+                         r"(.|\n)*0 problems, 1 warning")  # test certificates last two days
 
     def test_flags_replace_the_environment(self):
         self.leat("topic", "list", "-X", "security.protocol=ssl", "-X",
@@ -46,7 +46,7 @@ class TlsTest(case.ServerCase):
                       self.leat("topic", "list", properties="security.protocol=ssl", code=5))
 
     def test_the_certificate_names_the_host(self):
-        """Another server, whose certificate is as good, but not for this name."""
+        """A server with a valid certificate for another host name is rejected."""
         folder = pathlib.Path(self.authority).parent
         authority = pki.Authority(folder, "again")
         authority.sign("elsewhere", names="DNS:elsewhere.example")

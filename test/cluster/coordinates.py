@@ -1,4 +1,4 @@
-"""leatd coordinates groups and transactions as long as it leads their partition in a cluster."""
+"""leatd coordinates groups and transactions while it leads their partition in a cluster."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 import threading
@@ -21,14 +21,14 @@ def text(value):
 
 
 def offset_commit(group, topic, offset):
-    """The record as Kafka's broker writes it, for partition 0."""
+    """Returns an offset commit record for partition 0, in Kafka's format."""
     key = struct.pack(">h", 1) + text(group) + text(topic) + struct.pack(">i", 0)
     return key, struct.pack(">hqi", 3, offset, -1) + text(b"") + struct.pack(
         ">q", int(time.time() * 1000))
 
 
 class WithCoordinator(unittest.TestCase):
-    """The member leads the one partition of the topic."""
+    """The member leads the topic's only partition."""
     topic = None
     other_kind = leader.Leader
 
@@ -60,7 +60,8 @@ class WithCoordinator(unittest.TestCase):
         return client
 
     def until(self, ask, wanted):
-        """The first answer that is as wanted; the last one says why there was none."""
+        """Polls until a response satisfies `wanted` and returns it; a timeout shows the last
+        one."""
         last = []
 
         def is_so():
@@ -70,14 +71,14 @@ class WithCoordinator(unittest.TestCase):
         return last[0]
 
     def log(self):
-        """What the member has of the partition."""
+        """Returns the records in the member's replica of the partition."""
         answer = self.client().ask("Fetch", 18, max_wait_ms=0, session_epoch=-1, topics=[
             {"topic_id": controller.ASSIGNED, "partitions": [
                 {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1 << 20}]}])
         return answer["responses"][0]["partitions"][0]["records"] or b""
 
     def move_away(self, epoch):
-        """Broker 1 leads and has the same log."""
+        """Makes broker 1 the leader, with a copy of the member's log."""
         self.other.take_over(self.log())
         self.other.epoch = epoch
         self.controller.assign(1, 7, isr=[1, 7], epoch=epoch)
@@ -99,7 +100,7 @@ class GroupsTest(WithCoordinator):
 
     @staticmethod
     def committed(client):
-        """The error, or the offset."""
+        """Returns the committed offset, or the negated error code."""
         group = client.ask("OffsetFetch", 9, groups=[{"group_id": "g", "topics": [
             {"name": "data", "partition_indexes": [0]}]}])["groups"][0]
         if group["error_code"]:
@@ -113,7 +114,7 @@ class GroupsTest(WithCoordinator):
         found = client.ask("FindCoordinator", 4, key_type=0, coordinator_keys=["g"])
         self.assertEqual(found["coordinators"][0]["node_id"], 7)
 
-        # A member that waits for the others hears that the coordinator is another one.
+        # A group member that waits in a rebalance is told that the coordinator has moved.
         answers = []
         waiting = threading.Thread(target=lambda: answers.append(self.client().ask(
             "JoinGroup", 3, group_id="h", session_timeout_ms=10000, rebalance_timeout_ms=10000,
@@ -130,7 +131,7 @@ class GroupsTest(WithCoordinator):
         found = client.ask("FindCoordinator", 4, key_type=0, coordinator_keys=["g"])
         self.assertEqual(found["coordinators"][0]["node_id"], 1)
 
-        # What Kafka's broker writes meanwhile counts here, but for what nobody can read.
+        # Records that Kafka's broker writes meanwhile are loaded; unreadable ones are skipped.
         self.other.write_pairs(offset_commit(b"g", b"data", 42))
         self.other.write_pairs((struct.pack(">h", 99) + b"later", b"kind"),
                                (offset_commit(b"g", b"data", 0)[0], b"\0\3damaged"))
@@ -157,7 +158,7 @@ class TransactionsTest(WithCoordinator):
                                               transaction_timeout_ms=60000),
                            lambda answer: not answer["error_code"])
         producer = {"producer_id": claim["producer_id"], "producer_epoch": claim["producer_epoch"]}
-        self.assertEqual(claim["producer_id"], 5000)  # the controllers give them out
+        self.assertEqual(claim["producer_id"], 5000)  # allocated by the controllers
 
         def add():
             answer = client.ask("AddPartitionsToTxn", 3, v3_and_below_transactional_id="x",
@@ -170,14 +171,14 @@ class TransactionsTest(WithCoordinator):
         def end(committed):
             return client.ask("EndTxn", 3, transactional_id="x", committed=committed, **producer)
         self.assertEqual(add(), [0, 0])
-        self.other.marker_errors = [6]  # asked again
+        self.other.marker_errors = [6]  # the marker is retried
         self.assertEqual(end(True)["error_code"], 0)
         written = [marker for error, name, marker in self.other.markers if not error]
         self.assertEqual([(each["transaction_result"], each["coordinator_epoch"],
                            each["producer_id"]) for each in written], [(True, 0, 5000)] * 2)
         self.assertEqual(len(self.other.markers), 3)
 
-        # The decision is there, its markers are not: the next coordinator writes them.
+        # The decision is logged but its markers are not: the next coordinator writes them.
         self.assertEqual(add(), [0, 0])
         self.other.marker_errors = [7] * 1000
         waiting = threading.Thread(target=end, args=(False,))

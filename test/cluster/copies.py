@@ -1,4 +1,4 @@
-"""leatd copies a partition from its leader, and both logs are the same bytes afterwards."""
+"""leatd replicates a partition from its leader, and the two logs end up byte-identical."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import time
@@ -35,7 +35,7 @@ class CopiesTest(unittest.TestCase):
             self.copies(), self.leader.start, self.leader.end, self.leader.asked[-5:]))
 
     def files(self):
-        """What the segments have; after a stop."""
+        """Returns the bytes of all segments. Call it after the member has stopped."""
         folder = pathlib.Path(self.member.data) / "logs"
         return b"".join(path.read_bytes() for path in sorted(folder.glob("*/*.log")))
 
@@ -44,7 +44,7 @@ class CopiesTest(unittest.TestCase):
             self.leader.write(b"%d" % i, b"more")
         self.controller.assign(1, 7)
         self.wait_copied()
-        # What a Fetch asks for is on disk: a killed node goes on there.
+        # Everything below a Fetch's offset is on disk: a killed node resumes from that offset.
         acknowledged = max(offset for offset, _ in self.leader.asked)
         self.member.kill()
         self.leader.elect(1, 15)
@@ -71,18 +71,19 @@ class CopiesTest(unittest.TestCase):
         self.leader.forget(4)
         self.controller.assign(1, 7)
         self.wait_copied()
-        self.leader.forget(2)  # deleted here, too
+        self.leader.forget(2)  # the follower deletes them too
         self.wait_copied()
         self.member.kill()
         self.leader.write(b"c")
         self.leader.forget(4)
-        self.member.start()    # what follows on its end is gone
+        self.member.start()    # the leader has deleted the records after its log end
         self.wait_copied()
         self.assertEqual(self.member.stop(), 0, self.member.tail())
         self.assertEqual(self.files()[-len(self.leader.data):], self.leader.data)
 
     def test_what_a_fetch_tells_the_leader(self):
-        """From the high watermark on a leader counts what a Fetch says: that is on disk here."""
+        """A leader treats a fetch offset at or above the high watermark as an acknowledgement, so
+        the records below that offset must be on disk."""
         for _ in range(12):
             self.leader.write(bytes(100_000))
         self.leader.high, self.leader.batches_max = 8, 6
@@ -106,7 +107,7 @@ class CopiesTest(unittest.TestCase):
         self.assertEqual(self.files()[:len(self.leader.data)], self.leader.data)
 
     def test_a_leader_that_does_not_know_it_yet(self):
-        """Producers wait for the copies of a new leader: it is asked again soon."""
+        """The follower retries quickly, since producers wait for a new leader's replicas."""
         self.leader.write(b"a")
         self.leader.fetch_errors = [6] * 5  # NOT_LEADER_OR_FOLLOWER
         self.controller.assign(1, 7)

@@ -1,4 +1,4 @@
-"""A member whose disk is full hands its partitions over, and takes part again when it has space."""
+"""A member with a full disk hands over its partitions, and rejoins when it has space."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import sys
@@ -14,13 +14,13 @@ from lib import disk
 from lib import leader
 from lib import leatd
 
-LOST = bytes(15) + b"\2"  # the id of a folder that is gone (KIP-858)
+LOST = bytes(15) + b"\2"  # the id of a lost log directory (KIP-858)
 SIZE_BYTES = 256 << 20
 
 
 class FullTest(unittest.TestCase):
     def member(self):
-        """With a small disk, and its controller."""
+        """Creates a member with a small disk, and its controller."""
         folder = pathlib.Path(tempfile.mkdtemp(prefix="leat-full-"))
         self.addCleanup(folder.rmdir)
         disk.mount(folder, SIZE_BYTES)
@@ -54,7 +54,7 @@ class FullTest(unittest.TestCase):
         asked = len(broker.asked)
         self.assertTrue(case.eventually(lambda: broker.asked[asked:].count((19, -1)) > 1,
                                         20 * leatd.SLOWER), broker.asked[asked:])
-        self.assertEqual(ends(), [20])  # it may have to lead
+        self.assertEqual(ends(), [20])  # not truncated: it may have to become leader
         disk.free(folder)
         self.assertTrue(case.eventually(lambda: ends() == [15], 20 * leatd.SLOWER), ends())
 
@@ -72,7 +72,7 @@ class FullTest(unittest.TestCase):
         disk.fill(folder)
         self.assertTrue(case.eventually(lambda: member.report()["disk_full"], 20 * leatd.SLOWER))
         control.assign(7, 1, isr=[7, 1], epoch=1)
-        control.wait(lambda c: c.folder == LOST)  # and not before another one could lead
+        control.wait(lambda c: c.folder == LOST)  # only once another replica can lead
         disk.free(folder)
         control.wait(lambda c: c.folder == control.registrations[0]["log_dirs"][0])
         self.assertFalse(member.report()["disk_full"])

@@ -1,4 +1,4 @@
-"""Topics of a leatd that ran alone join the cluster: records, settings, committed offsets."""
+"""A standalone leatd's topics join the cluster with records, settings and committed offsets."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
@@ -15,7 +15,7 @@ from lib import controller
 from lib import leatd
 
 PARTIAL = 8
-ORDERS = b"orders".ljust(16, b"\2")  # as the controller makes ids
+ORDERS = b"orders".ljust(16, b"\2")  # the id that the mock controller assigns
 
 
 class JoinsTest(unittest.TestCase):
@@ -97,14 +97,14 @@ class JoinsTest(unittest.TestCase):
         self.assertEqual(loner.read(client, ORDERS), self.member.before)
         ids = {each.producer_id
                for each in batch.split(loner.fetch(client, ORDERS)["records"])}
-        self.assertEqual(ids, {-1, 5000})  # the controllers gave out the second one
+        self.assertEqual(ids, {-1, 5000})  # the controllers allocated the second id
         wanted = {each["name"]: [part["replicas"] for part in each["partitions"]]
                   for each in self.controller.reassignments}
         self.assertEqual(set(wanted), {"orders", "empty"})
         self.assertEqual([(len(each), each[0]) for each in wanted["empty"]], [(2, 7)] * 3)
         self.assertEqual(loner.committed(client), (3, "so far"))
 
-        # A producer of the cluster with the id that one of the node had repeats nothing.
+        # A cluster producer that reuses a standalone producer's id is not treated as a duplicate.
         known = batch.build([(None, b"new", ())], int(time.time() * 1000),
                             producer_id=loner.OWN, producer_epoch=0, sequence=0)
         self.assertEqual(loner.produce(client, known), 0)

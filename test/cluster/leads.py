@@ -1,4 +1,4 @@
-"""leatd leads a partition: followers copy it, and what is acknowledged is with all in sync."""
+"""leatd as leader: followers replicate, and all in-sync replicas have acknowledged records."""
 # SPDX-License-Identifier: Apache-2.0
 import threading
 import time
@@ -12,11 +12,11 @@ from lib import case
 from lib import controller
 from lib import leatd
 
-BROKER_EPOCH = 900  # of the follower
+BROKER_EPOCH = 900  # the follower's broker epoch
 
 
 class Follower(api.Client):
-    """Broker 1, which fetches when it is told to."""
+    """Mock follower (broker 1) that fetches on demand."""
 
     def fetch(self, offset, last_epoch=-1, leader_epoch=0, epoch=BROKER_EPOCH, **more):
         answer = self.ask("Fetch", 18, replica_state={"replica_id": 1, "replica_epoch": epoch},
@@ -72,7 +72,7 @@ class LeadsTest(unittest.TestCase):
 
     @staticmethod
     def read(client, offset=0):
-        """The error, how many bytes, and the high watermark."""
+        """Returns the error code, the number of bytes and the high watermark."""
         part = client.ask("Fetch", 18, max_wait_ms=0, session_epoch=-1, topics=[
             {"topic_id": controller.ASSIGNED, "partitions": [
                 {"partition": 0, "fetch_offset": offset, "partition_max_bytes": 1 << 20}]}]
@@ -81,13 +81,13 @@ class LeadsTest(unittest.TestCase):
 
     def test_an_acknowledged_record_is_with_all_in_sync(self):
         client, follower = self.client(), self.client(Follower)
-        self.assertEqual(self.produce(client, b"early")[0], 6)  # it leads nothing yet
+        self.assertEqual(self.produce(client, b"early")[0], 6)  # not a leader yet
         self.controller.assign(7, 1)
         self.wait_led(client)
         self.assertEqual(self.read(client)[2], 1)
-        self.assertEqual(self.produce(client, b"1"), (0, 1))    # alone in sync
+        self.assertEqual(self.produce(client, b"1"), (0, 1))    # the only in-sync replica
 
-        # The follower catches up and is in sync, under its own epoch.
+        # The follower catches up and joins the ISR with its own broker epoch.
         self.assertGreater(len(follower.fetch(0)["records"]), 0)
         self.assertEqual(follower.fetch(2, last_epoch=0)["error_code"], 0)
         self.controller.wait(lambda c: c.isr == [7, 1])
@@ -97,14 +97,14 @@ class LeadsTest(unittest.TestCase):
         waiting = threading.Thread(target=lambda: answers.append(self.produce(client, b"2")))
         waiting.start()
         self.assertTrue(case.eventually(lambda: follower.fetch(2, 0)["records"], 10))
-        self.assertEqual(self.read(self.client(), 2), (0, 0, 2))  # nobody sees it yet
+        self.assertEqual(self.read(self.client(), 2), (0, 0, 2))  # not visible yet
         self.assertEqual(answers, [])
         self.assertEqual(follower.fetch(3, last_epoch=0)["high_watermark"], 3)
         waiting.join(10)
         self.assertEqual(answers, [(0, 2)])
-        self.assertEqual(self.produce(client, b"3", timeout_ms=200)[0], 7)  # it does not come
+        self.assertEqual(self.produce(client, b"3", timeout_ms=200)[0], 7)  # no fetch: times out
 
-        # An earlier life of the broker, and one that has no replica.
+        # A stale broker epoch and an unknown leader epoch are rejected.
         self.assertEqual(follower.fetch(3, 0, epoch=BROKER_EPOCH - 1)["error_code"], 6)
         self.assertEqual(follower.fetch(3, 0, leader_epoch=1)["error_code"], 75)
 
@@ -112,9 +112,9 @@ class LeadsTest(unittest.TestCase):
         client, follower = self.client(), self.client(Follower)
         self.controller.assign(7, 1, isr=[7, 1])
         self.wait_led(client)
-        self.controller.change_errors = [41, 107]  # another controller; not now
+        self.controller.change_errors = [41, 107]  # NOT_CONTROLLER, INELIGIBLE_REPLICA
         follower.fetch(1, last_epoch=0)
-        self.assertEqual(self.produce(client, b"1"), (0, 1))  # when it is not in sync any more
+        self.assertEqual(self.produce(client, b"1"), (0, 1))  # completes once the ISR has shrunk
         self.assertEqual(self.controller.isr, [7])
         self.assertEqual(len(self.controller.changes), 3)
         report = self.member.report("?topics=1")["copies"][0]
@@ -122,7 +122,7 @@ class LeadsTest(unittest.TestCase):
                          (2, [{"id": 1, "end": 1, "in_sync": False}]))
 
     def test_without_controllers(self):
-        """Another one might lead: only who waits for the others can write."""
+        """Another broker might be the leader by now, so only acks=all writes are accepted."""
         client = self.client()
         self.controller.assign(7, 1)
         self.wait_led(client)
@@ -133,7 +133,7 @@ class LeadsTest(unittest.TestCase):
         self.assertTrue(case.eventually(lambda: self.produce(client, b"a", acks=1)[0] == 6,
                                         20 * leatd.SLOWER))
         self.assertEqual(self.produce(client, b"a")[0], 0)
-        # Another leader may have the record between, and the producer shall look for it.
+        # Another leader may have the missing sequence number, so the producer is redirected.
         self.assertEqual(self.produce(client, b"c", sequence=2, **producer)[0], 6)
 
     def test_too_few_in_sync(self):
@@ -150,7 +150,7 @@ class LeadsTest(unittest.TestCase):
         self.assertTrue(case.eventually(lambda: self.read(client)[2] == 1, 10))
 
     def test_nothing_is_acknowledged_while_the_leader_changes(self):
-        """Records on their way to the disk, too, are nowhere else."""
+        """Records with a disk write in flight are not on any other replica either."""
         self.controller.assign(7, 1, isr=[7, 1])
         self.wait_led(self.client())
         answers, is_over = [], threading.Event()
@@ -174,7 +174,7 @@ class LeadsTest(unittest.TestCase):
         self.assertEqual({code for code, _ in answers} - {6, 7}, set())
 
     def test_the_leader_is_named(self):
-        """Who comes to the wrong node goes to the right one at once (KIP-951)."""
+        """A client at the wrong node gets the current leader in the response (KIP-951)."""
         client = self.client()
         self.controller.assign(1, 7, isr=[1, 7], epoch=3)
 
@@ -221,14 +221,14 @@ class LeadsTest(unittest.TestCase):
         self.assertEqual(answers[0][0], 6)  # the producer finds the new leader
         self.assertEqual(self.read(client)[0], 6)
 
-        # Again this one, after a crash: the other has gone on with an epoch that is not here.
+        # Leader again after a crash; the other broker has continued in an epoch unknown here.
         self.member.kill()
         self.controller.assign(7, 1, isr=[7, 1], epoch=2)
         self.member.start()
         self.wait_running()
         client, follower = self.client(), self.client(Follower)
         self.assertEqual([each["previous_broker_epoch"] for each in self.controller.registrations],
-                         [-1, self.controller.epochs[0]])  # it has lost nothing
+                         [-1, self.controller.epochs[0]])  # signals that no data was lost
         self.assertTrue(case.eventually(
             lambda: self.produce(client, b"new", acks=1) == (0, 2), 20 * leatd.SLOWER))
         part = follower.fetch(9, last_epoch=1, leader_epoch=2)
@@ -240,7 +240,8 @@ class LeadsTest(unittest.TestCase):
                 {"name": "assigned", "partitions": [{"partition_index": 0, "timestamp": -1}]}])
             part = answer["topics"][0]["partitions"][0]
             return part["error_code"], part["offset"]
-        self.assertEqual(latest(), (78, -1))  # readers may know more than this leader (KIP-207)
+        # consumers may have seen a later high watermark (KIP-207)
+        self.assertEqual(latest(), (78, -1))
         follower.fetch(3, last_epoch=2, leader_epoch=2)
         self.assertEqual(latest(), (0, 3))
 

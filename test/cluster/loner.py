@@ -1,4 +1,4 @@
-"""A leatd that ran alone: fills its topics, and reads them from whoever has them later."""
+"""A formerly standalone leatd: fills its topics, and reads them from their later leader."""
 # SPDX-License-Identifier: Apache-2.0
 import time
 
@@ -8,16 +8,16 @@ from lib import api
 from lib import batch
 from lib import transactional
 
-OWN = 900   # a producer id of the node's own
+OWN = 900   # a producer id from the standalone server
 RETENTION_MS = 987654321
 
 
 class Loner(Member):
-    """Runs alone until enter() makes it a member. orders-0 has records with keys, headers and
-    times, of an idempotent producer, and of transactions, one of them aborted."""
+    """Runs standalone until enter() makes it a member. orders-0 has records with keys, headers and
+    timestamps, from an idempotent producer and from transactions, one of them aborted."""
 
     def start_alone(self, more=0):
-        """more: so many batches of 64 KiB follow in orders-0."""
+        """`more` is the number of extra 64 KiB batches to append to orders-0."""
         as_member = self.args
         self.args = ["--nats-listen", "none", "--listen", self.address]
         self.start()
@@ -77,7 +77,7 @@ def fetch(client, topic_id, offset=0):
 
 
 def read(client, topic_id):
-    """The batches of partition 0, and which offsets began an aborted transaction."""
+    """Returns the batches of partition 0 and the first offsets of aborted transactions."""
     found, aborted, offset, end = [], set(), 0, 1
     while offset < end:
         part = fetch(client, topic_id, offset)
@@ -89,7 +89,7 @@ def read(client, topic_id):
 
 
 def committed(client):
-    """The offset of group g in orders-0, with its text."""
+    """Returns the committed offset of group g in orders-0, and its metadata."""
     group = client.ask("OffsetFetch", 9, groups=[{"group_id": "g", "topics": [
         {"name": "orders", "partition_indexes": [0]}]}])["groups"][0]
     place = group["topics"][0]["partitions"][0]

@@ -1,4 +1,4 @@
-"""leatd joins a Kafka cluster, played by a controller with the log of a real one."""
+"""leatd joins a Kafka cluster, simulated by a mock controller with a real controller's log."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
@@ -19,7 +19,7 @@ LEADER = {"metadata.version": 30, "kraft.version": 1, "streams.version": 1,
 
 
 class Member(leatd.Server):
-    """A server that was given a broker.properties."""
+    """A server started with a broker.properties file."""
 
     def __init__(self, controllers, member="fenced", node=7, extra="", folder=None, nats_port=0):
         super().__init__(folder=folder, listens=False)
@@ -98,7 +98,7 @@ class MemberTest(unittest.TestCase):
         return client
 
     def add_broker(self):
-        """Broker 1, which is alive, and where clients reach it."""
+        """Registers broker 1 as unfenced, with its client endpoint."""
         self.controller.add(controller.record(
             0, "register_broker", 4, broker_id=1, incarnation_id=b"\3" * 16, broker_epoch=1,
             end_points=[{"name": "INTERNAL", "host": "there", "port": 7001,
@@ -126,7 +126,7 @@ class MemberTest(unittest.TestCase):
             client_software_version="1")["finalized_features"]}
         self.assertEqual(levels["metadata.version"], 30)
 
-        # What others have: the client finds them.
+        # Requests for other brokers' groups and partitions get errors that redirect the client.
         answer = client.ask("Heartbeat", group_id="g", generation_id=1, member_id="m")
         self.assertEqual(answer["error_code"], 16)
         answer = client.ask("ListOffsets", replica_id=-1, topics=[
@@ -169,7 +169,7 @@ class MemberTest(unittest.TestCase):
         self.assertEqual(envelope["request_principal"], b"\0\0\5User\x0aANONYMOUS\0\0")
         self.assertEqual(envelope["client_host_address"], bytes((127, 0, 0, 1)))
 
-        # Metadata of an unknown topic makes it; a coordinator needs a topic of its own.
+        # Metadata auto-creates an unknown topic; FindCoordinator needs an internal topic.
         client.ask("Metadata", topics=[{"name": "asked"}], allow_auto_topic_creation=True)
         self.controller.wait(lambda c: len(c.envelopes) == 2)
         found = case.eventually(lambda: client.ask(

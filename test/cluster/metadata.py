@@ -1,4 +1,4 @@
-"""What a member makes of the cluster's metadata: snapshots, stray replicas, settings and ACLs."""
+"""How a member applies cluster metadata: snapshots, stray replicas, settings and ACLs."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import time
@@ -47,13 +47,13 @@ class MetadataCase(unittest.TestCase):
         return answer["responses"][0]["partition_responses"][0]["error_code"]
 
     def offsets(self):
-        """The log start and the high watermark; None while the node does not lead."""
+        """Returns the log start and the high watermark, or None if the node is not the leader."""
         try:
             part = self.ask("Fetch", 18, max_wait_ms=0, session_epoch=-1, topics=[
                 {"topic_id": controller.ASSIGNED, "partitions": [
                     {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1}]}]
                 )["responses"][0]["partitions"][0]
-        except raw.Closed:  # the node does not know the ACLs yet
+        except raw.Closed:  # the node has not loaded the ACLs yet
             return None
         is_led = part["error_code"] in (0, 1)  # OFFSET_OUT_OF_RANGE
         return (part["log_start_offset"], part["high_watermark"]) if is_led else None
@@ -163,7 +163,7 @@ class SettingsTest(MetadataCase):
     def test_the_retention_of_all_brokers_holds(self):
         self.controller.set("log.retention.ms", -1)
         self.controller.set("log.retention.bytes", 1)
-        self.controller.set("retention.bytes", -2, topic="assigned")  # no limit, for Kafka
+        self.controller.set("retention.bytes", -2, topic="assigned")  # Kafka reads it as no limit
         self.controller.set("segment.ms", 1, topic="assigned")
         self.start("log.retention.check.interval.ms=10")
         self.lead()
@@ -202,7 +202,7 @@ class SettingsTest(MetadataCase):
 
 class RightsTest(MetadataCase):
     def acl(self, number, **fields):
-        """Unless the fields say otherwise, it denies everybody to write to the topic."""
+        """Adds an ACL. By default it denies everyone WRITE on the topic."""
         self.controller.add(controller.record(18, "access_control_entry", 0, **{
             "id": bytes([number]) * 16, "resource_type": 2, "resource_name": "assigned",
             "pattern_type": 3, "principal": "User:*", "host": "*", "operation": 4,
@@ -212,7 +212,7 @@ class RightsTest(MetadataCase):
         self.start(AUTHORIZER + "allow.everyone.if.no.acl.found=true")
         self.lead(b"a")
         self.acl(1, host="app1.example.org")
-        self.wait(lambda: self.produce() == 29)  # the topic has an ACL now, and none allows
+        self.wait(lambda: self.produce() == 29)  # the topic has an ACL now, but none that allows
         self.acl(2, host="127.0.0.0/8")
         self.acl(3, principal=":x")
         self.acl(4, resource_name="assigned" * 200, pattern_type=4)

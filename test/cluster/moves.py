@@ -1,4 +1,4 @@
-"""leat cluster move and leave: where replicas go, what is asked, what is refused."""
+"""leat cluster move and leave: replica placement, requests sent and refusals."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest
@@ -21,7 +21,7 @@ def partition(index, *replicas):
 
 
 class MovesTest(unittest.TestCase):
-    """Brokers 11 and 12 in one rack, 1, 7 and 13 in others."""
+    """Brokers 11 and 12 share a rack; 1, 7 and 13 are in other racks."""
 
     def setUp(self):
         self.controller = controller.Controller()
@@ -61,7 +61,7 @@ class MovesTest(unittest.TestCase):
                 for topic in self.controller.reassignments for part in topic["partitions"]}
 
     def test_a_broker_leaves(self):
-        # 7 has a rack to itself, where 11 and 12 share theirs; partition 3 is everywhere.
+        # Broker 7 is alone in its rack, unlike 11 and 12. Partition 3 is on every broker.
         plan = {0: (7, "moves"), 1: (7, "moves"), 3: (None, "stays")}
         self.assertEqual(self.run_moves("leave", "13", "--dry-run"), plan)
         self.assertEqual(self.asked(), {})

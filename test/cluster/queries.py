@@ -1,4 +1,4 @@
-"""SQL, the console's paths and the system tables at one node read the cluster's topics."""
+"""SQL, the console API and the system tables read the cluster's topics from any one node."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
@@ -16,13 +16,13 @@ from lib import controller
 from lib import leader
 from lib import leatd
 
-READ, DESCRIBE = 3, 8  # operations of ACLs
+READ, DESCRIBE = 3, 8  # ACL operations
 NOT_LEADER = 6
 OFFSETS = b"offsets".ljust(16, b"\2")
 
 
 class Controllers(controller.Controller):
-    """Has more than one broker that is alive."""
+    """A mock controller that supports several live brokers."""
 
     def __init__(self):
         self.brokers = {}  # id: [epoch, whether it is fenced]
@@ -49,7 +49,7 @@ class Controllers(controller.Controller):
 
 
 def topic(name, topic_id, *leaders, epoch=0):
-    """Each partition has one replica; leaders: of the partitions."""
+    """Returns the metadata records of a topic with one replica per partition, on `leaders`."""
     return [controller.record(2, "topic", 0, name=name, topic_id=topic_id), *(
         controller.record(3, "partition", 2, partition_id=i, topic_id=topic_id, replicas=[node],
                           isr=[node], leader=node, leader_epoch=epoch, partition_epoch=epoch,
@@ -57,7 +57,7 @@ def topic(name, topic_id, *leaders, epoch=0):
 
 
 class Pages(Member):
-    """A member, and what its HTTP port says."""
+    """A member with helpers for its HTTP API."""
 
     def connect(self):
         return http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=30 * leatd.SLOWER)
@@ -74,7 +74,7 @@ class Pages(Member):
         return answer.status, [json.loads(line) for line in text.splitlines()]
 
     def need_console(self):
-        """A build without npm has none."""
+        """Skips the test if leatd has no console, as in a build without npm."""
         connection = self.connect()
         connection.request("GET", "/api/v1/console")
         status = connection.getresponse().status
@@ -116,7 +116,7 @@ class Case(unittest.TestCase):
 
 
 class TwoNodesTest(Case):
-    """Each of two leads a partition of a topic."""
+    """Two nodes, each leading one partition of a topic."""
 
     def setUp(self):
         self.controller = Controllers()
@@ -132,7 +132,7 @@ class TwoNodesTest(Case):
             self.addCleanup(each.close)
 
     def write(self, partition, *values, at_ms=1000, **more):
-        """Records with keys k0, k1, ..., a second apart."""
+        """Writes records with keys k0, k1, ..., one second apart."""
         records = [(b"k%d" % i, value, ()) for i, value in enumerate(values)]
         data = batch.build(records, at_ms, **more)
 
@@ -200,7 +200,7 @@ class TwoNodesTest(Case):
         self.assertEqual(self.here.post("/api/v1/publish", b"x", topic="nothing")[0], 404)
 
     def test_topics_are_made(self):
-        """And deleted, by the controllers."""
+        """Topics are created and deleted through the controllers."""
         self.assertEqual(self.here.post("/api/v1/topics/create", "", topic="made", partitions=2),
                          (200, [{}]))
         self.assertEqual(self.here.rows("SELECT partitions, cluster FROM sys.topics "
@@ -215,7 +215,7 @@ class TwoNodesTest(Case):
         self.assertEqual(self.here.post("/api/v1/topics/delete", "", topic="made")[0], 404)
 
     def test_topics_are_not_deleted(self):
-        """As the controllers say; internal ones are not asked for."""
+        """The controllers' refusal is passed on; requests for internal topics are not forwarded."""
         self.controller.add(*topic("__consumer_offsets", OFFSETS, 7), *topic("kept", b"k" * 16, 7))
         self.controller.on_deletetopics = lambda request: {"responses": [
             {"topic_id": each["topic_id"], "error_code": 73, "error_message": "Not here."}
@@ -229,7 +229,7 @@ class TwoNodesTest(Case):
             self.assertEqual((status, answer[0]["error"]["message"]), (400, words))
 
     def test_groups(self):
-        """The lag of a group that is coordinated here, on partitions that others lead."""
+        """Reports the lag of a locally coordinated group on partitions that other nodes lead."""
         self.controller.add(*topic("__consumer_offsets", OFFSETS, 7))
         self.write(0, b"a", b"b", b"c")
         self.write(1, b"a", b"b")
@@ -247,7 +247,7 @@ class TwoNodesTest(Case):
             [(0, 1, 3, 2), (1, 1, 2, 1)])
         groups = "SELECT name, type, state, members, lag FROM sys.groups"
         lag = "SELECT group_name, topic, partition, committed, end_offset, lag FROM sys.lag"
-        for query in (groups, lag):  # the other node asks the one that coordinates
+        for query in (groups, lag):  # the other node queries the coordinator
             self.assertEqual(self.there.rows(query), self.here.rows(query))
         why = self.here.why("g")
         self.assertEqual((why["reason"], why["lag"]), ("no-members", 3), why)
@@ -283,7 +283,7 @@ class TwoNodesTest(Case):
 
 
 class PlayedLeaderTest(Case):
-    """Another broker leads the one partition of the topic."""
+    """A mock broker leads the topic's only partition."""
 
     def setUp(self):
         self.controller = controller.Controller()
@@ -333,7 +333,7 @@ class PlayedLeaderTest(Case):
         self.assertEqual(self.member.rows("SELECT count(*) FROM assigned"), [(4,)])
 
     def test_a_large_topic(self):
-        """More than one piece, and batches that hold more than what is wanted."""
+        """The read takes several fetches, and batches include records outside the range."""
         for first in range(0, 5000, 500):
             self.leader.write(*(b"%d %s" % (i, b"x" * 100) for i in range(first, first + 500)))
         self.start()
@@ -347,7 +347,7 @@ class PlayedLeaderTest(Case):
         self.assertEqual(self.member.rows("SELECT count(*) FROM assigned"), [(500,)])
 
     def test_a_new_leader_does_not_know_yet(self):
-        """The other replica in sync does not come: nobody knows which records are committed."""
+        """The other in-sync replica never fetches, so the high watermark is unknown."""
         self.leader.write(b"a")
         self.leader.write(b"b")
         self.leader.high = 1
@@ -377,7 +377,7 @@ class PlayedLeaderTest(Case):
         self.assertLess(time.monotonic() - began, 10 * leatd.SLOWER)
 
     def test_a_query_without_an_answer_is_cancelled(self):
-        """The leader takes the request and says nothing."""
+        """The leader accepts the request and never responds."""
         self.leader.write(b"a")
         self.start()
         self.assertEqual(self.values(), ["a"])
@@ -402,7 +402,7 @@ class PlayedLeaderTest(Case):
         self.assertLess(time.monotonic() - began, 3 * leatd.SLOWER)
 
     def test_a_coordinator_that_has_restarted_is_not_waited_for(self):
-        """A broker that loses its power never answers, and does not close the connection."""
+        """A broker that loses power never responds and does not close the connection."""
         self.controller.add(*topic("__consumer_offsets", OFFSETS, 1))
         self.leader.VERSIONS = {**self.leader.VERSIONS, "ListGroups": (0, 5)}
         goes_on = threading.Event()

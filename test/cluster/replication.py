@@ -19,21 +19,21 @@ from lib import leader
 from lib import leatd
 
 ASSIGNED = controller.ASSIGNED
-LOST = bytes(15) + b"\2"  # the folder of a replica that must not be elected
+LOST = bytes(15) + b"\2"  # the log directory id of a replica that must not be elected
 LARGE = bytes(600_000)    # two such values do not fit into one segment
 WIDE = 20                 # partitions of the topic "wide"
 WIDE_ID = controller.topic_id_of("wide")
 
 
 class SessionLeader(leader.Leader):
-    """Keeps one fetch session, and leaves partitions without news out of its answers."""
+    """Keeps one fetch session, and omits unchanged partitions from its responses."""
 
     def __init__(self):
-        self.session = {}   # (topic id, partition): what the follower asked for last
-        self.told = {}      # likewise: the high watermark and log start that it knows
+        self.session = {}   # (topic id, partition): the follower's latest request
+        self.told = {}      # same keys: the high watermark and log start last sent
         self.session_id, self.session_epoch = 0, 0
         self.requests = []  # (epoch, partitions named, partitions forgotten)
-        self.only = None    # the one partition that has records; None: all have
+        self.only = None    # the only partition with records, or None for all
         super().__init__()
 
     def on_fetch(self, request):
@@ -75,7 +75,7 @@ class SessionLeader(leader.Leader):
 
 
 class Case(unittest.TestCase):
-    """Broker 7 is leatd. Broker 1 is played: as a leader by self.leader, as a follower by fetch."""
+    """Broker 7 is leatd. Broker 1 is a mock: self.leader as a leader, fetch() as a follower."""
 
     def setUp(self):
         self.controller = controller.Controller()
@@ -132,7 +132,7 @@ class Case(unittest.TestCase):
         self.until(lambda: self.read(offset)["error_code"] == 0)
 
     def produce(self, key, value, topic=ASSIGNED, index=0, **fields):
-        """With acks=1; returns the offset behind the record."""
+        """Produces with acks=1 and returns the offset after the record."""
         data = batch.build([(key, value, ())], int(time.time() * 1000), **fields)
         part = self.client.ask("Produce", 13, acks=1, timeout_ms=30000, topic_data=[
             {"topic_id": topic, "partition_data": [{"index": index, "records": data}]}]
@@ -151,7 +151,7 @@ class Case(unittest.TestCase):
             )["responses"][0]["partitions"][0]
 
     def fetch(self, offset, start=0):
-        """As broker 1."""
+        """Fetches as broker 1."""
         return self.read(offset, start, replica_state={"replica_id": 1, "replica_epoch": 1})
 
     def add_wide(self, *replicas):
@@ -217,7 +217,7 @@ class HighWatermarkTest(Case):
 
     def assert_no_overlap(self, end):
         """A follower can continue at each offset of the empty batch that ends before `end`."""
-        for offset in (*range(end), *range(end)):  # the leader remembers the reads of segments
+        for offset in (*range(end), *range(end)):  # twice: the leader caches segment reads
             first, second, *_ = batch.split(self.fetch(offset)["records"])
             self.assertEqual((first.offset, first.last_delta, first.count, first.epoch,
                               first.is_sound(), second.offset),
@@ -300,7 +300,7 @@ class HighWatermarkTest(Case):
 
 class DamageTest(Case):
     def flip(self, value):
-        """Restarts the node with one wrong bit in the record."""
+        """Restarts the node with one bit flipped in the record."""
         self.stop()
         path = self.segments()[0]
         data = bytearray(path.read_bytes())
@@ -309,7 +309,7 @@ class DamageTest(Case):
         self.start()
 
     def lead_with_damage(self, isr):
-        """Ten records, of which offset 4 is damaged. Returns the good log."""
+        """Writes ten records and damages offset 4. Returns the undamaged log."""
         self.lead(isr)
         for i in range(10):
             self.produce(b"k", b"value %d" % i)
@@ -321,14 +321,14 @@ class DamageTest(Case):
         return good
 
     def hand_over(self):
-        """As the controller does for a lost folder."""
+        """Moves leadership to broker 1, as the controller does for a lost log directory."""
         self.controller.wait(lambda c: c.folder == LOST)
         with self.leader.changed:
             self.leader.epoch = 1
         self.change(leader=1, isr=[1])
 
     def test_a_replica_does_not_pass_damage_that_another_can_repair(self):
-        self.controller.on_assignreplicastodirs = lambda _: {}  # the leader stays
+        self.controller.on_assignreplicastodirs = lambda _: {}  # leadership does not move
         self.lead_with_damage([7, 1])
         self.controller.assign(7, 1, 3, isr=[7, 1])
         third = {"replica_id": 3, "replica_epoch": 1}
@@ -397,7 +397,7 @@ class DamageTest(Case):
 
     def test_damage_is_skipped_only_when_no_replica_has_the_records(self):
         self.lead_with_damage([7])
-        self.assertEqual(self.read(4)["error_code"], 6)  # broker 1 has not said what it has
+        self.assertEqual(self.read(4)["error_code"], 6)  # broker 1 has not reported its log end
         self.assertIn(b"value 5", self.fetch(4)["records"])
         self.assertEqual(self.copy()["damage"], [4, 4])
 
@@ -451,7 +451,7 @@ class FollowerTest(Case):
     def has(self, value):
         try:
             return any(value in path.read_bytes() for path in self.segments())
-        except FileNotFoundError:  # a compaction has replaced it
+        except FileNotFoundError:  # compaction replaced the segment
             return True
 
     def test_compaction_follows_the_topic_and_the_high_watermark(self):
@@ -507,7 +507,7 @@ class LeaderSessionTest(Case):
         self.until(opens)
 
     def turn(self, *parts, wait_ms=0):
-        """The partitions of the answer, by index."""
+        """Sends the session's next Fetch; returns the response's partitions by index."""
         answer = self.follower.ask(
             "Fetch", 18, replica_state={"replica_id": 1, "replica_epoch": 1}, max_wait_ms=wait_ms,
             min_bytes=1, topics=[{"topic_id": WIDE_ID, "partitions": parts}], **self.session)
@@ -547,7 +547,7 @@ class LeaderSessionTest(Case):
         self.change(WIDE_ID, 5, leader=1)
         self.assertEqual({index: part["error_code"]
                           for index, part in self.turn(wait_ms=600000).items()}, {5: 6})
-        self.stop()  # with resting partitions
+        self.stop()  # with idle partitions in the session
 
 
 if __name__ == "__main__":

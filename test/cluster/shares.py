@@ -1,4 +1,4 @@
-"""Share groups at a member: its partitions, their state and the group, each here or at a broker."""
+"""Share groups on a member, with partitions, share state and group each local or remote."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 import time
@@ -16,7 +16,7 @@ from lib import rights
 from lib import share
 
 ACCEPT, RELEASE = 1, 2
-GROUP = 32  # a type of resource
+GROUP = 32  # a config resource type
 NO_TOPIC, NOT_COORDINATOR, INVALID_REQUEST, NOT_EMPTY = 3, 16, 42, 68
 FENCED_LEADER, FENCED_STATE = 74, 124
 
@@ -26,21 +26,21 @@ def topic_id(name):
 
 
 def update(partition, start, *runs):
-    """What became of records since the snapshot, as Kafka's broker writes it."""
+    """Returns a share state update record (changes since the snapshot), in Kafka's format."""
     key = (struct.pack(">hh", 1, 1) + b"g" + topic_id("jobs") + struct.pack(">i", partition))
     value = struct.pack(">hiiqb", 0, 0, 0, start, len(runs) + 1)
     return key, value + b"".join(struct.pack(">qqbhb", *run, 0) for run in runs) + b"\0"
 
 
 class Keeper(leader.Leader):
-    """A broker that keeps the state of share groups, too, as Kafka's does."""
+    """A mock broker that is also a share coordinator, like Kafka's."""
     VERSIONS = {**leader.Leader.VERSIONS, "InitializeShareGroupState": (0, 0),
                 "ReadShareGroupState": (0, 0), "WriteShareGroupState": (0, 1)}
 
     def __init__(self):
         self.states = {}        # by partition: (state epoch, start, batches)
-        self.asked = []         # with leader epochs
-        self.errors = []        # of the next requests
+        self.asked = []         # requests received, with their leader epochs
+        self.errors = []        # error codes for the next requests
         super().__init__()
 
     def answer(self, request, take):
@@ -67,7 +67,7 @@ class Keeper(leader.Leader):
 
 
 class SharesTest(WithCoordinator):
-    """The topic that comes and goes has the state of share groups."""
+    """The topic whose leadership moves is the share state topic."""
     topic = "__share_group_state"
     other_kind = Keeper
 
@@ -79,7 +79,7 @@ class SharesTest(WithCoordinator):
             name="share.auto.offset.reset", value="earliest"))
 
     def lead(self, name, partitions=1):
-        """The member has the only replica."""
+        """Creates a topic whose only replica is on the member."""
         self.controller.add(
             controller.record(2, "topic", 0, name=name, topic_id=topic_id(name)),
             *(controller.record(3, "partition", 2, partition_id=i, topic_id=topic_id(name),
@@ -96,7 +96,8 @@ class SharesTest(WithCoordinator):
         return answer["responses"][0]["partition_responses"][0]["error_code"]
 
     def states(self, partitions=(0,)):
-        """Start and number of offsets that are over, by partition of the topic jobs."""
+        """Returns the start offset and the count of completed offsets for each partition of
+        jobs."""
         answer = self.client().ask("ReadShareGroupStateSummary", 1, group_id="g", topics=[
             {"topic_id": topic_id("jobs"), "partitions": [
                 {"partition": index, "leader_epoch": -1} for index in partitions]}])
@@ -105,7 +106,7 @@ class SharesTest(WithCoordinator):
                 for part in answer["results"][0]["partitions"]}
 
     def join(self, name, topic):
-        """A reader that has the partition."""
+        """Joins the group and returns a consumer that is assigned the partition."""
         reader = share.Member(self, "g", f"reader-{next(case.names)}", topic)
         epoch = 0
 
@@ -157,7 +158,7 @@ class SharesTest(WithCoordinator):
         self.assertEqual(alter()["responses"][0]["partitions"][0]["error_code"], 0)
         self.assertEqual(described(), [(2, 2)])
 
-        # The session of before knows the old state, and hears that it is over.
+        # The earlier share session has the old state, and is told that it has ended.
         self.assertEqual(reader.fetch(epoch=-1)["code"], 0)
         reader = self.join("jobs", topic)
         self.assertEqual(reader.take(), [(2, 3, 1)])
@@ -170,7 +171,7 @@ class SharesTest(WithCoordinator):
     def test_another_broker_keeps_the_state(self):
         self.controller.assign(1, isr=[1], epoch=1)
         topic = self.lead("jobs")
-        self.other.errors = [16, 14]    # another one, loading: asked again
+        self.other.errors = [16, 14]    # NOT_COORDINATOR, then still loading: both are retried
         self.lead("__consumer_offsets")
         self.until(lambda: self.produce(topic, b"a", b"b", b"c", b"d"), lambda code: code == 0)
         reader = self.join("jobs", topic)
@@ -179,7 +180,7 @@ class SharesTest(WithCoordinator):
         self.assertEqual(reader.take(), [(0, 3, 1)])
         self.assertEqual(self.other.states[0], (2, 0, []))
 
-        # Acknowledged when it is written there, whatever it takes.
+        # An acknowledgement completes once the coordinator has written it, after any retries.
         self.other.errors = [15, 3]
         self.assertEqual(reader.acknowledge((0, 0, ACCEPT), (2, 2, ACCEPT))["ack"], {0: 0})
         batch_2 = {"first_offset": 2, "last_offset": 2, "delivery_state": 2, "delivery_count": 1}
@@ -187,7 +188,7 @@ class SharesTest(WithCoordinator):
         self.assertEqual(self.other.asked[-1]["topics"][0]["partitions"][0][
             "delivery_complete_count"], 1)
 
-        # A state that was set anew meanwhile: what is there now counts.
+        # The state was reinitialized meanwhile: the coordinator's current state wins.
         self.other.states[0] = (3, 3, [])
         self.other.errors = [124]
         self.assertEqual(reader.acknowledge((1, 1, ACCEPT))["ack"], {0: 6})
@@ -275,7 +276,7 @@ class SharesTest(WithCoordinator):
         file = client.schemas["WriteShareGroupState"]
         batches = [{"first_offset": i, "last_offset": i, "delivery_state": i % 2 * 2,
                     "delivery_count": 1} for i in range(10000)]
-        codec = api.Codec(file.messages[0], 1)  # once: it takes long
+        codec = api.Codec(file.messages[0], 1)  # encode only once: it is slow
         data = b"\0" + codec.write(file.messages[0].root, {
             "group_id": "g", "topics": topics(start_offset=0, state_batches=batches)})
 

@@ -1,4 +1,4 @@
-"""How a node with a broker's file starts: as a member or standalone, and what it needs to join."""
+"""Startup with a broker.properties file: member or standalone, and the requirements to join."""
 # SPDX-License-Identifier: Apache-2.0
 import ssl
 import tempfile
@@ -42,7 +42,7 @@ class StartTest(unittest.TestCase):
         self.assertRegex(self.check(member)[1], r"leat.cluster.member +broker")
         member.start()
         self.wait_line(member, "leat.cluster.member=no for a standalone server")
-        member.kill()  # the folder is not empty now, but no standalone server's either
+        member.kill()  # the directory is now neither empty nor a standalone server's
         member.write(self.address, member=None)
         member.start()
         self.wait(lambda: member.report()["state"] == "running")
@@ -93,7 +93,7 @@ class StartTest(unittest.TestCase):
         self.wait_line(member, "ignore cordoned log directories below metadata.version 4.3")
 
     def secure(self):
-        """An authority, and the context of a server whose certificate names another host."""
+        """Returns a CA and a server TLS context whose certificate names another host."""
         folder = tempfile.TemporaryDirectory(prefix="leat-pki-")
         self.addCleanup(folder.cleanup)
         authority = pki.Authority(folder.name)

@@ -1,4 +1,4 @@
-"""NATS clients at one broker see the cluster's topics, whoever leads their partitions."""
+"""NATS clients at one broker see the cluster's topics, whichever broker leads them."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import threading
@@ -12,7 +12,7 @@ from lib import leader
 from lib import leatd
 from lib import nats
 
-READ, WRITE = 3, 4  # operations of ACLs
+READ, WRITE = 3, 4  # ACL operations
 NOT_LEADER, NOT_ENOUGH_REPLICAS, TIMED_OUT, TOO_LARGE = 6, 19, 7, 10
 
 
@@ -55,7 +55,7 @@ class ViewsTest(unittest.TestCase):
         return json.loads(client.message()[1])
 
     def publish(self, *payloads):
-        """Published one after another, with a PubAck each: their offsets, or what went wrong."""
+        """Publishes one at a time, waiting for each PubAck. Returns the offsets or errors."""
         inbox = f"_INBOX.{next(case.names)}"
         client = self.client(inbox)
         answers = [self.ask(client, each, inbox) for each in payloads]
@@ -127,7 +127,7 @@ class ViewsTest(unittest.TestCase):
         self.assertLess(len(self.leader.batches), 400)
 
     def test_leaders_change(self):
-        """From there to here and back: nothing is lost, and nothing comes twice."""
+        """Leadership moves to the member and back; no record is lost or duplicated."""
         self.controller.assign(1, 7, isr=[1, 7])
         self.start()
         reader = self.client("kafka.assigned.0")
@@ -143,13 +143,13 @@ class ViewsTest(unittest.TestCase):
         self.leader.produce_errors = []
         self.leader.elect(2, 2)
         for value in (b"2", b"3"):
-            self.leader.write(value)  # as a follower in sync would have them
+            self.leader.write(value)  # as an in-sync follower would have them
         self.controller.assign(1, 7, isr=[1, 7], epoch=2)
         self.assertEqual(self.publish(b"4"), [4])
         self.assertEqual(self.take(reader), [(4, b"4")])
 
     def test_topics_come_and_grow(self):
-        """Their first records are delivered, too."""
+        """The first records of new topics and partitions are delivered too."""
         self.start()
         reader = self.client("kafka.later.*")
         topic = b"\5" * 16
@@ -163,7 +163,7 @@ class ViewsTest(unittest.TestCase):
         self.assertEqual(self.take(reader), [(0, b"first")])
         self.controller.add(partition(1))
         self.assertEqual(self.take(reader), [(0, b"first")])
-        # Both wait for records in one request: neither waits for the other's answer.
+        # Both partitions long-poll in one Fetch, so neither waits for the other's response.
         self.leader.wait(lambda leader: leader.together[-3:] == [2, 2, 2])
         self.controller.add(controller.record(9, "remove_topic", 0, topic_id=topic))
 
@@ -174,7 +174,7 @@ class ViewsTest(unittest.TestCase):
         self.assertTrue(case.eventually(lambda: "unknown topic" in str(ask()), 10), ask())
 
     def allow(self, operation):
-        """On the topic, for clients without a name."""
+        """Allows the operation on the topic for anonymous clients."""
         self.controller.add(controller.record(
             18, "access_control_entry", 0, id=bytes([operation]) * 16, resource_type=2,
             resource_name="assigned", pattern_type=3, principal="User:ANONYMOUS", host="*",
@@ -200,7 +200,7 @@ class ViewsTest(unittest.TestCase):
         self.assertEqual(self.take(reader), [(1, b"x")])
 
     def test_a_subscriber_from_before_the_metadata(self):
-        """What is old when the node comes to know the cluster is not delivered."""
+        """Records that exist before the node has loaded the cluster metadata are not delivered."""
         self.leader.write(b"old")
         self.controller.assign(1, 2)
         self.member.start()

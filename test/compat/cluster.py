@@ -1,4 +1,4 @@
-"""leatd joins a real Kafka cluster: one controller and one broker of Kafka, fetched with Maven."""
+"""leatd joins a real Kafka cluster of one controller and one broker, fetched with Maven."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
@@ -24,7 +24,7 @@ from lib import pki
 JARS = os.environ["KAFKA_JARS"]
 JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", JARS + "/*")
 START_S = 180 * case.SLOWER
-CORDONED = "cordoned.log.dirs=*\n"  # what a test does not assign to the member is elsewhere
+CORDONED = "cordoned.log.dirs=*\n"  # the member gets only explicitly assigned replicas
 SESSION_S = 9 * 3 + 30
 
 CONTROLLER = """process.roles=controller
@@ -59,7 +59,7 @@ ssl.truststore.location={folder}/ca.crt
 """
 
 
-# Nodes log in at each other. Java's tools come without a login, as User:ANONYMOUS.
+# Nodes authenticate to each other. The Java tools connect as User:ANONYMOUS.
 LOGINS = """listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,\
 INTERNAL:SASL_PLAINTEXT,CLIENT:PLAINTEXT
 sasl.enabled.mechanisms=PLAIN
@@ -79,8 +79,8 @@ def logins(name, password, *super_users):
 
 
 class Kafka:
-    """The nodes of the cluster, and its tools. is_secure: the nodes know each other by
-    certificates, or, with more settings, by these, and tools have a listener of their own."""
+    """The cluster's nodes and tools. With is_secure, nodes authenticate each other with
+    certificates, or with the settings in `more` if given, and tools have their own listener."""
 
     def __init__(self, folder, is_secure=False, more=""):
         self.folder = pathlib.Path(folder)
@@ -108,8 +108,8 @@ class Kafka:
         return done.stdout if done.returncode == 0 else done.stdout + done.stderr
 
     def tool(self, name, *arguments, text=None, port=None):
-        """port: of another node than Kafka's broker."""
-        if name == "ConsoleProducer":  # it gives up after 1.5 s, three times, and says so to nobody
+        """Runs a Kafka tool. `port` selects a node other than Kafka's broker."""
+        if name == "ConsoleProducer":  # by default it gives up silently after three 1.5 s timeouts
             arguments += ("--request-timeout-ms", "30000", "--message-send-max-retries", "100")
         name = name if name.startswith("kafka.") else "org.apache.kafka.tools." + name
         return self.java(name, *arguments, "--bootstrap-server",
@@ -166,7 +166,7 @@ class WithCluster(unittest.TestCase):
 
 
     def partition(self, topic, port=None):
-        """Leader, replicas and who is in sync."""
+        """Returns the leader, the replicas and the ISR."""
         client = admin.AdminClient({
             "bootstrap.servers": f"127.0.0.1:{port or self.kafka.ports['broker']}", "log_level": 0})
         found = client.list_topics(timeout=START_S).topics.get(topic)
@@ -185,7 +185,7 @@ class WithCluster(unittest.TestCase):
         self.assertTrue(case.eventually(is_so, SESSION_S, 0.1), self.partition(topic, port))
 
     def reassign(self, replicas, *topics):
-        """The first partitions of the topics; the first replica leads."""
+        """Reassigns partition 0 of each topic; the first replica becomes the leader."""
         path = self.kafka.folder / "reassign.json"
         path.write_text(json.dumps({"version": 1, "partitions": [
             {"topic": topic, "partition": 0, "replicas": replicas} for topic in topics]}),
@@ -205,7 +205,7 @@ class ClusterTest(WithCluster):
                 if line[:1].isdigit()}
 
     def assert_same_topics(self, member):
-        """The image beside what kafka-topics says."""
+        """Compares the member's metadata image with the output of kafka-topics."""
         out = self.kafka.tool("TopicCommand", "--describe")
         wanted = {(found[1], int(found[2])): (int(found[3]), found[4], found[5]) for found in
                   re.finditer(r"Topic: (\S+)\s+Partition: (\d+)\s+Leader: (\d+)\s+"
@@ -221,7 +221,7 @@ class ClusterTest(WithCluster):
         self.assertTrue(case.eventually(lambda: seen() == wanted, 10, 0.1), (seen(), wanted))
 
     def work_through(self, member, topic):
-        """Kafka's tools, which know no other node than the member."""
+        """Runs Kafka's tools with the member as their only bootstrap server."""
         def tool(*arguments, text=None):
             return self.kafka.tool(*arguments, text=text, port=member.port)
         out = tool("TopicCommand", "--create", "--topic", topic, "--partitions", "4")
@@ -286,7 +286,7 @@ class ClusterTest(WithCluster):
         self.assertIsNotNone(case.eventually(lambda: 8 not in self.endpoints(), 20))
 
     def test_copies(self):
-        """The same bytes, whoever was killed meanwhile."""
+        """The replicas stay byte-identical, whichever node is killed."""
         member = self.member(node=9)
         self.wait_state(member, "fenced")
         out = self.kafka.tool("TopicCommand", "--create", "--topic", "copied",
@@ -318,7 +318,7 @@ class ClusterTest(WithCluster):
 
 
 class Load:
-    """A producer that goes on whatever happens, and remembers what was acknowledged."""
+    """A producer that retries forever and records what was acknowledged."""
 
     def __init__(self, folder, topic, ports):
         servers = ",".join(f"127.0.0.1:{port}" for port in ports)
@@ -340,7 +340,7 @@ class Load:
                 if each["name"] == "producer_send_success"}
 
     def goes_on(self, timeout_s=60 * case.SLOWER):
-        """Whether more is acknowledged than now."""
+        """Returns whether more records are acknowledged within the timeout."""
         before = len(self.acknowledged())
         return case.eventually(lambda: len(self.acknowledged()) > before + 100, timeout_s, 0.2)
 
@@ -356,7 +356,7 @@ class Load:
 
 
 class InSyncTest(WithCluster):
-    """The member holds partitions as any broker does."""
+    """The member hosts partitions like any other broker."""
 
     def read(self, topic, port, *more):
         out = self.kafka.tool("consumer.ConsoleConsumer", "--topic", topic, "--partition", "0",
@@ -376,7 +376,7 @@ class InSyncTest(WithCluster):
         self.addCleanup(load.close)
         self.assertTrue(load.goes_on())
 
-        self.kafka.stop("broker")       # in order: the member leads
+        self.kafka.stop("broker")       # clean shutdown: the member becomes leader
         self.wait_partition("led", "9", "9", member.port)
         self.assertTrue(load.goes_on())
         self.assertEqual(len(self.read("led", member.port, "--max-messages", "200")), 200)
@@ -384,7 +384,7 @@ class InSyncTest(WithCluster):
         self.wait_partition("led", "9", "19", member.port)
         self.assertTrue(load.goes_on())
 
-        member.kill()                   # what it acknowledged, the other has
+        member.kill()                   # the other broker has all acknowledged records
         self.wait_partition("led", "1", "1")
         self.assertTrue(load.goes_on())
         member.start()
@@ -409,7 +409,7 @@ class InSyncTest(WithCluster):
         self.assertTrue(load.goes_on())
         self.assertEqual(len(member.report("?topics=1")["copies"]), 1)
 
-        # Transactions of a coordinator that is Kafka's.
+        # Transactions coordinated by Kafka's broker.
         self.kafka.java("org.apache.kafka.tools.ProducerPerformance", "--producer-props",
                         f"bootstrap.servers=127.0.0.1:{member.port}", "--topic", "moved",
                         "--num-records", "3000", "--payload-monotonic", "--throughput", "-1",
@@ -432,7 +432,7 @@ class CoordinatorTest(WithCluster):
     INTERNAL = ("__consumer_offsets", "__transaction_state")
 
     def run_tool(self, name, *arguments):
-        """A tool of Kafka's that goes on by itself, and where its words are."""
+        """Starts a Kafka tool in the background; returns the process and its output file."""
         path = self.kafka.folder / f"{name}-{next(case.names)}.txt"
         with open(path, "w", encoding="utf-8") as out:
             process = subprocess.Popen([*JAVA, "org.apache.kafka.tools." + name, *arguments],
@@ -473,7 +473,7 @@ class CoordinatorTest(WithCluster):
         written = 0
 
         def copy(count):
-            """More records, which go on in transactions with the offsets of a group."""
+            """Writes more records and copies them in transactions that commit a group's offsets."""
             nonlocal written
             self.kafka.tool("ConsoleProducer", "--topic", "from", text="".join(
                 f"{i}\n" for i in range(written, written + count)))
@@ -487,11 +487,11 @@ class CoordinatorTest(WithCluster):
                 lambda: path.read_text(encoding="utf-8").count("ProcessLoop") > 5, START_S))
             return copier
         self.assertEqual(copy(2000).wait(START_S), 0)
-        self.reassign([13], *self.INTERNAL)     # the member goes on with what Kafka wrote
+        self.reassign([13], *self.INTERNAL)     # the member loads Kafka's state
         self.assertEqual(copy(2000).wait(START_S), 0)
         self.reassign([13, 1], *self.INTERNAL)
         copier = copy(10000)
-        member.kill()                           # and Kafka with what the member did
+        member.kill()                           # and Kafka loads the member's
         self.assertEqual(copier.wait(START_S), 0)
         member.start()
         self.wait_partition("to", "1", ("1", "13"))
@@ -541,7 +541,7 @@ class LoginTest(WithCluster):
             out = self.kafka.tool("TopicCommand", "--create", "--topic", topic,
                                   "--replica-assignment", replicas)
             self.assertIn("Created topic", out)
-        # Any broker may be asked for a producer's id, and this user has no rights at the member.
+        # InitProducerId may go to any broker, and this user has no permissions at the member.
         self.kafka.tool("ConsoleProducer", "--topic", "open", "--command-property",
                         "enable.idempotence=false", text="a\n" * 100)
         self.wait_copied(member, 99)
@@ -552,7 +552,7 @@ class LoginTest(WithCluster):
             return [each["name"] for each in client.ask("Metadata", topics=None)["topics"]]
         self.assertEqual(topics(), [])
 
-        def is_allowed():  # once the tool has asked the other broker, which lets it
+        def is_allowed():  # succeeds once the tool reaches the other broker, which permits it
             self.kafka.tool("AclCommand", "--add", "--allow-principal", "User:ANONYMOUS",
                             "--operation", "describe", "--topic", "open")
             return case.eventually(lambda: topics() == ["open"], 10)

@@ -12,7 +12,7 @@ from lib import case
 TOPIC = "compacted"
 SETTINGS = {"cleanup.policy": "compact", "segment.bytes": str(1 << 20),
             "min.cleanable.dirty.ratio": "0.01"}
-RATE = 50              # records a second
+RATE = 50              # records per second
 PADDING = bytes(4000)  # a segment fills in five seconds
 WRITES_OF_A_KEY = 3
 KEYS_AT_A_TIME = 200
@@ -65,7 +65,8 @@ class Load:
             self.errors.append(f"{TOPIC}: {unanswered} records have no answer")
 
     def judge(self, node, folder):
-        """What is wrong with the replica in this folder, in words; its broker has stopped."""
+        """Returns messages for the errors in the replica in `folder`. Its broker must be
+        stopped."""
         found = {key: offset for _, data in load.batches(folder)
                  for offset, key, _, _ in batch.Batch(data).records()}
         wrong = [key for key, offset in self.last.items() if found.get(key) != offset]

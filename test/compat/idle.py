@@ -1,8 +1,8 @@
 """Measures the CPU time of one acks=all record, alone and beside idle partitions."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# usage: idle.py [IDLE_PARTITIONS [JAVA_BROKERS]], with the environment of `./dev soak`.
-# Fails when the brokers that are leatd need more than 1.5 times as much beside the idle partitions.
+# usage: idle.py [IDLE_PARTITIONS [JAVA_BROKERS]], with the environment of `./dev soak`. Fails if
+# the idle partitions raise the CPU time of the leatd brokers by a factor of more than 1.5.
 import pathlib
 import statistics
 import sys
@@ -19,8 +19,8 @@ from lib import case
 
 RATIO_MAX = 1.5
 ROUNDS = 5
-RECORDS = 300        # of a round, for each of the three leaders
-TOPIC_SIZE = 1000    # partitions of one idle topic
+RECORDS = 300        # per round, for each of the three leaders
+TOPIC_SIZE = 1000    # partitions per idle topic
 SETTLE_S = 600
 
 
@@ -54,7 +54,7 @@ def cost_us(cluster, leats):
 
 
 def is_settled(cluster, leats, count):
-    """Whether all partitions are in sync, and every follower has had an answer for each."""
+    """Returns whether all partitions are in sync and every follower has fetched each of them."""
     def is_known(copy):
         if "followers" in copy:
             return all(each["end"] >= 0 and each["in_sync"] for each in copy["followers"])
@@ -90,7 +90,7 @@ def measure(cluster, leats, idle):
 
 
 class Patient(nodes.Cluster):
-    """With Kafka's own time limits, since thousands of new partitions keep a broker busy."""
+    """Uses Kafka's default timeouts, since thousands of new partitions keep a broker busy."""
     session_s, lag_ms = 9, 30000
 
 

@@ -1,4 +1,4 @@
-"""Topics of a leatd that ran alone join a real Kafka cluster, whose own broker leads them then."""
+"""A standalone leatd's topics join a real Kafka cluster, and a Java broker then leads them."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import sys
@@ -41,7 +41,7 @@ class JoinedTest(WithCluster):
                            "--timeout", "60s")
         self.assertEqual(done.code, 8, done)
 
-        # Both brokers have it; the records, the offsets and the settings are those of before.
+        # Both brokers have the topic; its records, offsets and settings are unchanged.
         self.wait_partition("orders", "7", ["1", "7"])
         ours, java = api.Client(member.port), api.Client(self.kafka.ports["broker"])
         self.addCleanup(ours.close)
@@ -54,7 +54,7 @@ class JoinedTest(WithCluster):
         out = self.kafka.tool("kafka.admin.ConfigCommand", "--describe", "--topic", "orders")
         self.assertIn(f"retention.ms={loner.RETENTION_MS}", out)
 
-        # Kafka's broker has read the copied batches, and goes on with producers of the cluster.
+        # Kafka's broker has loaded the replicated batches and accepts the cluster's producers.
         claim = java.ask("InitProducerId", 4, transactional_id=None, transaction_timeout_ms=0)
         self.produce(ours, b"to leatd", claim["producer_id"])
         self.assertEqual(member.stop(), 0)

@@ -1,4 +1,4 @@
-"""A producer and a consumer of a cluster that never give up, and write down what they see."""
+"""A producer and a consumer for a cluster that retry forever and record what they see."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 import threading
@@ -14,8 +14,8 @@ CLIENT = {"log_level": 0, "reconnect.backoff.ms": 50, "reconnect.backoff.max.ms"
 
 
 class Load:
-    """An idempotent producer with acks=all, one request at a time: with more, librdkafka takes a
-    new epoch after some errors, and sends records again under it that may be there."""
+    """An idempotent producer with acks=all and one request in flight. With more, librdkafka bumps
+    its epoch after some errors and resends records that may already be stored."""
 
     def __init__(self, servers, topic, partitions, rate=400):
         self.topic, self.partitions, self.rate = topic, partitions, rate
@@ -67,10 +67,10 @@ class Load:
             try:
                 self.producer.poll(0.01)
             except confluent_kafka.KafkaException:
-                return  # failed() has its words
+                return  # failed() has recorded the error
 
     def goes_on(self, timeout_s=60 * case.SLOWER):
-        """Whether more is acknowledged than now, without an error."""
+        """Returns whether more records are acknowledged within the timeout, without an error."""
         before = self.acknowledged
         case.eventually(lambda: self.errors or self.acknowledged > before + 100, timeout_s, 0.05)
         return not self.errors and self.acknowledged > before + 100
@@ -84,7 +84,7 @@ class Load:
 
 
 def consumer(servers, topic, partitions, **more):
-    """Reads all partitions from their start, without a group."""
+    """Returns a consumer that reads all partitions from the start, without a group."""
     reader = confluent_kafka.Consumer({
         **CLIENT, "bootstrap.servers": servers, "client.id": "reader", "group.id": "none",
         "enable.auto.commit": False, "enable.auto.offset.store": False,
@@ -94,7 +94,7 @@ def consumer(servers, topic, partitions, **more):
 
 
 class Reader:
-    """A consumer that is there all the time."""
+    """A consumer that runs for the whole test."""
 
     def __init__(self, servers, topic, partitions):
         self.polls = []
@@ -122,7 +122,7 @@ class Reader:
 
 
 def scan(servers, topic, partitions, timeout_s=60 * case.SLOWER, **more):
-    """All that the partitions hold."""
+    """Returns all records of the partitions."""
     reader = consumer(servers, topic, partitions, **{"enable.partition.eof": True, **more})
     found, ended = {i: [] for i in range(partitions)}, set()
     deadline_s = time.monotonic() + timeout_s
@@ -139,7 +139,7 @@ def scan(servers, topic, partitions, timeout_s=60 * case.SLOWER, **more):
 
 
 def judge(load, reader, scans):
-    """What is wrong, in words; load and reader have stopped."""
+    """Returns messages for the errors found. The load and the reader must be stopped."""
     seen = history.History()
     seen.sends, seen.polls, seen.scans = load.sends, reader.polls, scans
     anomalies = seen.check()
@@ -148,14 +148,14 @@ def judge(load, reader, scans):
 
 
 def batches(folder):
-    """The batches in the segments of a log: (base offset, bytes). The node has stopped."""
+    """Returns (base offset, bytes) for each batch of a log. The node must be stopped."""
     found = []
     for path in sorted(folder.glob("*.log")):
         data, at = path.read_bytes(), 0
         while at + 12 <= len(data):
             offset, size = struct.unpack_from(">qi", data, at)
             if size <= 0:
-                break  # room that was set aside
+                break  # preallocated space
             found.append((offset, data[at:at + 12 + size]))
             at += 12 + size
     return found

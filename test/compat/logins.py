@@ -1,4 +1,4 @@
-"""Kafka's Java clients log in by signed tokens and by Kerberos."""
+"""Kafka's Java clients log in with signed tokens and with Kerberos."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import pathlib
@@ -40,7 +40,7 @@ class JavaLogins(unittest.TestCase):
             self.server.start()
 
     def create(self, mechanism, *lines, properties=(), environment=None):
-        """What kafka-topics says when it makes a topic."""
+        """Creates a topic with kafka-topics and returns its output."""
         settings = self.server.folder / "client.properties"
         settings.write_text("\n".join(("security.protocol=SASL_PLAINTEXT",
                                        f"sasl.mechanism={mechanism}", *lines)) + "\n", "ascii")

@@ -1,4 +1,4 @@
-"""With Kafka's controller and a broker of Kafka's: leat cluster move and leave, and the console."""
+"""leat cluster move and leave, and the console, with a Java controller and a Java broker."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
@@ -24,11 +24,11 @@ from lib import command
 PARTIAL = 8
 JAVA = 4
 RECORDS = 1000
-GROUPS = [f"group-{i}" for i in range(8)]  # each broker coordinates some
+GROUPS = [f"group-{i}" for i in range(8)]  # enough for every broker to coordinate some
 
 
 def commit(consumer):
-    """False: the group's coordinator is not ready yet."""
+    """Commits offsets. Returns False if the group's coordinator is not ready yet."""
     try:
         return consumer.commit(offsets=[TopicPartition("sized", i, 100) for i in range(2)],
                                asynchronous=False)
@@ -52,8 +52,8 @@ class MovesTest(unittest.TestCase):
             pathlib.Path.cwd() / f"failed-{self.id()}"))
 
     def make(self, topic, *replicas):
-        """With records. A Java broker that is busy hears of the topic later than the client, which
-        then gives up."""
+        """Creates a topic and fills it. Writes are retried, because a busy Java broker may learn of
+        the topic only after the client has given up."""
         self.cluster.create_topic(topic, list(replicas), 1)
         left = list(range(RECORDS))
 
@@ -71,7 +71,7 @@ class MovesTest(unittest.TestCase):
     # --- leat cluster -----------------------------------------------------------------------------
 
     def replicas(self):
-        """Of each partition of the topic: all, and those in sync."""
+        """Returns the replicas and the ISR of each partition of the topic."""
         report = self.cluster.report(2)
         topic = next(each["id"] for each in report["topics"] if each["name"] == "orders")
         return {each["partition"]: (each["replicas"], sorted(each["isr"]))
@@ -83,7 +83,7 @@ class MovesTest(unittest.TestCase):
             START_S, 0.2), self.replicas())
 
     def moves(self, *args, code=0):
-        """What is said of the topic, and of the one that every broker has."""
+        """Runs leat cluster; returns its rows for orders and for the topic on all brokers."""
         done = command.run(self.cluster.servers, "cluster", *args, "--format", "json")
         self.assertEqual(done.code, code, done)
         return {(each["topic"], each["partition"]): (each["to"], each["state"])
@@ -123,7 +123,8 @@ class MovesTest(unittest.TestCase):
                 for row in self.post(node, "/api/v1/sql", json.dumps({"sql": sql}))]
 
     def test_each_node_knows_all(self):
-        """Sizes of the Java broker's partitions, and its groups; topics come and go."""
+        """Every leatd shows a Java broker's partition sizes and groups, and can create and delete
+        topics."""
         self.make("sized", [JAVA], [1])
         for group in GROUPS:
             consumer = Consumer({**load.CLIENT, "bootstrap.servers": self.cluster.servers,

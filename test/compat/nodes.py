@@ -1,4 +1,4 @@
-"""Several leatd, and Kafka's own brokers, under one Java controller, with links that can be cut."""
+"""A cluster of leatd and Java brokers with one Java controller and links that can be cut."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import contextlib
@@ -51,12 +51,12 @@ log.dirs={folder}/{node}
 
 
 def new_id():
-    """As Kafka writes ids; none begins with a dash."""
+    """Returns an id in Kafka's format, which never begins with a dash."""
     return "L" + base64.urlsafe_b64encode(os.urandom(16)).decode()[1:22]
 
 
 class JavaNode:
-    """A node of Kafka itself, with the verbs of Member."""
+    """An Apache Kafka node with the same methods as Member."""
 
     def __init__(self, kafka, name, port=0):
         self.kafka, self.name, self.port = kafka, name, port
@@ -85,9 +85,9 @@ class JavaNode:
 
 
 class Cluster(Kafka):
-    """One Java controller and the brokers 1, 2, 3: the first ones are leatd, the others Java's."""
+    """One Java controller and brokers 1, 2, 3: the first leat_count are leatd, the rest Java."""
 
-    session_s, lag_ms, rate = SESSION_S, LAG_MS, 400  # rate: records a second
+    session_s, lag_ms, rate = SESSION_S, LAG_MS, 400  # rate: records per second
 
     def __init__(self, folder, leat_count=3, broker_count=3, partitions=6, leat_settings=""):
         self.leat_settings = leat_settings
@@ -114,7 +114,7 @@ class Cluster(Kafka):
         self.singles = {}  # topic: the broker of its only replica
 
     def format(self, name, text):
-        """As kafka-storage.sh does for a broker, without starting Java for that."""
+        """Formats a broker's directory like kafka-storage.sh, without starting a JVM."""
         (self.folder / f"{name}.properties").write_text(text, encoding="ascii")
         (self.folder / name).mkdir()
         (self.folder / name / "meta.properties").write_text(
@@ -142,16 +142,17 @@ class Cluster(Kafka):
         return JavaNode(self, str(node), port)
 
     def reach(self, node, port):
-        """The door of a node leads to this port; who takes the node's place keeps the door."""
+        """Points the node's proxy port at `port`. A replacement node keeps the proxy port."""
         if node in self.doors:
             self.links.targets[node] = port
         else:
             self.doors[node] = self.links.open(node, port)
 
-    # --- its life ---------------------------------------------------------------------------------
+    # --- lifecycle --------------------------------------------------------------------------------
 
     def start_all(self, defaults=None):
-        """With defaults of all brokers, and a topic whose partitions begin on one after another."""
+        """Starts all nodes, sets the cluster-wide defaults, and creates a topic whose leaders are
+        assigned round-robin."""
         self.controller.start()
         for broker in self.brokers.values():
             broker.start()
@@ -180,7 +181,7 @@ class Cluster(Kafka):
         client.create_topics([topic], request_timeout=START_S)[name].result()
 
     def insist(self, node, code_of, name, version, **fields):
-        """Repeats a request to a broker until code_of finds no error in the answer."""
+        """Repeats a request to a broker until code_of finds no error in the response."""
         answers = []
 
         def succeeds():
@@ -195,7 +196,7 @@ class Cluster(Kafka):
         return answers[-1]
 
     def set_defaults(self, settings):
-        """Of all brokers."""
+        """Sets cluster-wide broker defaults."""
         self.insist(1, lambda answer: answer["responses"][0]["error_code"],
                     "IncrementalAlterConfigs", 1, resources=[
                         {"resource_type": 4, "resource_name": "", "configs": [
@@ -225,7 +226,7 @@ class Cluster(Kafka):
                         {"partition": 0, "partition_max_bytes": 1 << 20}]}]))["records"] or b"")]
 
     def report(self, node=None, query="?topics=1"):
-        """What a leatd says of the cluster, the first that answers unless it is named."""
+        """Returns the cluster report of `node`, or of the first leatd that responds."""
         for each, broker in self.brokers.items():
             if isinstance(broker, Member) and node in (None, each) and broker.is_alive():
                 try:
@@ -235,7 +236,7 @@ class Cluster(Kafka):
         raise AssertionError("no leatd answers")
 
     def state(self):
-        """By partition: leader, and who is in sync."""
+        """Returns the leader and the ISR of each partition."""
         report = self.report()
         ids = [each["id"] for each in report.get("topics", ()) if each["name"] == TOPIC]
         return {each["partition"]: (each["leader"], sorted(each["isr"]))
@@ -250,7 +251,7 @@ class Cluster(Kafka):
                 for each in report["partitions"] if len(each["isr"]) != len(each["replicas"])]
 
     def wait_in_sync(self, timeout_s=START_S):
-        """Until every replica is in sync, and every partition has a leader."""
+        """Waits until every replica is in sync and every partition has a leader."""
         everybody = sorted(self.brokers)
 
         def are_in_sync():
@@ -261,7 +262,7 @@ class Cluster(Kafka):
             raise AssertionError(f"not all are in sync after {timeout_s} s: {self.state()}")
 
     def judge(self):
-        """Ends the load and says what is wrong."""
+        """Stops the load and returns the errors found."""
         self.load.stop(START_S)
         self.wait_in_sync()
         scans = load.scan(self.servers, TOPIC, self.partitions)
@@ -277,7 +278,7 @@ class Cluster(Kafka):
         return self.brokers[node].data / "logs" / f"{self.topic_ids[topic]}-{partition}"
 
     def differences(self):
-        """Stops all brokers; their replicas must be the same batches."""
+        """Stops all brokers and checks that their replicas have the same batches."""
         self.learn_topic_ids()
         found = []
         for node, broker in self.brokers.items():

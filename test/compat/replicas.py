@@ -1,4 +1,4 @@
-"""Three brokers with three replicas, two or three of them leatd: stopped and killed in turn."""
+"""Three brokers (two or three of them leatd) with three replicas are each stopped and killed."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import sys
@@ -25,7 +25,7 @@ class ReplicasTest(unittest.TestCase):
         return cluster
 
     def replace_all(self, leat_count):
-        """Each broker ends, is missed by nobody, and comes back."""
+        """Stops and restarts each broker in turn; clients keep working."""
         cluster = self.cluster(leat_count)
         for end in ("stop", "kill"):
             for node, broker in cluster.brokers.items():

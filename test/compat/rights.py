@@ -1,4 +1,4 @@
-"""Kafka's own tools and nsc manage who may do what on a secured leatd."""
+"""Kafka's tools and nsc manage users and permissions on a secured leatd."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import pathlib
@@ -25,7 +25,7 @@ TOOL_S = 120 * case.SLOWER
 
 
 class KafkaTools(unittest.TestCase):
-    """kafka-configs makes a user, kafka-acls says what the user may do."""
+    """kafka-configs creates a user, and kafka-acls sets the user's permissions."""
 
     def setUp(self):
         self.port = leatd.free_port()
@@ -45,7 +45,7 @@ class KafkaTools(unittest.TestCase):
                 f'username="{name}" password="{name}secret";\n', encoding="ascii")
 
     def tool(self, name, *arguments, user="admin", text=None):
-        """What a tool says, on both streams."""
+        """Runs a tool and returns its stdout and stderr."""
         name = name if name.startswith("kafka.") else "org.apache.kafka.tools." + name
         done = subprocess.run(
             [*JAVA, name, "--bootstrap-server", f"127.0.0.1:{self.port}",
@@ -90,7 +90,7 @@ class KafkaTools(unittest.TestCase):
 
 @unittest.skipUnless(NSC, "go is not installed, which builds nsc")
 class Nsc(unittest.TestCase):
-    """nsc makes operator, accounts and users; its configuration is that of the server."""
+    """nsc creates the operator, accounts and users, and generates the server's configuration."""
 
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="leat-nsc-"))

@@ -1,4 +1,4 @@
-"""Kafka Streams and Kafka Connect go on while leatd takes the place of each broker, and back."""
+"""Kafka Streams and Connect keep running while each broker is replaced by leatd and back."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
@@ -20,7 +20,7 @@ from cluster import JAVA
 from lib import case
 from lib import leatd
 
-LONG_S = 900 * case.SLOWER  # several Java programs on a busy machine take their time
+LONG_S = 900 * case.SLOWER  # several JVMs on a busy machine are slow
 PROTOCOLS = ("classic", "streams")
 SETTINGS = ("offsets.topic.num.partitions=4\ntransaction.state.log.num.partitions=4\n"
             "group.initial.rebalance.delay.ms=0\ngroup.streams.initial.rebalance.delay.ms=0\n")
@@ -47,9 +47,9 @@ CONNECTORS = {
 
 
 class Cluster(nodes.Cluster):
-    """Three brokers of Kafka's, each of which can become a leatd, and a Kafka broker again. A
-    fenced leatd looks on."""
-    session_s, lag_ms, rate = 18, 30000, 100  # nobody dies here, though the machine may be busy
+    """Three Java brokers, each of which can be replaced by leatd and back. A fenced leatd observes
+    the metadata."""
+    session_s, lag_ms, rate = 18, 30000, 100  # no node crashes, but the machine may be busy
 
     def __init__(self, folder):
         super().__init__(folder, leat_count=0, partitions=3)
@@ -70,8 +70,8 @@ class Cluster(nodes.Cluster):
         return self.onlooker.report(query)
 
     def replace(self, node, kind):
-        """Another program on the same address: leatd begins with an empty folder, Kafka's broker
-        with what it left."""
+        """Runs another program on the node's address. leatd starts with an empty directory; Kafka's
+        broker starts with its old data."""
         code = self.brokers[node].stop()
         if code:
             raise AssertionError(f"broker {node} ended with {code}: {self.brokers[node].tail()}")
@@ -88,7 +88,7 @@ class Cluster(nodes.Cluster):
 
 
 class Program:
-    """A Java program beside the brokers, with its words in a file."""
+    """A Java program that runs alongside the brokers and logs to a file."""
 
     def __init__(self, folder, name, *command):
         self.path = folder / f"{name}.log"
@@ -106,7 +106,7 @@ class Program:
 
 
 class Counts:
-    """Reads what is committed of a topic of counts, which must come one by one."""
+    """Reads the committed records of a topic of counts, which must increase by one."""
 
     def __init__(self, servers, topic):
         self.seen, self.errors = {}, []
@@ -135,7 +135,7 @@ class Counts:
 
 
 class Connect(Program):
-    """A worker of Kafka Connect: a file becomes a topic, which becomes another file."""
+    """A Kafka Connect worker that copies a file to a topic, and the topic to another file."""
 
     def __init__(self, folder, servers):
         self.port = leatd.free_port()
@@ -168,7 +168,7 @@ class Connect(Program):
                 raise AssertionError(f"Connect takes no {name}")
 
     def write(self):
-        """Numbers, a line each."""
+        """Appends consecutive numbers to the source file, one per line."""
         with open(self.files["source"], "a", encoding="ascii", buffering=1) as out:
             while not self.is_over.wait(0.05):
                 out.write(f"{self.written}\n{self.written + 1}\n")
@@ -181,7 +181,7 @@ class Connect(Program):
             return []
 
     def states(self):
-        """Of connectors and tasks."""
+        """Returns the states of the connectors' tasks."""
         found = [self.ask(f"/connectors/{name}/status") or {} for name in CONNECTORS]
         return [task["state"] for each in found for task in each.get("tasks", ())]
 
@@ -203,8 +203,8 @@ class RollingTest(unittest.TestCase):
         self.cluster.start_all()
 
     def replace_all(self, totals):
-        """Every broker becomes a leatd, then Kafka's again. totals: functions that tell how much
-        has been done, by name; it must go on all the time."""
+        """Replaces every broker with leatd, then with Kafka again. `totals` maps names to functions
+        that return progress counters, which must keep increasing."""
         begun_s = time.monotonic()
         for kind in ("leatd", "java"):
             for node in self.cluster.brokers:
@@ -252,7 +252,7 @@ class RollingTest(unittest.TestCase):
         self.assertEqual(connect.states(), ["RUNNING"] * 2)
         scan, = load.scan(self.cluster.servers, "lines", 1, **{"isolation.level": "read_committed"})
         self.assertEqual([value.decode() for _, value in scan.records], lines)
-        sunk = connect.sunk()  # Connect promises each line at least once in a file
+        sunk = connect.sunk()  # Connect's file sink is at-least-once
         self.assertEqual(sorted(set(map(int, sunk))), list(range(len(lines))))
         print(f"{len(lines)} lines are in the topic once; {len(sunk) - len(lines)} came again in "
               "the file behind it")

@@ -1,4 +1,4 @@
-"""Confluent's client for Python, with its serializers, against leatd's schema registry."""
+"""Confluent's Python client and serializers against leatd's schema registry."""
 # SPDX-License-Identifier: Apache-2.0
 import datetime
 import decimal
@@ -40,7 +40,7 @@ OLD_FORMAT = {"use.deprecated.format": False}
 
 
 def message_class():
-    """A message with all that descriptors write in a way of their own: imports, maps, optional."""
+    """A message with the features that descriptors encode specially: imports, maps, optional."""
     file = descriptor_pb2.FileDescriptorProto(
         name="order.proto", package="shop", syntax="proto3",
         dependency=["google/protobuf/timestamp.proto"])
@@ -68,7 +68,7 @@ def message_classes(file, *names):
 
 
 def nested_classes():
-    """Two nested messages with the entry type of a map before and between them."""
+    """Two nested messages, with a map entry type before and between them."""
     file = descriptor_pb2.FileDescriptorProto(name="nested.proto", syntax="proto3")
     outer = file.message_type.add(name="Outer")
     for number, (field, name) in enumerate((("tags", "A"), ("more", "B")), 1):

@@ -1,4 +1,4 @@
-"""Share groups of a real Kafka cluster: leaders and coordinators are Java or leatd, in turn."""
+"""Share groups in a real Kafka cluster, with Java and leatd as leaders and coordinators."""
 # SPDX-License-Identifier: Apache-2.0
 import collections
 import json
@@ -17,7 +17,7 @@ STATE, OFFSETS = "__share_group_state", "__consumer_offsets"
 
 
 class Reader:
-    """A member of a share group that accepts every record, and what it says of it."""
+    """A share group member that accepts every record and logs its events."""
 
     def __init__(self, test, servers, topic, group):
         self.path = test.kafka.folder / f"{group}-{next(case.names)}.txt"
@@ -37,7 +37,7 @@ class Reader:
         return [each for each in found if each["name"] == name]
 
     def acknowledged(self):
-        """How often each offset was, by the server's word."""
+        """Returns how many acknowledgements of each offset the server confirmed."""
         return collections.Counter(
             (part["partition"], offset) for event in self.events("offsets_acknowledged")
             if event["success"] for part in event["partitions"] for offset in part["offsets"])
@@ -59,7 +59,7 @@ class SharesTest(WithCluster):
         self.written = 0
 
     def ask(self, name, version, **fields):
-        """Kafka's broker, which is always there."""
+        """Sends a request to Kafka's broker, which is always running."""
         client = api.Client(self.kafka.ports["broker"])
         answer = client.ask(name, version, **fields)
         client.close()
@@ -80,7 +80,7 @@ class SharesTest(WithCluster):
         self.assertTrue(case.eventually(lambda: places() == wanted, START_S, 0.2), places())
 
     def move(self, replicas, *topics):
-        """The first replica leads, if the one that leads goes."""
+        """Reassigns the topics. The first replica leads if the current leader is removed."""
         answer = self.ask("AlterPartitionReassignments", 0, topics=[
             {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}
             for topic in topics])
@@ -97,7 +97,7 @@ class SharesTest(WithCluster):
         self.assertEqual(producer.flush(START_S), 0)
 
     def read_all(self, *readers):
-        """Each record is acknowledged, and none twice."""
+        """Checks that each record is acknowledged exactly once."""
         def seen():
             return sum((reader.acknowledged() for reader in readers), collections.Counter())
         done = case.eventually(lambda: len(seen()) >= self.written, START_S, 0.5)
@@ -112,7 +112,7 @@ class SharesTest(WithCluster):
         reader = Reader(self, self.servers, "led", "g")
         self.write()
         self.read_all(reader)
-        self.move([14], STATE)          # the member goes on with what Kafka wrote
+        self.move([14], STATE)          # the member loads Kafka's state
         self.write()
         self.read_all(reader)
         self.move([14], OFFSETS)
@@ -122,7 +122,7 @@ class SharesTest(WithCluster):
 
         self.move([14, 1], STATE, OFFSETS)
         self.write()
-        self.member.kill()              # and Kafka with what the member did
+        self.member.kill()              # and Kafka loads the member's
         self.write()
         self.read_all(reader, other)
         self.member.start()

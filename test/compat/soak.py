@@ -19,10 +19,10 @@ from lib import disk
 from lib.seed import SEED
 
 FAULTS_IN_A_RUN = 24
-FAULTS_IN_A_ROW = 4  # then producers must get on
+FAULTS_IN_A_ROW = 4  # after this many, producers must make progress
 DISK_BYTES = 320 << 20
 DAY_MS = 86_400_000
-# Only the defaults of all brokers keep the records: leatd's own file would delete them.
+# Only the cluster-wide defaults retain the records: leatd's config file would delete them.
 FORGETFUL = "log.retention.ms=2000\nlog.retention.check.interval.ms=1000\n"
 CLEANER = "log.cleaner.backoff.ms=1000\n"
 DEFAULTS = {"log.retention.ms": (-1, DAY_MS, 30 * DAY_MS), "log.roll.ms": (5000, 20000, DAY_MS),
@@ -31,7 +31,7 @@ KEPT = pathlib.Path(__file__).resolve().parents[2] / "build/soak"
 
 
 class Fault:
-    """Something that is wrong with a node for a while."""
+    """A temporary fault of one node."""
     names = ()
 
     def __init__(self, soak, node):
@@ -44,10 +44,10 @@ class Fault:
         return f"{type(self).__name__.lower()} {who}"
 
     def begin(self):
-        """What goes wrong."""
+        """Injects the fault."""
 
     def end(self):
-        """What makes it good again."""
+        """Removes the fault."""
 
 
 class Kill(Fault):
@@ -68,8 +68,8 @@ class Stop(Kill):
 
 
 class Flip(Stop):
-    """One bit of an acknowledged batch, in a partition whose preferred leader is this broker. Each
-    partition gets at most one, so that a good copy always remains."""
+    """Flips one bit of an acknowledged batch, in a partition whose preferred leader is this broker.
+    Each partition gets at most one flip, so that a good replica always remains."""
 
     def begin(self):
         super().begin()
@@ -98,7 +98,7 @@ class Pause(Fault):
 
 
 class Cut(Fault):
-    """The link to another node."""
+    """Cuts the link to another node."""
     longest_s = 15
 
     def __init__(self, soak, node):
@@ -119,7 +119,7 @@ class Cut(Fault):
 
 
 class Fill(Fault):
-    """The disk: a file takes all that is left."""
+    """Fills the disk with one file."""
     longest_s = 10
 
     def begin(self):
@@ -135,9 +135,9 @@ class Soak:
         self.cluster = nodes.Cluster(folder, leat_count, leat_settings=FORGETFUL + CLEANER)
         self.leat_count = leat_count
         self.disks = {}
-        self.flips = {}  # by partition: the file, and its bytes up to the wrong one
+        self.flips = {}  # by partition: the file, and its bytes up to the flipped one
         self.keyed = None
-        self.under_way = []  # (when it ends, fault)
+        self.under_way = []  # active faults: (end time, fault)
         self.begun_s = time.monotonic()
         for node in range(1, leat_count + 1 if disk.is_inside() else 0):
             folder = self.cluster.brokers[node].folder / "disk"
@@ -158,12 +158,12 @@ class Soak:
         print(f"{time.monotonic() - self.begun_s:6.1f} s {count:7d}  {words}", flush=True)
 
     def unflipped(self, node):
-        """The partitions that the broker leads by preference, and that have had no flipped bit."""
+        """Returns the partitions with this preferred leader that have had no bit flipped."""
         return [each for each in range(node - 1, self.cluster.partitions, len(self.cluster.brokers))
                 if node <= self.leat_count and each not in self.flips]
 
     def acknowledged(self, partition):
-        """The greatest offset that the producer was told; -1: none."""
+        """Returns the highest offset acknowledged to the producer, or -1."""
         return max((send.offset for send in self.cluster.load.sends
                     if send.partition == partition and send.offset is not None), default=-1)
 
@@ -177,7 +177,7 @@ class Soak:
         return [partition for partition, flip in self.flips.items() if has(*flip)]
 
     def read_damage(self):
-        """Lets the damaged replicas lead, and reads the topic: no record may be skipped."""
+        """Elects the damaged replicas and reads the topic: no record may be skipped."""
         partitions = self.damaged()
         if not partitions:
             return
@@ -212,7 +212,7 @@ class Soak:
         return found
 
     def pick(self):
-        """A fault for a node that has none."""
+        """Picks a fault for a node that has no active fault."""
         ill = {fault.node for _, fault in self.under_way}
         brokers = [each for each in self.cluster.brokers if each not in ill]
         kinds = [Kill] * 3 + [Stop] * 2 + [Pause] * 2 + [Cut] * 4 + [Flip] * 2
@@ -231,8 +231,8 @@ class Soak:
         return {name: self.random.choice(values) for name, values in DEFAULTS.items()}
 
     def change_metadata(self):
-        """While no fault is under way: other defaults, and a replica that is newer than the
-        controller's snapshot. Returns the fault that restarts its broker."""
+        """Changes the defaults and creates a replica that is newer than the controller's snapshot.
+        Called while no fault is active. Returns a fault that restarts the replica's broker."""
         defaults, node = self.defaults(), self.random.randint(1, self.leat_count)
         self.say(f"a new topic on broker {node}; all brokers get {defaults}")
         self.cluster.set_defaults(defaults)
@@ -240,7 +240,7 @@ class Soak:
         return self.random.choice((Kill, Stop))(self, node)
 
     def end_some(self, now_s):
-        """Those whose time is up."""
+        """Ends the faults that have expired."""
         for entry in sorted(self.under_way, key=lambda each: each[0]):
             if entry[0] <= now_s:
                 self.under_way.remove(entry)
@@ -248,7 +248,8 @@ class Soak:
                 entry[1].end()
 
     def run(self, count):
-        """So many faults, up to two at a time; then what is wrong, in words."""
+        """Injects `count` faults, up to two at a time, and returns messages for the errors
+        found."""
         for i in range(count):
             if i % FAULTS_IN_A_ROW == 0:
                 self.end_some(float("inf"))
@@ -284,7 +285,7 @@ class Soak:
 
 
 def run_once(count, seed, leat_count):
-    """What is wrong after so many faults."""
+    """Runs a new cluster through `count` faults and returns the errors found."""
     with tempfile.TemporaryDirectory(prefix="leat-soak-") as folder:
         soak = Soak(folder, seed, leat_count)
         found = ["it did not come to an end"]
@@ -308,7 +309,7 @@ def main():
     seed = SEED
     while left > 0:
         count = min(left, FAULTS_IN_A_RUN)
-        # Every third run has a broker of Kafka among them.
+        # In every third run, one of the brokers is Apache Kafka.
         found = run_once(count, seed, 2 if seed % 3 == 2 else 3)
         for each in found:
             print(f"soak: {each}", file=sys.stderr)

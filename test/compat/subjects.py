@@ -1,4 +1,4 @@
-"""NATS clients and queries at a leatd see the topics of a Kafka cluster, whoever leads them."""
+"""NATS clients and queries at a leatd see a Kafka cluster's topics, whichever broker leads."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
@@ -35,14 +35,14 @@ class ViewsTest(WithCluster):
         return client
 
     def places(self, topic):
-        """By partition: who leads, and who is in sync, as the member knows it."""
+        """Returns the leader and the ISR of each partition, as the member sees them."""
         report = self.member.report("?topics=1")
         ids = [each["id"] for each in report["topics"] if each["name"] == topic]
         return {each["partition"]: (each["leader"], set(each["isr"]))
                 for each in report["partitions"] if each["topic"] in ids}
 
     def create(self, topic, *replicas):
-        """The first of each partition's replicas leads."""
+        """Creates a topic. The first replica of each partition is its leader."""
         answer = self.kafka_client.ask("CreateTopics", timeout_ms=60000, topics=[
             {"name": topic, "num_partitions": -1, "replication_factor": -1, "assignments": [
                 {"partition_index": i, "broker_ids": ids} for i, ids in enumerate(replicas)]}])
@@ -52,7 +52,7 @@ class ViewsTest(WithCluster):
                         self.places(topic))
 
     def move(self, topic, *replicas):
-        """The only partition; the first replica leads then."""
+        """Reassigns the topic's only partition and elects the first replica."""
         answer = self.kafka_client.ask("AlterPartitionReassignments", timeout_ms=60000, topics=[
             {"name": topic, "partitions": [{"partition_index": 0, "replicas": replicas}]}])
         self.assertEqual(answer["error_code"], 0, answer)
@@ -71,7 +71,7 @@ class ViewsTest(WithCluster):
             self.seen.append((int(line.split()[1].split(b".")[-1]), int(offset), value.decode()))
 
     def publish(self, topic, *values):
-        """Each with its own key, and with a PubAck."""
+        """Publishes each value with its own key and waits for the PubAcks."""
         inbox = f"_INBOX.{next(case.names)}"
         client = self.client(inbox)
         for value in values:
@@ -83,7 +83,7 @@ class ViewsTest(WithCluster):
         return answers
 
     def consume(self, topic, count):
-        """What a Kafka client reads, as take() has it."""
+        """Reads the topic with a Kafka client; the result has the same format as in take()."""
         consumer = confluent_kafka.Consumer({
             "bootstrap.servers": f"127.0.0.1:{self.kafka.ports['broker']}", "group.id": "none",
             "enable.auto.commit": False})
@@ -117,7 +117,7 @@ class ViewsTest(WithCluster):
         return [tuple(json.loads(line).values()) for line in connection.getresponse()]
 
     def test_queries(self):
-        """They see what a consumer of committed records sees, by both leaders."""
+        """Queries see the same records as a read_committed consumer, from both leaders."""
         self.create("queried", [1, 7], [7, 1])
         now_ms = int(time.time() * 1000)
         count = 0
@@ -150,7 +150,7 @@ class ViewsTest(WithCluster):
                                     "WHERE topic = 'queried'"), [(1, "[1,7]"), (7, "[7,1]")])
 
     def test_leaders_change(self):
-        """Nothing is lost, and nothing comes twice, while the leader moves there and back."""
+        """No record is lost or duplicated while leadership moves back and forth."""
         self.create("moves", [1, 7])
         reader = self.client("kafka.moves.0")
         count = 0

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The console in Chromium, on a real server with records of Kafka and NATS clients."""
+"""The console in Chromium, on a real server with records from Kafka and NATS clients."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import hashlib
@@ -24,19 +24,19 @@ from lib import leatd
 from lib import nats
 
 FOLDER = pathlib.Path(__file__).resolve().parent
-# A client that only waits to be seen answers no PING.
+# The idle test clients do not respond to PING, hence the long ping_interval.
 CONFIG = 'kafka {{ {kafka} }}\nhttp: "127.0.0.1:{port}"\nping_interval: "1h"\n{more}'
-# Contents that a careless page would run, or a careless spreadsheet.
+# Content that a careless page or spreadsheet would execute.
 NASTY = '<img src=x onerror="window.hacked=1">'
 
 
-# Who does not log in may do everything, others what ACLs say.
+# Anonymous clients are super users; ACLs apply to everyone else.
 GUARD = ("authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
          'super.users: "User:ANONYMOUS"')
 
 
 def serve(test, more="", kafka=""):
-    """A server with HTTP, and where that is."""
+    """Starts a server with HTTP; returns it and its URL."""
     port = leatd.free_port()
     server = leatd.Server(config=CONFIG.format(port=port, more=more, kafka=kafka), nats=True)
     test.addCleanup(server.close)
@@ -45,7 +45,7 @@ def serve(test, more="", kafka=""):
 
 
 def status(url, body=None, **headers):
-    """Of the answer to a request."""
+    """Sends a request and returns the HTTP status."""
     request = urllib.request.Request(url, data=body, headers=headers)
     try:
         with urllib.request.urlopen(request, timeout=30) as answer:
@@ -55,18 +55,18 @@ def status(url, body=None, **headers):
 
 
 def fill(server):
-    """Orders of both protocols, and a group that read some of them; returns who stays."""
+    """Writes orders over both protocols and lets a group read some. Returns the open clients."""
     broker = {"bootstrap.servers": server.address}
     topics = [NewTopic("orders", 3, 1, config={"nats.subjects": "orders.>"}),
               NewTopic("clickstream", 2, 1)]
-    admin = AdminClient(broker)  # whose end is that of its calls
+    admin = AdminClient(broker)  # keep a reference: destroying it cancels its calls
     for made in admin.create_topics(topics).values():
         made.result(30)
     producer = confluent_kafka.Producer(broker | {"client.id": "shop"})
     for number in range(300):
         order = {"order": f"o-{number}", "status": ("paid", "placed", "failed")[number % 3],
                  "total": number * 10.5, "items": [{"sku": "BK-2210", "count": 1}]}
-        # Over an hour, more and more of them.
+        # Spread over an hour, at an increasing rate.
         time_ms = int(time.time() * 1000) - (300 - number) ** 2 * 40
         producer.produce("orders", json.dumps(order), key=f"c-{number % 20}", timestamp=time_ms,
                          headers={"trace-id": f"t{number}"})
@@ -88,7 +88,7 @@ def fill(server):
 
 
 def add_viewer(server):
-    """A user who may read orders, and an ACL for that."""
+    """Creates a user and an ACL that lets it read orders."""
     for words, text in ((("user", "create", "viewer"), "secret\n"),
                         (("acl", "allow", "viewer", "read", "orders"), "")):
         done = command.run(server.address, *words, stdin=text)
@@ -96,7 +96,7 @@ def add_viewer(server):
 
 
 def fill_buckets(port):
-    """A key with a history, and an object in two parts, as clients of NATS make them."""
+    """Creates a key with a history and an object in two chunks, as NATS clients do."""
     content = bytes(range(256)) * 400
     digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).decode()
     about = {"name": "notes.bin", "bucket": "files", "nuid": "N1", "size": len(content),
@@ -122,7 +122,7 @@ ODD = b'{"id":9007199254740993,"u":18446744073709551615,"file":"\xe2\x80\xaeevil
 
 
 def register(url, subject, **schema):
-    """Returns the bytes with which a value names the schema."""
+    """Registers a schema and returns the prefix that identifies it in a value."""
     request = urllib.request.Request(f"{url}subjects/{subject}/versions",
                                      json.dumps(schema).encode(),
                                      {"Content-Type": "application/json"})
@@ -150,7 +150,7 @@ def fill_times(server, url):
 
 
 def fill_odd(server, url):
-    """Records that do not survive a trip through a browser's texts; returns the first one."""
+    """Writes records that JavaScript strings cannot preserve; returns the first one."""
     value = register(url, "odd-value", schema=json.dumps(AVRO)) + b"\x08Oslo"
     broker = {"bootstrap.servers": server.address}
     admin = AdminClient(broker)
@@ -166,14 +166,14 @@ def fill_odd(server, url):
 
 
 def fill_zones(server, count):
-    """Many topics, behind the others in the order of names."""
+    """Creates many topics whose names sort after the others."""
     admin = AdminClient({"bootstrap.servers": server.address})
     for made in admin.create_topics([NewTopic(f"zone.{i}", 1, 1) for i in range(count)]).values():
         made.result(30)
 
 
 def click(producer, stop):
-    """Somebody looks at pages all the time."""
+    """Produces clickstream records continuously."""
     while not stop.wait(0.02):
         producer.produce("clickstream", NASTY)
         producer.poll(0)
@@ -186,7 +186,7 @@ class Console(unittest.TestCase):
         producer, client = fill(server)
         add_viewer(server)
         fill_buckets(server.nats_port)
-        shots = os.environ.get("LEAT_SHOTS", "")  # a folder: pictures for the manual
+        shots = os.environ.get("LEAT_SHOTS", "")  # directory for the manual's screenshots
         if not shots:
             fill_zones(server, 2000)
         self.addCleanup(client.close)
@@ -200,7 +200,7 @@ class Console(unittest.TestCase):
         self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
 
     def test_stored_bytes(self):
-        """Resend, Hex, Download and Copy have the stored bytes, and no integer is rounded."""
+        """Resend, Hex, Download and Copy use the stored bytes, and no integer is rounded."""
         server, url = serve(self)
         sent = fill_odd(server, url)
         fill_times(server, url)
@@ -217,7 +217,7 @@ class Console(unittest.TestCase):
             self.assertEqual(status(f"{url}api/v1/publish?topic=odd&{wrong}", b"x"), 400, wrong)
 
     def test_buckets(self):
-        """NATS clients see what is put and deleted here."""
+        """NATS clients see the puts and deletes made through the console."""
         server, url = serve(self)
         fill_buckets(server.nats_port)
         publish = url + "api/v1/publish?topic=KV_prices"
@@ -231,7 +231,7 @@ class Console(unittest.TestCase):
             self.assertEqual(client.request(get + "apple").header("KV-Operation"), "DEL")
 
     def test_reasons(self):
-        """They are those of leat, in the same words."""
+        """The console gives the same explanations as leat, word for word."""
         server, url = serve(self)
         fill(server)[1].close()
         with flex.Client(server.port, client_id="worker") as client:
@@ -259,7 +259,7 @@ class Console(unittest.TestCase):
             self.assertEqual(json.load(answer), told)
 
     def test_logins(self):
-        """Users of NATS are users here, also where Kafka clients are not served at all."""
+        """NATS users can log in to the console, even if the Kafka listener is disabled."""
         port, nats_port = leatd.free_port(), leatd.free_port()
         server = leatd.Server(listens=False, config=f"""
             kafka {{ listen: none }}\nlisten: "127.0.0.1:{nats_port}"
@@ -303,7 +303,7 @@ class Console(unittest.TestCase):
             self.assertEqual(ask(user, "SELECT * FROM sys.users"), (200, ""))
 
     def test_rights(self):
-        """ACLs hold here too; who only looks at pages is no client."""
+        """ACLs apply to the console too, and a console visitor does not count as a client."""
         _, url = serve(self, kafka=GUARD.replace("ANONYMOUS", "admin"))
         for path in ("connections/disconnect?id=nats-1", "topics/create?topic=t",
                      "topics/delete?topic=t", "buckets/create?bucket=b&holds=keys",
@@ -317,7 +317,7 @@ class Console(unittest.TestCase):
             self.assertEqual(json.load(answer), {"n": 0})
 
     def test_accounts(self):
-        """The console changes what is the account's own, and nothing else."""
+        """The console can change only the resources of the user's own account."""
         port, kafka_port, nats_port = (leatd.free_port() for _ in range(3))
         server = leatd.Server(listens=False, config=f"""
             listen: "127.0.0.1:{nats_port}"\nhttp: "127.0.0.1:{port}"
@@ -365,7 +365,7 @@ class Console(unittest.TestCase):
         self.assertEqual(ask("bob", "publish?topic=my.topic", b"x"), 200)
 
     def test_audit(self):
-        """Each change is in the audit log, and each refusal: who, from where, and what."""
+        """The audit log records each change and each denial, with user, address and operation."""
         server, url = serve(self, kafka=GUARD + "\nleat.audit.log: true")
         add_viewer(server)
         viewer = {"Authorization": "Basic " + base64.b64encode(b"viewer:secret").decode()}
@@ -380,7 +380,7 @@ class Console(unittest.TestCase):
         for path, operation, resource, name in acts:
             body = b"0 1" if "offsets" in path else b"content"
             for headers, what in ((viewer, "refusal"), ({}, "change")):
-                # users without ACLs publish on subjects that are no topic's
+                # users without ACLs may publish to subjects that are not bound to a topic
                 code = 200 if "nats" in path or what == "change" else 403
                 self.assertEqual(status(f"{url}api/v1/{path}", body, **headers), code, path)
                 expected.append(("change" if code == 200 else "refusal", operation, resource, name,

@@ -1,4 +1,4 @@
-"""leatd import: clients see of Leat what they saw of the Kafka broker whose data it took over."""
+"""leatd import: clients see the same state in Leat as in the imported Kafka broker."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
@@ -26,7 +26,7 @@ class ImportTest(unittest.TestCase):
         subprocess.run(["tar", "-C", self.kafka, "-xJf", HERE / "kafka.tar.xz"], check=True)
 
     def take(self, *folders, code=0):
-        """Runs the command; its words."""
+        """Runs leatd import and returns its output."""
         done = subprocess.run([leatd.BINARY, "import", *folders, "--data", self.server.data],
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               check=False)
@@ -39,7 +39,7 @@ class ImportTest(unittest.TestCase):
         for name, topic in expected["topics"].items():
             if topic["internal"]:
                 topic["settings"] = found["topics"][name]["settings"]
-            topic["settings"].pop("min.insync.replicas", None)  # the default of all brokers
+            topic["settings"].pop("min.insync.replicas", None)  # a cluster-wide default
             found["topics"][name]["settings"].pop("min.insync.replicas", None)
         for key, values in expected.items():
             self.assertEqual(found[key], values, key)
@@ -47,7 +47,7 @@ class ImportTest(unittest.TestCase):
     def test_everything_comes_along(self):
         self.assertIn("8 topics with 17 partitions", self.take(self.kafka / "data"))
         self.check()
-        # Producers and groups go on where they were.
+        # Producers and groups resume at their old offsets.
         with flex.Client(self.server.port) as client:
             end = client.list_offset("emptied", 0, -1)[2]
             self.assertEqual(client.produce("emptied", 0, make.records(0, 1))[0], 0)

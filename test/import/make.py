@@ -1,7 +1,7 @@
-"""Writes the sample data folder of an Apache Kafka broker: make.py JARS, a folder of its jars."""
+"""Writes a sample data directory of Apache Kafka: make.py JARS, the directory of its jars."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# It leaves kafka.tar.xz, without index files, and kafka.json with what clients saw of it.
+# The output is kafka.tar.xz, without index files, and kafka.json with the state clients saw.
 import json
 import pathlib
 import socket
@@ -68,7 +68,7 @@ def start(jars, folder, more=""):
     subprocess.run([*java, "kafka.tools.StorageTool", "format", "--cluster-id",
                     "4L6g3nShT-eMCtK--X86sw", "--config", file, "--ignore-formatted"],
                    cwd=folder, check=True)
-    # The server's own process; whoever starts it ends it.
+    # The broker's process; the caller must stop it.
     process = subprocess.Popen([*java, "kafka.Kafka", file], cwd=folder,  # pylint: disable=R1732
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     assert case.eventually(lambda: is_up(port), 120), "Kafka did not start"
@@ -76,7 +76,7 @@ def start(jars, folder, more=""):
 
 
 def create(client, name, count, settings):
-    """Its partitions take records a moment after the topic is there."""
+    """Creates a topic and retries a write to each partition, which is not ready at once."""
     code, words = client.create_topic(name, count, settings)
     assert code == 0, (name, words)
     for partition in range(count):
@@ -92,13 +92,13 @@ def populate(port):
             for partition in range(count):
                 assert client.produce(name, partition, make.records(turn * 10, 10))[0] == 0
     end = client.list_offset("compacted", 0, -1)[2]
-    # Each batch may begin a segment, and lets the one before be compacted.
+    # Each batch may roll a segment, which lets the previous one be compacted.
     assert case.eventually(lambda: client.produce("compacted", 0, make.records(5, 2))[0] == 0
                            and len(state.batches_of(client, "compacted", 0, False)[2]) < 10
                            and client.list_offset("compacted", 0, -1)[2] > end + 30, 60, 0.3)
     assert client.delete_records("trimmed", 0, 15)[1] == 0
     assert client.delete_records("emptied", 0, -1)[1] == 0
-    for kind, name in enumerate(("classic", "finished")):  # makes the coordinators' topics
+    for kind, name in enumerate(("classic", "finished")):  # creates the coordinators' topics
         assert case.eventually(lambda kind=kind, name=name: client.call(
             FIND_COORDINATOR, 1, raw.string(name) + bytes([kind])).take("ih")[1] == 0, 60)
     identity = client.topic_id("plain")

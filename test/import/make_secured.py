@@ -1,9 +1,10 @@
-"""Writes a Kafka data folder with ACLs, users and open transactions: make_secured.py JARS."""
+"""Writes a Kafka data directory with ACLs, users and open transactions: make_secured.py JARS."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# It leaves secured.tar.xz and secured.json with the ACLs and producers. Two edits follow the
-# broker's stop: the open transactions begin in the year 2200, so that they do not time out, and the
-# last transaction loses two of its markers and its final state, as in a crash during its commit.
+# The output is secured.tar.xz, and secured.json with the ACLs and producers. The data is edited
+# twice after the broker stops: the open transactions begin in the year 2200, so that they do not
+# time out, and the last transaction loses two markers and its final state, as in a crash during
+# commit.
 import hashlib
 import json
 import pathlib
@@ -82,7 +83,7 @@ def write(producer, topic, partition=0):
 
 
 def transact(client, port):
-    """Each producer has committed before, so that the partitions know its coordinator's epoch."""
+    """Each producer commits once first, so that the partitions know its coordinator epoch."""
     producers = {name: claim(client, name, version) for name, version in
                  (("commits", 2), ("aborts", 1), ("prepared", 2), ("idle", 2))}
     for name in ("commits", "aborts"):
@@ -123,7 +124,7 @@ def edit(data):
     edited = []
     for one in batches_of(path):
         for _, _, value, _ in batch.Batch(one).records():
-            if value[16] == 1:  # Ongoing: the start is the last timestamp of the value
+            if value[16] == 1:  # Ongoing: the start time is the value's last timestamp
                 prefix = struct.pack(">q", int(time.time() * 1000))[:4]
                 at = one.rindex(prefix)
                 one = one[:at] + struct.pack(">q", YEAR_2200_MS) + one[at + 8:]

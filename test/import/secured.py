@@ -1,4 +1,4 @@
-"""leatd import keeps ACLs, SCRAM users and open transactions, and names what it leaves out."""
+"""leatd import keeps ACLs, SCRAM users and open transactions, and reports what it skips."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
@@ -79,7 +79,7 @@ class SecuredTest(unittest.TestCase):
             self.server.restart()
 
     def test_leader_epochs_do_not_go_back(self):
-        """The broker was restarted, so its partitions have the epoch 2."""
+        """The broker was restarted, so its partitions have leader epoch 2."""
         self.take()
         client = self.client(self.server.start().port)
         (topic,) = client.ask("Metadata", 9, topics=[{"name": "open"}])["topics"]
@@ -88,7 +88,7 @@ class SecuredTest(unittest.TestCase):
         self.assertEqual(client.produce("open", 0, sent)[0], 0)
         self.assertEqual(self.server.stop(), 0)
         self.assertEqual(self.offsets_after_a_start("open"), [0, 1, 4, 5, 6, 7])
-        # Earlier releases appended with the epoch 0, which the checksum does not cover.
+        # Earlier releases appended with leader epoch 0; the checksum does not cover that field.
         self.assertEqual(self.server.stop(), 0)
         (path,) = [path for path in self.server.data.glob("logs/*/*.log")
                    if sent[21:] in path.read_bytes()]

@@ -1,4 +1,4 @@
-"""Accounts: tenants with the same names side by side, none of whom sees anything of another."""
+"""Accounts: tenants can use the same names and see nothing of each other."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import functools
@@ -20,7 +20,7 @@ from lib import rights
 
 TIMEOUT_S = 30 * case.SLOWER
 USERS = {"ann": "SHOP", "bob": "BANK", "eve": "IDLE", "root": None}
-# What a server makes up, and so differs between two equal answers.
+# Server-generated fields, which differ between otherwise equal responses.
 VARYING = {"member_id", "topic_id", "producer_id", "producer_epoch", "session_id",
            "client_instance_id", "subscription_id", "partition_size", "usable_bytes",
            "last_fetch_timestamp", "last_caught_up_timestamp"}
@@ -28,7 +28,7 @@ NAMES = ("topic", "missing", "group", "consumers", "sharers", "streamers", "left
 
 
 class Owned(world.World):
-    """Things of an account, whose topics are bound to no subjects."""
+    """The resources of an account; its topics are not bound to subjects."""
 
     owner = token = "none"
 
@@ -42,7 +42,7 @@ class Owned(world.World):
 
 
 class Copy:
-    """The names and ids of a world, changed."""
+    """The names and ids of a World, with `change` applied to the names."""
 
     records = staticmethod(world.World.records)
     owner = token = "none"
@@ -59,12 +59,12 @@ class Copy:
 
 
 def stored(name, value):
-    """What $G would have to say to mean SHOP's."""
+    """Returns the stored name, which a $G client would need to address SHOP's resource."""
     return ("__stream.SHOP." if name in ("topic", "missing") else "\1SHOP.") + value
 
 
 def mask(answer, of):
-    """The answer without the names that the request had, and without what is made up."""
+    """Returns the response with the request's names and the server-generated fields masked."""
     if isinstance(answer, dict):
         return {key: None if key in VARYING else mask(value, of) for key, value in answer.items()}
     if isinstance(answer, list):
@@ -75,7 +75,7 @@ def mask(answer, of):
 
 
 def post(port, user, path, body):
-    """Status and text of the answer of the console's port."""
+    """Posts to the console API; returns the status and the body."""
     client = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)
     words = base64.b64encode(f"{user}:{user[0]}".encode()).decode()
     try:
@@ -87,7 +87,7 @@ def post(port, user, path, body):
 
 
 class AccountsTest(case.ServerCase):
-    """ann of SHOP, bob of BANK, eve of IDLE, and root, who has no account."""
+    """The users are ann in SHOP, bob in BANK, eve in IDLE, and root, who has no account."""
 
     cores = 2
 
@@ -126,7 +126,7 @@ class AccountsTest(case.ServerCase):
     # --- ordinary clients -------------------------------------------------------------------------
 
     def produce(self, user, text):
-        """A transaction with one record."""
+        """Produces one record in a transaction."""
         producer = confluent_kafka.Producer(self.options(user, transactional_id="same"))
         producer.init_transactions(TIMEOUT_S)
         producer.begin_transaction()
@@ -134,7 +134,7 @@ class AccountsTest(case.ServerCase):
         producer.commit_transaction(TIMEOUT_S)
 
     def consume(self, user, topic="same.topic_1"):
-        """The next record of the group, which then has it behind it."""
+        """Consumes the group's next record and commits its offset."""
         consumer = confluent_kafka.Consumer(self.options(
             user, group_id="same", auto_offset_reset="earliest", enable_auto_commit=False,
             isolation_level="read_committed"))
@@ -169,7 +169,7 @@ class AccountsTest(case.ServerCase):
                              ["same.topic_1"])
 
     def test_patterns(self):
-        """Expressions fit what the account calls its topics."""
+        """Subscription patterns match the topic names as the account sees them."""
         clients = {user: self.login(user) for user in ("ann", "root")}
         for user, client in clients.items():
             topic = f"pattern.{user}"
@@ -205,10 +205,10 @@ class AccountsTest(case.ServerCase):
         nats.must("STREAM.CREATE.adopted", {"name": "adopted", "subjects": ["adopted"]})
         self.assertEqual(nats.must("STREAM.INFO.adopted")["state"]["messages"], 1)
 
-    # --- everything that there is to ask ------------------------------------------------------
+    # --- every request type -------------------------------------------------------------------
 
     def compare(self, row, client, there, ghost):
-        """The answers to a request about what is there and about what is not are the same."""
+        """Checks that an existing and a missing resource get the same response."""
         answers = []
         for w in there, ghost:
             if row.before:
@@ -217,7 +217,7 @@ class AccountsTest(case.ServerCase):
         self.assertEqual(*answers)
 
     def test_nobody_can_tell(self):
-        """Whatever is asked, nothing of SHOP is there for BANK, nor for $G by its stored name."""
+        """No request reveals SHOP's resources to BANK, or to $G under their stored names."""
         ann = self.login("ann")
         for number, row in enumerate(rights.ROWS):
             w = Owned(ann)
@@ -233,7 +233,7 @@ class AccountsTest(case.ServerCase):
             self.assertEqual(topic["topic_id"], w.topic_id, row.api)
 
     def test_lists(self):
-        """Who has nothing sees nothing."""
+        """List requests return nothing for an empty account."""
         w = Owned(self.login("ann"))
         self.assertTrue(w.group and w.producer and w.topic)
         w.admin.ask("AlterClientQuotas", entries=[{
@@ -257,7 +257,7 @@ class AccountsTest(case.ServerCase):
             self.assertNotIn("SHOP", shown)
 
     def test_names(self):
-        """What is wrong with a name is said in the account's words."""
+        """Errors about an invalid name use the name as the account sees it."""
         ann = self.login("ann")
 
         def create(name):
@@ -274,18 +274,18 @@ class AccountsTest(case.ServerCase):
                 self.assertIn(words, message)
         self.assertIn("'" + "x" * 235 + "'", create("x" * 235)[1])
 
-    # --- who and how much -------------------------------------------------------------------------
+    # --- users and quotas -------------------------------------------------------------------------
 
     @staticmethod
     def make_user(client, name):
-        """Its password is the first letter of the name. Returns the error's code."""
+        """Creates a user whose password is the first letter of the name. Returns the error code."""
         salted = hashlib.pbkdf2_hmac("sha256", name[0].encode(), b"salt", 4096)
         return client.ask("AlterUserScramCredentials", upsertions=[
             {"name": name, "mechanism": 1, "iterations": 4096, "salt": b"salt",
              "salted_password": salted}])["results"][0]["error_code"]
 
     def test_users(self):
-        """A user made by somebody of the account belongs to it; names are the server's."""
+        """A new user belongs to its creator's account, but user names are server-wide."""
         ann, bob = self.login("ann"), self.login("bob")
         w = Owned(ann)
         self.assertTrue(w.topic)
@@ -305,7 +305,7 @@ class AccountsTest(case.ServerCase):
                 self.assertEqual(found["topics"][0]["error_code"], 0)
 
     def test_quotas(self):
-        """A quota holds for the account that set it, and only there."""
+        """A quota applies only to the account that set it."""
         ann = self.login("ann")
         quota = {"entity": [{"entity_type": "client-id", "entity_name": "slow"}],
                  "ops": [{"key": "controller_mutation_rate", "value": 0.1}]}
@@ -326,7 +326,7 @@ class AccountsTest(case.ServerCase):
         return post(self.http_port, user, "sql", json.dumps({"sql": sql}))
 
     def test_queries(self):
-        """Who asks finds what is the account's own, under the names that it has there."""
+        """Queries see the resources of the caller's account, under their names in that account."""
         self.assertEqual(self.make_user(self.login("ann"), "dora"), 0)
         for user in "ann", "bob", "root":
             self.login(user).ask("CreateTopics", topics=[
@@ -370,7 +370,7 @@ class AccountsTest(case.ServerCase):
                          '{"_key":"apple","_subject":"$KV.fruits.apple"}\n')
 
     def test_metrics(self):
-        """Groups of accounts have the account beside the name."""
+        """Metrics of an account's groups have an account label beside the group name."""
         self.login("ann").ask("CreateTopics", topics=[
             {"name": "same.topic_1", "num_partitions": 1, "replication_factor": 1}])
         self.produce("ann", "x")
@@ -383,7 +383,7 @@ class AccountsTest(case.ServerCase):
 
 
 class AccountAclsTest(case.ServerCase):
-    """Each account has its own ACLs, and a super user is one in the own account."""
+    """Each account has its own ACLs, and a super user's privileges end at its own account."""
 
     @classmethod
     def setUpClass(cls):
@@ -415,7 +415,7 @@ class AccountAclsTest(case.ServerCase):
         return answer["topics"][0]["error_code"] == 0
 
     def may_ask(self, user, stream):
-        """Whether a NATS client may ask about a stream, which need not be there."""
+        """Returns whether a NATS client may request the info of a stream, which need not exist."""
         client = jetstream.Client(self.nats_port, user=user, **{"pass": user[0]})
         self.addCleanup(client.close)
         client.publish(f"$JS.API.STREAM.INFO.{stream}", reply="_INBOX.x")
@@ -478,7 +478,8 @@ class AccountAclsTest(case.ServerCase):
         ann.ask("DeleteAcls", filters=[rights.any_acl("User:carl")])
 
     def test_who_may_not_write_gets_nothing_in_behind_who_may(self):
-        """The server is stopped while both send, so that their messages come in one turn."""
+        """The server is paused while both clients send, so that their messages arrive in one
+        turn."""
         ann, carl = (jetstream.Client(self.nats_port, user=user, **{"pass": user[0]})
                      for user in ("ann", "carl"))
         self.addCleanup(ann.close)

@@ -1,4 +1,4 @@
-"""ACLs: who may do what, by Kafka's own rules, for Kafka's and NATS's clients alike."""
+"""ACLs follow Kafka's rules and apply to both Kafka and NATS clients."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import json
@@ -43,7 +43,7 @@ def any_acl():
 
 
 class AclTest(case.ServerCase):
-    """admin may do everything, alice and bob what ACLs say; the same people use NATS."""
+    """admin is a super user; ACLs apply to alice and bob. The same users exist for NATS."""
 
     @classmethod
     def setUpClass(cls):
@@ -82,7 +82,7 @@ class AclTest(case.ServerCase):
         self.admin.create_topics([kafka.admin.NewTopic(name, 1, 1)])
 
     def produce(self, user, topic):
-        """The error's code, or None."""
+        """Produces a record; returns the error code, or None."""
         errors = []
         producer = confluent_kafka.Producer(self.settings(user))
         producer.produce(topic, b"x", on_delivery=lambda err, _: errors.append(err))
@@ -91,7 +91,7 @@ class AclTest(case.ServerCase):
         return errors[0] and errors[0].code()
 
     def consume(self, user, topic, group):
-        """The first record, or the error's code."""
+        """Returns the first record, or the error code."""
         consumer = confluent_kafka.Consumer(
             self.settings(user, **{"group.id": group, "auto.offset.reset": "earliest"}))
         try:
@@ -139,7 +139,7 @@ class AclTest(case.ServerCase):
         self.addCleanup(bob.close)
         self.assertEqual(bob.list_topics(), ["shown"])
         self.assertIn("hidden", self.admin.list_topics())
-        for name in ("hidden", "missing"):  # one cannot be told from the other
+        for name in ("hidden", "missing"):  # both get the same error
             self.assertEqual(bob.describe_topics([name])[0]["error_code"], 29)
         with self.assertRaises(kafka.errors.TopicAuthorizationFailedError):
             bob.create_topics([kafka.admin.NewTopic("new", 1, 1)])
@@ -178,7 +178,7 @@ class AclTest(case.ServerCase):
 
     @staticmethod
     def codes(answer):
-        """The error codes in the results of kafka-python's administration, which differ in form."""
+        """Extracts the error codes from kafka-python's admin results, whose formats vary."""
         if isinstance(answer, dict):
             failed = answer.get("failed", [])
             return [error.errno for _, error in failed]
@@ -189,7 +189,7 @@ class AclTest(case.ServerCase):
         rules = [acl("alice", READ, "a"), acl("bob", READ, "a"), acl("bob", WRITE, "b")]
         made = self.admin.create_acls(rules)
         self.assertEqual((len(made["succeeded"]), made["failed"]), (3, []))
-        self.admin.create_acls(rules)  # again: nothing new
+        self.admin.create_acls(rules)  # creating them again changes nothing
         self.server.restart()
         self.admin = self.connect(kafka.KafkaAdminClient, "admin")
         self.addCleanup(self.admin.close)
@@ -217,7 +217,7 @@ class AclTest(case.ServerCase):
         self.assertEqual(self.consume("admin", "shared", "g"), b"b")
 
     def ask(self, user, name, body="{}"):
-        """The answer of JetStream, or None: the request was not allowed."""
+        """Returns JetStream's response, or None if the request was denied."""
         with self.nats(user) as client:
             client.send(f"SUB _I 1\r\nPUB $JS.API.{name} _I {len(body)}\r\n{body}\r\n".encode())
             line = client.spoken()
@@ -257,7 +257,7 @@ class AclTest(case.ServerCase):
         self.addCleanup(self.admin.delete_topics, ["copy"])
 
         def counts(*expected):
-            """Once copy and second have so many messages, what copy says of its source."""
+            """Waits for these message counts in copy and second; returns copy's source info."""
             found = case.eventually(lambda: [
                 info for info in [[self.ask("admin", f"STREAM.INFO.{name}")
                                    for name in ("copy", "second")]]
@@ -273,7 +273,7 @@ class AclTest(case.ServerCase):
 
         publish()
         self.assertNotIn("error", counts(2, 1))
-        self.admin.delete_acls([rules[-1]])  # it may copy, not republish
+        self.admin.delete_acls([rules[-1]])  # sourcing stays allowed, republishing does not
         publish()
         counts(4, 1)
         self.admin.create_acls([rules[-1]])
@@ -290,7 +290,7 @@ class AclTest(case.ServerCase):
         return client
 
     def test_consumers_stop_when_the_right_is_lost(self):
-        """Of who made a push consumer, and of who waits with a pull."""
+        """This applies to the creator of a push consumer and to a client with a pending pull."""
         admin, alice = self.jetstream("admin"), self.jetstream("alice")
         admin.must("STREAM.CREATE.news", {"name": "news", "subjects": ["news.>"]})
         right = acl("alice", READ, "news")
@@ -332,7 +332,7 @@ class AclTest(case.ServerCase):
         right = acl("alice", WRITE, "timed")
         self.admin.create_acls([right])
         plan = [("Nats-Schedule", "@every 1s"), ("Nats-Schedule-Target", "timed.tick"),
-                ("Leat-Mandate", "127.0.0.1 admin")]  # nobody says for whom but the server
+                ("Leat-Mandate", "127.0.0.1 admin")]  # only the server may set this header
         self.assertNotIn("error", alice.request("timed.plan", b"tick", plan).json())
 
         def ticks():

@@ -1,4 +1,4 @@
-"""The audit log: what clients change and are refused, who they were, and no secrets."""
+"""The audit log records changes, denials and the client's identity, but no secrets."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import json
@@ -21,7 +21,7 @@ PASSWORDS = {"admin": "adminsecret", "user": "usersecret"}
 
 
 class AuditTest(case.ServerCase):
-    """admin may do everything, user nothing."""
+    """admin is a super user; user has no permissions."""
 
     @classmethod
     def setUpClass(cls):
@@ -57,7 +57,7 @@ class AuditTest(case.ServerCase):
         self.mark()
 
     def mark(self):
-        """An event of which the later ones are read: whatever came before it is there, too."""
+        """Writes a marker event and returns all events between the previous marker and this one."""
         name = self.topic_name("mark")
         answer = self.admin.ask("CreateTopics", topics=[
             {"name": name, "num_partitions": 1, "replication_factor": 1}])
@@ -69,14 +69,14 @@ class AuditTest(case.ServerCase):
         while not events or events[-1].get("name") != name:
             message = self.consumer.poll(60 * case.SLOWER)
             self.assertIsNotNone(message, f"{name} is not in the audit log: {events}")
-            if message.error():  # the topic is about to be made
+            if message.error():  # the topic does not exist yet
                 continue
             self.seen.append(message.value())
             events.append(json.loads(message.value()))
         return events[:-1]
 
     def changes(self, name, **fields):
-        """What is told about a request by admin, without what is told about all."""
+        """Sends a request as admin; returns its audit events without the common fields."""
         answer = self.admin.ask(name, **fields)
         self.assertEqual(matrix.codes(answer) - {0}, set(), answer)
         told = []
@@ -158,7 +158,7 @@ class AuditTest(case.ServerCase):
                          [{"resource": "group", "name": w.group}])
 
     def test_every_refusal(self):
-        """A client without any right, and each request that the rights' matrix has."""
+        """A client without permissions sends each request of the permission matrix."""
         user, refusals, told = self.connect("user"), set(rights.REFUSALS.values()), set()
         for number, row in enumerate(rights.ROWS):
             with self.subTest(row=number, api=row.api):
@@ -168,7 +168,7 @@ class AuditTest(case.ServerCase):
                 if not matrix.codes(answer) & refusals:
                     continue
                 events = self.mark()
-                # the same right on the cluster again is a repeat
+                # a repeated denial of the same cluster operation is not logged again
                 self.assertTrue(events or row.api in told)
                 told.add(row.api)
                 for event in events:
@@ -179,7 +179,7 @@ class AuditTest(case.ServerCase):
 
     def test_what_is_refused(self):
         user, name = self.connect("user"), self.topic_name()
-        user.ask("Metadata", topics=None)  # hides what is not for the user, and refuses nothing
+        user.ask("Metadata", topics=None)  # filters the topics; this is not a denial
         user.ask("DeleteTopics", topics=[{"name": name}])
         user.ask("DescribeAcls", resource_type_filter=1, pattern_type_filter=1, operation=1,
                  permission_type=1)
@@ -198,7 +198,7 @@ class AuditTest(case.ServerCase):
         self.assertNotIn("wrongsecret", json.dumps(event))
 
     def test_logins_over_http(self):
-        """They fail as late as the others; a request without a name is no login."""
+        """Failures are delayed like other logins; a request without a user name is not a login."""
         def ask(login):
             request = urllib.request.Request(
                 f"http://127.0.0.1:{self.http_port}/subjects",
@@ -250,7 +250,7 @@ class AuditTest(case.ServerCase):
 
 
 class OffTest(case.ServerCase):
-    """Without the setting there is no such topic."""
+    """Without the setting, the audit topic does not exist."""
 
     def test_no_topic(self):
         self.make_topic()

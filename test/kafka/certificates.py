@@ -1,4 +1,4 @@
-"""Certificates as Java and Go accept them: trust anchors, spellings of subjects, and host names."""
+"""Certificates are accepted as in Java and Go: trust anchors, subject formats, host names."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import socket
@@ -13,7 +13,7 @@ from lib import pki
 from lib import web
 
 TIMEOUT_S = 60 * case.SLOWER
-# The subject of a certificate, and the user that nats-server finds for it.
+# A certificate's subject, and the user name that nats-server maps it to.
 SPELLINGS = (
     ("/DC=org/DC=example/DC=dev+O=users/CN=Jo Doe", "CN=Jo Doe,DC=dev+O=users,DC=example,DC=org"),
     ("/C=DE/O=Shop/CN=app/emailAddress=app@example.org", "CN=app,O=Shop,C=DE"),
@@ -46,7 +46,7 @@ class CertificatesTest(unittest.TestCase):
         return server
 
     def ask(self, port, certificate, data):
-        """All that the server answers until it closes the connection or says PONG."""
+        """Sends data and returns the response, up to PONG or the end of the connection."""
         context = ssl.create_default_context(cafile=self.root.certificate)
         context.load_cert_chain(certificate)
         got = b""
@@ -61,7 +61,7 @@ class CertificatesTest(unittest.TestCase):
         return got
 
     def admits(self, certificate, port=None):
-        if port:  # ApiVersions v0, whose answer begins with the correlation id "PONG"
+        if port:  # ApiVersions v0; the response begins with the correlation id "PONG"
             return b"PONG" in self.ask(port, certificate, b"\0\0\0\x0a\0\x12\0\0PONG\0\0")
         return b"PONG" in self.ask(self.nats_port, certificate, b"CONNECT {}\r\nPING\r\n")
 

@@ -1,4 +1,4 @@
-"""Kafka clients log in by Kerberos: librdkafka with tickets of a realm of the test's own."""
+"""Kafka clients log in with Kerberos: librdkafka with tickets from a test realm."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import subprocess
@@ -15,7 +15,7 @@ NOT_AUTHENTICATED = 58
 
 
 class KerberosTest(case.ServerCase):
-    """alice and bob have keys; a rule makes another name of those who end in /admin."""
+    """alice and bob have keytabs; a rule maps principals that end in /admin to another name."""
 
     @classmethod
     def setUpClass(cls):

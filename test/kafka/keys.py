@@ -1,4 +1,4 @@
-"""Tokens of Kafka clients whose keys lie on web servers: good, bad, and changing ones."""
+"""Kafka token logins with key sets (JWKS) from web servers: valid, broken and changing."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
@@ -24,7 +24,7 @@ from lib import pki
 from lib import web
 
 NOT_AUTHENTICATED = 58
-# What each address that does not work has the server say.
+# The log message expected for each broken URL.
 BAD = {
     "NAME": "hostname mismatch",
     "STRANGER": "unable to get local issuer certificate",
@@ -84,7 +84,7 @@ def key_set(*keys):
 
 
 class KeysTest(case.ServerCase):
-    """One listener for each address."""
+    """One listener for each key set URL."""
 
     @classmethod
     def site(cls, certificate=None):
@@ -158,7 +158,7 @@ class KeysTest(case.ServerCase):
         self.assertEqual((answer["error_code"], answer["auth_bytes"]), (0, b""), name)
 
     def said(self, name, words):
-        """How often the server said that of an address."""
+        """Returns how many log lines about a URL contain `words`."""
         return sum(words in line and line.endswith(f"url={self.urls[name]}")
                    for line in self.server.log.read_text("utf-8").splitlines())
 

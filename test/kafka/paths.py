@@ -1,7 +1,7 @@
-"""Every HTTP route, table of SQL and subject of the server, asked by those without a right."""
+"""Requests every HTTP route, SQL table and server subject without permission."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# The routes come from the sources: a new one has to be refused like the others, or stands in a list
+# The routes are read from the sources. A new route must be denied like the others, or be listed
 # here with what it needs.
 import base64
 import http.client
@@ -19,10 +19,10 @@ from lib import rights
 
 TIMEOUT_S = 60 * case.SLOWER
 SOURCES = api.ROOT / "src"
-# eve is in $G with what is secret, and has no ACL; ann is in an account of her own.
+# eve is in $G with the secret resources and has no ACL; ann is in another account.
 USERS = {"admin": "a", "eve": "e", "ann": "n"}
-OPEN = {"/", "/healthz"}  # pages of the monitoring that say nothing of the server's users
-# Requests of the console, with what makes them about something that exists; nobody's are open.
+OPEN = {"/", "/healthz"}  # monitoring pages that reveal nothing about users
+# Console routes, with parameters that name existing resources. None of them is public.
 CONSOLE = {
     "/api/v1/acls/why": "?user=secret&operation=read&kind=topic&name=secret-topic",
     "/api/v1/groups/why": "?group=secret-group&watch=0",
@@ -35,11 +35,11 @@ CONSOLE = {
     "/api/v1/buckets/create": "?bucket=secret&holds=keys",
     "/api/v1/objects": "?bucket=secret&name=x&part=0",
 }
-ABOUT = "/api/v1/console"  # what the caller is and may
+ABOUT = "/api/v1/console"  # reports the caller's identity and permissions
 
 
 def found(path, pattern):
-    """All of the pattern in a source, which has some."""
+    """Returns all matches of the pattern in a source file; fails if there are none."""
     result = re.findall(pattern, (SOURCES / path).read_text(encoding="utf-8"), re.M)
     if not result:
         raise AssertionError(f"{path} has other words now: mend the pattern {pattern}")
@@ -96,7 +96,7 @@ class PathsTest(case.ServerCase):
 
     @classmethod
     def ask(cls, user, method, path, body=None):
-        """(status, body)"""
+        """Sends a request and returns (status, body)."""
         client = http.client.HTTPConnection("127.0.0.1", cls.http_port, timeout=TIMEOUT_S)
         login = base64.b64encode(f"{user}:{USERS[user]}".encode()).decode()
         try:
@@ -111,7 +111,7 @@ class PathsTest(case.ServerCase):
         with self.subTest(user=user, method=method, path=path):
             status, text = self.ask(user, method, path, body)
             self.assertIn(status, statuses, text)
-            # what was asked about may be said again
+            # the response may repeat a name from the request
             self.assertNotIn("secret", text if "secret" not in path else "", text)
 
     def test_monitoring(self):
@@ -131,8 +131,8 @@ class PathsTest(case.ServerCase):
             method = "GET" if is_read else "POST"
             self.refuses("eve", method, path + CONSOLE[path], None if is_read else "0 0")
             if path == "/api/v1/publish/nats":
-                continue  # subjects that are bound to no topic are free
-            # the same answer tells nobody whether something exists
+                continue  # subjects without a bound topic need no ACL
+            # identical responses do not reveal whether a resource exists
             there = self.ask("eve", method, path + CONSOLE[path])
             missing = self.ask("eve", method, path + CONSOLE[path].replace("secret", "absent"))
             self.assertEqual(there[0], missing[0], path)
@@ -141,7 +141,7 @@ class PathsTest(case.ServerCase):
     def test_registry(self):
         for method, path in found("service/schemas/routes.c", r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
             path = path.replace("*", "1")
-            if path in OPEN:  # the monitoring has this one
+            if path in OPEN:  # served as a monitoring page
                 continue
             body = {"schema": '"int"'} if method in ("POST", "PUT") else None
             for user in ("eve", "ann"):
@@ -153,14 +153,14 @@ class PathsTest(case.ServerCase):
         for table in tables:
             for user in ("eve", "ann"):
                 self.refuses(user, "POST", "/api/v1/sql", {"sql": f"SELECT * FROM sys.{table}"},
-                             statuses=(200, 400))  # 400: one of the server's own
+                             statuses=(200, 400))  # 400: a server-wide table
         for user in ("eve", "ann"):
             answers = {self.ask(user, "POST", "/api/v1/sql", {"sql": f'SELECT * FROM "{name}"'})[0]
                        for name in ("secret-topic", "absent-topic")}
             self.assertEqual(len(answers), 1, answers)
 
     def follow(self, user):
-        """Begins a query that follows the topic; its rows, while records come."""
+        """Starts a streaming query on the topic and yields its rows while records are produced."""
         client = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=TIMEOUT_S)
         self.addCleanup(client.close)
         login = base64.b64encode(f"{user}:{USERS[user]}".encode()).decode()
@@ -183,7 +183,8 @@ class PathsTest(case.ServerCase):
             feeder.join()
 
     def test_a_query_that_follows_ends_with_the_right(self):
-        """By ACLs, or because the configuration has the user no longer."""
+        """The permission is revoked by an ACL change, or by removing the user from the
+        configuration."""
         right = {"resource_type": 2, "principal": "User:eve", "host": "*", "operation": 3,
                  "resource_name": "secret-topic", "resource_pattern_type": 3, "permission_type": 3}
         with api.Client(self.port, timeout_s=TIMEOUT_S) as kate:
@@ -211,7 +212,7 @@ class PathsTest(case.ServerCase):
             "configuration reloaded" in line for line in self.server.lines), TIMEOUT_S))
 
     def test_subjects_of_the_server(self):
-        """Who is not of the system account hears nothing of others."""
+        """A client outside the system account learns nothing about other accounts."""
         ann = jetstream.Client(self.nats_port, user="ann", **{"pass": "n"})
         self.addCleanup(ann.close)
         pages = found("service/monitor/system.c", r'\{"(\w*)", "[^"]*", KIND_\w+\}')
@@ -227,7 +228,7 @@ class PathsTest(case.ServerCase):
             subject = name + ("secret.secret-reader" if name.endswith(".") else "")
             ann.ask(f"$JS.API.{subject}", b"{}")
             ann.ask(f"$JS.API.{subject.removesuffix('.secret-reader')}", b'{"seq": 1}')
-        heard = ann.settle() + ann.settle()  # answers of other cores come behind the first PONG
+        heard = ann.settle() + ann.settle()  # other cores reply after the first PONG
         self.assertTrue(heard)
         for message in heard:
             text = message.data.decode(errors="replace")

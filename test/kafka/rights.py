@@ -21,7 +21,7 @@ numbers = itertools.count(1)
 
 
 def codes(answer):
-    """All errors in an answer, wherever they stand."""
+    """Returns all error codes in a response, at any depth."""
     if isinstance(answer, list):
         return set().union(*map(codes, answer))
     if not isinstance(answer, dict):
@@ -31,7 +31,7 @@ def codes(answer):
 
 
 class World:
-    """What requests name: made by admin when it is first wanted, and used by one row alone."""
+    """The resources that requests name. admin creates each on first use, for one row only."""
 
     def __init__(self, admin):
         self.admin, self.number = admin, next(numbers)
@@ -53,7 +53,7 @@ class World:
 
     @functools.cached_property
     def group(self):
-        """A classic one, with an offset."""
+        """A classic group with a committed offset."""
         name = f"group-{self.number}"
         self.admin.ask("OffsetCommit", 9, group_id=name, topics=[
             {"name": self.topic, "partitions": [{"partition_index": 0, "committed_offset": 0}]}])
@@ -107,7 +107,7 @@ class World:
 
 
 class RightsTest(case.ServerCase):
-    """admin may do everything, and makes what the requests name; user has the ACLs of the row."""
+    """admin is a super user and creates the resources; user has the ACLs of the current row."""
 
     @classmethod
     def setUpClass(cls):
@@ -141,7 +141,7 @@ class RightsTest(case.ServerCase):
         return client
 
     def grant(self, w, grants):
-        """grants: pairs of a need and operations; what was there before goes."""
+        """Replaces the user's ACLs. `grants` holds (need, operations) pairs."""
         self.admin.ask("DeleteAcls", filters=[rights.any_acl("User:user")])
         answer = self.admin.ask("CreateAcls", creations=[
             {"resource_type": need.kind, "principal": "User:user", "host": "*",
@@ -184,12 +184,12 @@ class RightsTest(case.ServerCase):
                 self.check(row)
 
     def put(self, w):
-        """A record by admin."""
+        """Produces a record as admin."""
         answer = self.admin.ask("Produce", 12, **rights.produce(w))
         self.assertEqual(codes(answer), {0})
 
     def test_sessions_end_with_the_right(self):
-        """A session remembers partitions, not the right to read them."""
+        """A session caches partitions, but not the permission to read them."""
         w, user = World(self.admin), self.connect("user", "u")
         self.addCleanup(user.close)
         needs = rights.topic(rights.READ), rights.group(rights.READ, name="sharers")
@@ -218,7 +218,8 @@ class RightsTest(case.ServerCase):
         return client
 
     def each_right(self, w, need):
-        """True with the operation alone, False with all others, before and after it."""
+        """Grants all other operations, then only the needed one, then the others again. Yields
+        whether access is allowed."""
         for is_allowed in (False, True, False):
             self.grant(w, [(need, need.operations if is_allowed else need.lacking())])
             yield is_allowed
@@ -257,7 +258,7 @@ class RightsTest(case.ServerCase):
                         client.flush()
 
     def test_nats_answers(self):
-        """Who answers requests on a bound subject reads them; the answer itself is no record."""
+        """A responder on a bound subject needs READ; its reply is not stored as a record."""
         w, user, admin = World(self.admin), self.dial("user"), self.dial("admin")
         subject = f"{w.topic}.bound.x".encode()
         user.send(b"SUB " + subject + b" 1\r\n")
@@ -275,7 +276,8 @@ class RightsTest(case.ServerCase):
 
     @staticmethod
     def request(client, name, body):
-        """Asks JetStream; its answer to a client that has subscribed to _INBOX.u."""
+        """Sends a JetStream request and returns the response. The client must subscribe to
+        _INBOX.u."""
         data = body if isinstance(body, bytes) else json.dumps(body).encode()
         client.send(f"PUB $JS.API.{name} _INBOX.u {len(data)}\r\n".encode() + data + b"\r\n")
         return client.message()[1]
@@ -298,11 +300,11 @@ class RightsTest(case.ServerCase):
                 with self.subTest(name=name, is_allowed=is_allowed):
                     subject = name + (f"{w.stream}.c" if name.endswith(".") else "")
                     user.send(f"PUB $JS.API.{subject} _INBOX.u 2\r\n{{}}\r\n".encode())
-                    got = user.flush()  # not all have an answer
+                    got = user.flush()  # some requests get no response
                     self.assertEqual(b"-ERR 'Permissions" in got, not is_allowed, got)
 
     def test_what_the_server_writes_for_a_client(self):
-        """Answers and deliveries reach no topic to which the client may not write."""
+        """Replies and deliveries never reach a topic on which the client lacks WRITE."""
         w, user = World(self.admin), self.dial("user")
         w.stream, target = self.make_stream(), self.make_stream()
         all_of_it = rights.topic(*rights.OPERATIONS[rights.TOPIC], name="stream")
@@ -325,7 +327,7 @@ class RightsTest(case.ServerCase):
                 "name": "c", "deliver_subject": "free"}}))
 
     def test_copies_of_streams(self):
-        """Who makes a mirror must be allowed to read its origin."""
+        """The creator of a mirror needs READ on its origin."""
         w, user = World(self.admin), self.dial("user")
         w.stream, copy = self.make_stream(), f"copy-{next(numbers)}"
         create = rights.cluster(rights.CREATE)
@@ -345,7 +347,8 @@ class RightsTest(case.ServerCase):
                     self.request(user, f"STREAM.CREATE.{copy}", body)
 
     def test_consumers_of_jetstream_deliver_to_readers(self):
-        """Wherever they deliver, and whoever made them."""
+        """The subscriber needs READ, whatever the deliver subject and whoever created the
+        consumer."""
         w, user, admin = World(self.admin), self.dial("user"), self.dial("admin")
         w.stream = self.make_stream()
         admin.send(b"SUB _INBOX.u 1\r\n")
@@ -377,7 +380,7 @@ class RightsTest(case.ServerCase):
         for path, body, need, status in rights.HTTP:
             if path.startswith("/api/v1/") and "sql" not in path and not has_console:
                 continue
-            # what else the page asks for
+            # the other permissions that the route requires
             others = [] if "offsets" not in path else [
                 each for each in (rights.topic(rights.READ), rights.group(rights.READ))
                 if each != need]

@@ -1,4 +1,4 @@
-"""Kafka clients log in: kcat, kafka-python, confluent-kafka and kafkajs, by every mechanism."""
+"""kcat, kafka-python, confluent-kafka and kafkajs log in with every SASL mechanism."""
 # SPDX-License-Identifier: Apache-2.0
 import hashlib
 import json
@@ -31,7 +31,7 @@ def samples():
 
 
 class Token(AbstractTokenProvider):
-    """Says the same token each time."""
+    """Always provides the same token."""
 
     def __init__(self, value):
         self.value = value
@@ -41,7 +41,7 @@ class Token(AbstractTokenProvider):
 
 
 class SaslTest(case.ServerCase):
-    """Users of the configuration, on a listener that lets in nobody else."""
+    """Users from the configuration, on a listener that admits no others."""
 
     @classmethod
     def setUpClass(cls):
@@ -69,7 +69,7 @@ class SaslTest(case.ServerCase):
             input=data, check=False, capture_output=True, timeout=60 * case.SLOWER)
 
     def test_kcat(self):
-        """Debian's librdkafka among them, whose SCRAM sends its nonce twice."""
+        """This covers Debian's librdkafka, whose SCRAM sends its nonce twice."""
         for mechanism in PASSWORDS:
             with self.subTest(mechanism=mechanism):
                 topic = self.topic_name("sasl")
@@ -82,7 +82,7 @@ class SaslTest(case.ServerCase):
                 self.assertIn(b"SASL authentication error: Authentication failed", done.stderr)
 
     def python(self, mechanism, **options):
-        """How many brokers kafka-python finds."""
+        """Returns the number of brokers that kafka-python finds."""
         client = kafka.KafkaAdminClient(
             bootstrap_servers=f"127.0.0.1:{self.port}", security_protocol="SASL_PLAINTEXT",
             sasl_mechanism=mechanism, api_version=(2, 5, 0), **options)
@@ -119,7 +119,8 @@ class SaslTest(case.ServerCase):
         self.assertEqual(errors, [None])
 
     def change_user(self, name, password=None):
-        """AlterUserScramCredentials as Kafka's tools send it; without a password the user goes."""
+        """Sends AlterUserScramCredentials like Kafka's tools. Without a password, deletes the
+        user."""
         salt = b"1g163sb0ovb4t0d97cp13nkg6e"
         drop, add = [], []
         if password is None:

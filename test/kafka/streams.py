@@ -1,4 +1,4 @@
-"""Streams groups: tasks are shared and handed over, topics are made, refusals are Kafka's."""
+"""Streams groups: task assignment and handover, topic creation, and Kafka's error responses."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 import unittest
@@ -10,8 +10,8 @@ INVALID_REQUEST, NON_EMPTY, STALE_EPOCH, INVALID_CONFIG = 42, 68, 113, 40
 GROUP = 32
 DEADLINE_S = 30 * case.SLOWER
 
-# Requests to a Kafka 4.3.0, and its answers: (what, request, answer). The first four come before
-# the group has a member "a" that reads the topic "in", the others after.
+# Requests to Kafka 4.3.0 and its responses: (description, request, response). The first four are
+# sent before the group has a member "a" that reads the topic "in", the others after.
 REFUSED = (
     ("no such group",
      "0058000000000002000268620007683331303237026100000005000000000000ffffffffff00000000ff"
@@ -63,12 +63,12 @@ def topic_info(name, partitions=0, **configs):
 
 
 def ids(tasks):
-    """{subtopology: partitions}"""
+    """Returns the tasks as {subtopology: partitions}."""
     return None if tasks is None else {each["subtopology_id"]: each["partitions"] for each in tasks}
 
 
 class Member:
-    """A thread of an application that counts words, on a connection of its own."""
+    """A thread of a word count application, with its own connection."""
 
     def __init__(self, test, group, name, source, **fields):
         self.client = api.Client(test.server.port, client_id=name)
@@ -87,7 +87,7 @@ class Member:
                                member_epoch=epoch, **fields)
 
     def beat(self, **fields):
-        """One heartbeat as the Java client sends it; the answer."""
+        """Sends one heartbeat like the Java client and returns the response."""
         if self.epoch == 0:
             fields = {"topology": self.topology, "rebalance_timeout_ms": 60000,
                       "process_id": f"process-{self.name}", "active_tasks": [],
@@ -139,7 +139,7 @@ class StreamsTest(case.ServerCase):
         return answer["topics"][0]["partitions"][0]["error_code"]
 
     def shared(self):
-        """Two members that have half of the tasks each."""
+        """Returns two members that own half of the tasks each."""
         one, two = self.member("one"), self.member("two")
         one.until({"0": [0, 1, 2, 3], "1": [0, 1, 2, 3]})
         two.beat()
@@ -173,7 +173,7 @@ class StreamsTest(case.ServerCase):
         three.beat()
         case.eventually(lambda: two.beat() and two.epoch > since, DEADLINE_S)
         kept = two.tasks["0"][0]
-        self.assertEqual(self.commit(two, since, kept), 0)  # it has had that since then
+        self.assertEqual(self.commit(two, since, kept), 0)  # owned since that epoch
         self.assertEqual(self.commit(two, since, 0), STALE_EPOCH)
         self.assertEqual(self.commit(two, two.epoch + 9, kept), STALE_EPOCH)
         delete = self.client.ask("DeleteGroups", groups_names=[self.group])

@@ -1,4 +1,4 @@
-"""Kafka clients over TLS: kcat and the bare protocol, right and wrong certificates."""
+"""Kafka clients over TLS: kcat and raw requests, with valid and invalid certificates."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import shutil
@@ -20,11 +20,11 @@ from lib import pki
 from lib import quotas
 from lib import raw
 
-HELLO = bytes.fromhex("0000000b0012000300000001ffff0000")  # ApiVersions, far from complete TLS
+HELLO = bytes.fromhex("0000000b0012000300000001ffff0000")  # ApiVersions; not valid TLS
 
 
 class TlsTest(case.ServerCase):
-    """A listener for everybody, and one for those with a certificate."""
+    """One listener is open to all; the other requires a client certificate."""
 
     @classmethod
     def setUpClass(cls):
@@ -71,7 +71,7 @@ CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
         return context
 
     def dial(self, port, **options):
-        """A client whose handshake is complete on its side."""
+        """Returns a client that has completed its side of the handshake."""
         plain = socket.create_connection(("127.0.0.1", port), timeout=20 * case.SLOWER)
         self.addCleanup(plain.close)
         client = self.context(**options).wrap_socket(plain, server_hostname="localhost")
@@ -79,7 +79,7 @@ CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
         return client
 
     def ask(self, client):
-        """The size of the answer to ApiVersions."""
+        """Sends ApiVersions and returns the size of the response."""
         client.sendall(bytes.fromhex("0000000a00120000000000010000"))
         return int.from_bytes(client.recv(4), "big")
 
@@ -120,7 +120,7 @@ CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
     def test_client_certificates(self):
         done = self.kcat(self.closed_port, "-L", who="alice")
         self.assertEqual(done.returncode, 0, done.stderr)
-        for who in (None, "mallory", "bob"):  # whom no rule knows
+        for who in (None, "mallory", "bob"):  # no mapping rule matches bob
             with self.subTest(who=who):
                 try:
                     self.assertEqual(self.ask(self.dial(self.closed_port, who=who)), 0)
@@ -130,7 +130,7 @@ CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
             lambda: "peer did not return a certificate" in self.server.tail(), 10))
 
     def test_a_certificate_names_a_user(self):
-        """A quota for User:alice slows her down, and nobody else."""
+        """A quota for User:alice throttles only her."""
         topic = self.topic_name("quota")
         wire = {"bootstrap.servers": f"localhost:{self.closed_port}", "security.protocol": "ssl",
                 "ssl.ca.location": f"{self.folder}/ca.crt", "log_level": 0,
@@ -184,14 +184,14 @@ CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
             self.assertEqual(len(talk(lambda: client.read(4))), 4)
 
     def test_the_end_is_said(self):
-        """A server that closes says so first: what came before is complete."""
+        """The server sends close_notify before closing, so the client can rule out truncation."""
         client = self.dial(self.open_port)
-        client.sendall(b"\x7f\xff\xff\xff")  # no size of a request
+        client.sendall(b"\x7f\xff\xff\xff")  # invalid request size
         client.suppress_ragged_eofs = False
         self.assertEqual(client.recv(100), b"")
 
     def test_certificates_change(self):
-        """SIGHUP reads the files again; a broken one changes nothing."""
+        """SIGHUP reloads the files; an invalid file leaves the old certificate in use."""
         def serial():
             return self.dial(self.open_port).getpeercert()["serialNumber"]
 
@@ -208,7 +208,8 @@ CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
         self.assertIsNotNone(case.eventually(lambda: serial() != first, 30, 0.2))
 
     def alter(self, settings, **more):
-        """Through the plain listener; None deletes. The error's code and words."""
+        """Alters settings over the plaintext listener; None deletes. Returns the error code and
+        message."""
         with api.Client(self.plain_port, timeout_s=60 * case.SLOWER) as client:
             answer = client.ask("IncrementalAlterConfigs", resources=[
                 {"resource_type": 4, "resource_name": "1", "configs": [
@@ -251,7 +252,8 @@ CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
         self.assertTrue(becomes("server"))
 
     def test_the_names_of_a_certificate_go_on(self):
-        """Unless the configuration says otherwise, as for the listener `open`."""
+        """A new certificate must keep the old names, unless configured otherwise (listener
+        `open`)."""
         place = "listener.name.login.ssl.keystore.location"
         for name, more, words in (
                 ("renamed", {}, "DistinguishedName does not match: CN=renamed was CN=server"),

@@ -1,4 +1,4 @@
-"""Delegation tokens: who makes, sees, renews and ends them, and logins with them."""
+"""Delegation tokens: who may create, describe, renew and expire them, and token logins."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import json
@@ -85,7 +85,7 @@ class TokensTest(case.ServerCase):
         self.assertEqual(answer["error_code"], 0, answer)
         left_ms = token["expiry_timestamp_ms"] - int(time.time() * 1000)
         self.assertAlmostEqual(answer["session_lifetime_ms"], left_ms, delta=60000)
-        # Its rights are those of alice, who has none, and no token makes another.
+        # The token has alice's permissions (none), and a token login cannot create tokens.
         answer = program.ask("DescribeAcls", resource_type_filter=ANY, pattern_type_filter=ANY,
                              operation=ANY, permission_type=ANY)
         self.assertEqual(answer["error_code"], CLUSTER_UNAUTHORIZED)
@@ -150,7 +150,7 @@ class TokensTest(case.ServerCase):
         self.assertEqual(expire(bob, 0)["error_code"], 0)
         self.assertEqual(self.with_token(token)[1]["error_code"], NOT_AUTHENTICATED)
         self.assertEqual(renew(bob, -1)["error_code"], EXPIRED)
-        other = self.create(bob)  # takes the expired one away
+        other = self.create(bob)  # removes the expired token
         self.assertEqual(renew(bob, -1)["error_code"], NOT_FOUND)
         answer = bob.ask("ExpireDelegationToken", hmac=other["hmac"], expiry_time_period_ms=-1)
         self.assertEqual((answer["error_code"], answer["expiry_timestamp_ms"]), (0, -1))
@@ -204,7 +204,7 @@ class TokensTest(case.ServerCase):
 
 
 class AccountsTest(case.ServerCase):
-    """Tokens of an account's users are the account's."""
+    """A token belongs to the account of its user."""
 
     connect, create = TokensTest.connect, TokensTest.create
     with_token, tokens = TokensTest.with_token, TokensTest.tokens

@@ -1,4 +1,4 @@
-"""Users of the configuration change while the server runs."""
+"""Users in the configuration are changed while the server runs."""
 # SPDX-License-Identifier: Apache-2.0
 import queue
 import signal
@@ -42,14 +42,14 @@ class UsersTest(case.ServerCase):
         self.reload('alice: "a", bob: "b"')
 
     def login(self, user, password, scram=False):
-        """The client, or None."""
+        """Returns a logged-in client, or None if the login fails."""
         client = api.Client(self.port, timeout_s=30 * case.SLOWER)
         self.addCleanup(client.close)
         answer = (client.login_scram if scram else client.login)(user, password)
         return None if answer["error_code"] else client
 
     def assert_ends(self, client):
-        """Soon: each core hears of the new users by itself."""
+        """Waits for the disconnect, since each core applies the new users independently."""
         def has_ended():
             try:
                 return not client.ask("Metadata", topics=[])
@@ -71,7 +71,7 @@ class UsersTest(case.ServerCase):
         clients = {name: [self.login(name, name[0], scram) for scram in (False, True)]
                    for name in ("alice", "bob")}
         self.reload('alice: "a", bob: "new", carol: "c"')
-        self.reload('alice: "a", bob: "b"')  # as before, but it was another in between
+        self.reload('alice: "a", bob: "b"')  # bob's original password is restored
         for client in clients["alice"]:
             self.assertEqual(client.ask("Metadata", topics=[])["topics"], [])
         for client in clients["bob"]:
@@ -83,7 +83,7 @@ class UsersTest(case.ServerCase):
             self.assert_ends(client)
 
     def test_a_fetch_that_waits(self):
-        """What comes later is not for who was removed meanwhile, but for who is still there."""
+        """A pending fetch gets new records only if its user has not been removed meanwhile."""
         topic = f"waited-{next(case.names)}"
         clients = {name: self.login(name, name[0]) for name in ("alice", "bob")}
         clients["bob"].create_topic(topic)

@@ -1,11 +1,11 @@
-"""Every setting that the server accepts is read by its code: no value is only shown."""
+"""Checks that the server's code reads every setting it accepts, and does not just display it."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import re
 import sys
 
 TABLES = {
-    # name of the macro, file; the field is its second argument, or the first
+    # macro name: (file, index of the argument that names the field)
     "SETTING": ("src/broker/settings.def", 1),
     "TOPIC_CONFIG": ("src/broker/topic_config.def", 1),
     "GROUP_LIMITED": ("src/broker/group_settings.def", 0),
@@ -15,18 +15,18 @@ TABLES = {
 
 
 def fields(root, macro):
-    """(field, fixed): with equal limits there is nothing to read."""
+    """Yields (field, is_fixed). A field with equal limits is fixed and need not be read."""
     path, place = TABLES[macro]
     text = (root / path).read_text()
     for found in re.finditer(r"^%s\((.*?)^(?=[A-Z/]|\Z)" % macro, text, re.M | re.S):
-        bare = re.sub(r'"[^"]*"', '""', found[1])  # words may have commas
+        bare = re.sub(r'"[^"]*"', '""', found[1])  # strings may contain commas
         arguments = [part.strip() for part in bare.split(",")]
         limits = arguments[-4:-2] if macro == "SETTING" else arguments[-3:-1]
         yield arguments[place], limits[0] == limits[1]
 
 
 def unread(root):
-    """Fields that no code names but the tables, in which a synonym counts as read."""
+    """Finds the fields that only the tables mention. Use as a synonym counts as a read."""
     code = "\n".join(path.read_text() for path in (root / "src").rglob("*.[ch]")
                      if not path.name.endswith(("_test.c", "_fuzz.c", "_fixture.h")))
     synonyms = "\n".join((root / path).read_text() for path in

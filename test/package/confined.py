@@ -1,4 +1,4 @@
-"""The servers of the suite run under the system call filter of the service, and it is effective."""
+"""Test servers run under the service's system call filter, and the filter is effective."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import signal

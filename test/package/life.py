@@ -21,7 +21,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from seams import capabilities
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# dev starts this file with mounts of its own: the files are in memory and go with the last process.
+# dev runs this file in a mount namespace: the files are in memory and vanish with the last process.
 FOLDER = ROOT / "build/life"
 DEADLINE_S = 60
 IMAGE_SIZE_MAX = 15_000_000
@@ -29,7 +29,7 @@ USER = 65532
 
 
 def run(*command, **options):
-    """What the command prints; its words are shown when it fails."""
+    """Returns the command's output, and shows it if the command fails."""
     done = subprocess.run([str(word) for word in command], text=True, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, check=False, **options)
     if done.returncode != 0:
@@ -38,7 +38,7 @@ def run(*command, **options):
 
 
 class Stopwatch:
-    """Says what is being done, and how long the whole has taken so far."""
+    """Prints each step with the total elapsed time."""
 
     def __init__(self):
         self.begin = time.monotonic()
@@ -48,8 +48,9 @@ class Stopwatch:
 
 
 class Files:
-    """What the tests install, made once from what is committed: the packages of the commit before
-    from a git URL, those of this commit from a clone and from a release archive, and a Debian."""
+    """The files that the tests install, built once from committed sources: the previous commit's
+    packages from a git URL, this commit's from a clone and from a release archive, and a Debian
+    root."""
 
     def __init__(self):
         self.watch = Stopwatch()
@@ -87,12 +88,13 @@ class Files:
                               stdout=subprocess.DEVNULL, check=False).returncode == 0
 
     def package(self, source, name):
-        """A folder with the packages of source."""
+        """Builds the packages of `source` and returns their directory."""
         run(source / "dev", "package")
         return shutil.move(source / "build/package", FOLDER / name)
 
     def debian(self):
-        """A small Debian with what the package wants beside it, from the mirror of this machine."""
+        """Bootstraps a minimal Debian with the package's dependencies, from this machine's
+        mirror."""
         needs = {"systemd"}
         for package in self.old.glob("leat_*"):
             for field in ("Depends", "Recommends"):
@@ -105,7 +107,7 @@ class Files:
         base = FOLDER / "debian"
         run("debootstrap", "--variant=minbase", "--include=" + ",".join(sorted(needs)), release,
             base, mirror)
-        # There is no systemd to ask, only its files.
+        # systemd is installed but not running, so a script replaces systemctl.
         (base / "usr/bin/systemctl").rename(base / "usr/bin/systemctl.real")
         shutil.copy(ROOT / "test/package/systemctl.sh", base / "usr/bin/systemctl")
         (base / "run/systemd/system").mkdir(parents=True, exist_ok=True)
@@ -122,7 +124,7 @@ def setUpModule():
 
 
 class LifeTest(unittest.TestCase):
-    """The tests' own words for what they wait for."""
+    """Base class with helpers to start machines and wait for conditions."""
 
     def machine(self, root):
         started = machine.Machine(root, FOLDER, FOLDER)
@@ -149,7 +151,7 @@ class PackageTest(LifeTest):
         self.host = self.machine(files.base)
 
     def install(self, pattern):
-        # Of commits that are equally old either may have the higher version.
+        # Allows downgrades: of two commits with the same time, either may have the higher version.
         self.host.run("sh", "-c", "apt-get install --yes --reinstall --allow-downgrades "
                       f"/mnt/{pattern}_*.deb",
                       environment={"DEBIAN_FRONTEND": "noninteractive"})
@@ -291,11 +293,11 @@ class ImageTest(LifeTest):
 
     def setUp(self):
         self.host = self.machine(self.root)
-        # As container engines do.
+        # Container engines create this file.
         self.host.path("etc/hosts").write_text("127.0.0.1 localhost\n")
 
     def start(self, *words, **variables):
-        """Starts the image as a container engine would; returns its process and lines so far."""
+        """Starts the image like a container engine; returns the process and its output lines."""
         environment = dict(variable.split("=", 1) for variable in self.config["Env"])
         process = self.host.start(*self.config["Entrypoint"], *words, user=USER,
                                   folder=self.config["WorkingDir"],
@@ -331,7 +333,7 @@ class ImageTest(LifeTest):
         self.capabilities("write", "check", "use")
 
     def kafka(self, script, shell, commands):
-        """What Testcontainers' modules for Kafka do: the container waits for a script."""
+        """Starts the image like Testcontainers' Kafka modules: the container waits for a script."""
         _, lines = self.start(
             "sh", "-c", f"while [ ! -f {script} ]; do sleep 0.1; done; {shell} {script}",
             CLUSTER_ID="4L6g3nShT-eMCtK--X86sw",
@@ -367,7 +369,7 @@ class ImageTest(LifeTest):
                    f"echo '' > {folder}/ensure\n{folder}/configure\n{folder}/launch")
 
     def test_nats_helm_chart(self):
-        """The arguments, the configuration, the probes and the end of a pod of the chart."""
+        """Uses the arguments, configuration, probes and shutdown of the chart's pod."""
         self.host.run("sh", "-c", "mkdir -p /etc/nats-config /var/run/nats && "
                       "chmod 777 /var/run/nats && cat > /etc/nats-config/nats.conf", stdin="""{
   "http_port": 8222,

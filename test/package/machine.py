@@ -1,4 +1,4 @@
-"""A root folder in use: processes in it have mounts, process numbers and a network of their own."""
+"""Runs processes in a root directory with their own mount, PID and network namespaces."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import subprocess
@@ -7,8 +7,8 @@ import tempfile
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 DEADLINE_S = 120
 
-# Arguments: a folder to work in, the root, a folder to show as /mnt. The root stays as it is: what
-# is written goes to the folder. Process 1 reaps what ends; when it is killed, everything is gone.
+# Arguments: a work directory, the root, and a directory to mount as /mnt. The root is not modified:
+# writes go to the work directory. Process 1 reaps children; killing it ends all processes.
 START = """
 set -eu
 mkdir "$1/upper" "$1/work" "$1/root"
@@ -33,7 +33,7 @@ exec chroot . /bin/sh -c 'echo "$0"; cat; exit' "$process"
 
 
 class Machine:
-    """Runs until close()."""
+    """A set of namespaces that lasts until close()."""
 
     def __init__(self, root, work, shared):
         folder = tempfile.mkdtemp(prefix="machine-", dir=work)
@@ -48,7 +48,7 @@ class Machine:
             raise RuntimeError(f"{root} cannot be used as a root folder; see above")
 
     def path(self, path):
-        """A file of the machine, seen from outside."""
+        """Returns the host path of a file in the machine."""
         return pathlib.Path(f"/proc/{self.leader}/root") / path
 
     def _command(self, words, user, folder):
@@ -64,7 +64,7 @@ class Machine:
         return done
 
     def start(self, *words, user=0, folder="/", environment=None):
-        """A process with pipes; it ends with the machine."""
+        """Starts a process with pipes; it is killed when the machine is closed."""
         process = subprocess.Popen(self._command(words, user, folder), text=True,
                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                    stderr=subprocess.STDOUT,

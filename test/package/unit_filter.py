@@ -1,8 +1,8 @@
 """Writes the seccomp filter of a systemd unit as a BPF program: unit_filter.py UNIT FILE."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# The groups of system calls are those of the installed systemd. A forbidden call kills the process
-# whatever SystemCallErrorNumber says, so that no test can overlook one.
+# The system call groups come from the installed systemd. A forbidden call kills the process
+# regardless of SystemCallErrorNumber, so that no test can overlook it.
 import errno
 import mmap
 import pathlib

@@ -1,4 +1,4 @@
-"""The schema registry after damage in _schemas: a lost id or version is not given out again."""
+"""The schema registry after damage in _schemas: a lost id or version is never reused."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os

@@ -43,7 +43,7 @@ class DecodingTest(case.ServerCase):
             return [json.loads(line) for line in answer]
 
     def register(self, subject, schema, kind="AVRO"):
-        """The schema's id and its GUID, each in the form that a record holds."""
+        """Registers a schema; returns its id and its GUID, each encoded as in a record."""
         answer = self.post(f"/subjects/{subject}/versions", schema=schema, schemaType=kind)[0]
         return struct.pack(">bi", 0, answer["id"]), b"\1" + uuid.UUID(answer["guid"]).bytes
 

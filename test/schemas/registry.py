@@ -1,4 +1,4 @@
-"""The schema registry: its topic is taken over and handed back, and real clients work with it."""
+"""The schema registry: taking over and handing back its topic, and use by real clients."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import json
@@ -22,7 +22,7 @@ from lib import raw
 FOLDER = pathlib.Path(__file__).resolve().parent / "js"
 DEADLINE_S = 30 * case.SLOWER
 INT = '"int"'
-# As Confluent's registry writes them, and one as Redpanda does.
+# Records as Confluent's registry writes them, and one as Redpanda does.
 TAKEN = [
     ('{"keytype":"NOOP","magic":0}', None),
     ('{"keytype":"SCHEMA","subject":"old","version":1,"magic":1}',
@@ -37,14 +37,14 @@ TAKEN = [
 
 
 class Registry:
-    """What a client of the REST API does."""
+    """A client of the REST API."""
 
     def __init__(self, port, login=None):
         self.url = f"http://127.0.0.1:{port}"
         self.login = login
 
     def ask(self, method, path, body=None, **headers):
-        """(status, what the answer says)"""
+        """Sends a request and returns (status, parsed body)."""
         data = None if body is None else json.dumps(body).encode()
         headers = {"Content-Type": "application/vnd.schemaregistry.v1+json", **headers}
         if self.login:
@@ -235,7 +235,7 @@ class RegistryTest(case.ServerCase):
         self.assertEqual(self.registry.register("lost", '"float"')[0], 200)
 
     def test_nothing_is_written_beside_another_registry(self):
-        """Confluent's registries are members of a group; a consumer stands for one."""
+        """Confluent's registries join a group; a consumer simulates one."""
         consumer = confluent_kafka.Consumer({**case.connect(self.server.address),
                                              "group.id": "schema-registry"})
         try:
@@ -260,7 +260,7 @@ class RegistryTest(case.ServerCase):
 
 
 class RightsTest(case.ServerCase):
-    """Who may use the topic may use the registry."""
+    """Access to the registry follows the permissions on its topic."""
 
     @classmethod
     def setUpClass(cls):
@@ -290,7 +290,7 @@ class RightsTest(case.ServerCase):
 
 
 class AclTest(case.ServerCase):
-    """Kafka's ACLs, with the address from which somebody asks."""
+    """Kafka's ACLs apply, including their match on the client's address."""
 
     @classmethod
     def setUpClass(cls):

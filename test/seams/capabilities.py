@@ -1,8 +1,8 @@
 """A small workload for each capability, which contexts.py and the package tests run."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# write() makes requests, removals among them, and waits for each answer. check() asserts that every
-# answered request still holds, and changes nothing. use() makes one more request that writes.
+# write() sends requests, including deletions, and waits for each response. check() asserts that
+# every acknowledged request is still in effect, and changes nothing. use() sends one more write.
 import base64
 import http.client
 import json
@@ -54,7 +54,7 @@ class Site:
             client.socket.settimeout(timeout_s)
 
     def until(self, read, wanted):
-        """For results of background work, and for coordinators that are still loading."""
+        """Waits for a result of background work, or for a coordinator that is still loading."""
         case.eventually(lambda: read() == wanted, self.patience_s)
         expect.assertEqual(read(), wanted)
 
@@ -83,12 +83,13 @@ class Site:
         self.wait_for(topic, True)
 
     def wait_for(self, topic, exists):
-        """A cluster member learns of a change after the controller has answered."""
+        """Waits for the topic change: a cluster member learns of it after the controller
+        responds."""
         if self.is_member:
             self.until(lambda: self.kafka.list_offset(topic, 0, -2)[0] == 0, exists)
 
     def find_coordinator(self, kind, key):
-        """A cluster member asks for the coordinator's topic when a client first needs it."""
+        """Waits for the coordinator: a cluster member creates its topic on first use."""
         if self.is_member:
             self.until(lambda: self.kafka.ask("FindCoordinator", key_type=kind, coordinator_keys=[
                 key])["coordinators"][0]["error_code"], 0)
@@ -250,7 +251,7 @@ class Groups:
 
 class CoreNats:
     def write(self, site):
-        """It stores nothing."""
+        """Core NATS stores nothing."""
 
     def check(self, site):
         sid = site.nats.subscribe("größe.*", "workers")

@@ -52,7 +52,8 @@ class ContextCase(unittest.TestCase):
                     getattr(capability, step)(site)
 
     def restore(self, server):
-        """Kills the running server, and replaces its data folder by a backup taken just before."""
+        """Kills the running server and replaces its data directory with a backup taken just
+        before."""
         copy = server.folder / "backup"
         done = command.run(server.address, "backup", copy, "--data", server.data)
         self.assertEqual(done.code, 0, done)

@@ -12,7 +12,7 @@ from upgrade import streams
 
 
 def unpack_kafka(server):
-    """The data folder of a Kafka broker, beside that of the server."""
+    """Unpacks a Kafka broker's data directory beside the server's."""
     folder = server.folder / "kafka"
     folder.mkdir()
     subprocess.run(["tar", "-C", folder, "-xJf", make.HERE.parent / "import/kafka.tar.xz"],

@@ -1,7 +1,7 @@
-"""Damages one file of a stopped server at a time, beside the workloads of all capabilities."""
+"""Damages one file of a stopped server at a time, then checks every capability's workload."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# LEAT_DAMAGES=0 tries every file in every way; by default the seed chooses a few.
+# LEAT_DAMAGES=0 tries every kind of damage on every file; by default the seed chooses a few.
 import base64
 import os
 import random
@@ -46,14 +46,14 @@ def files_of(folder):
 
 
 def topics_of(server):
-    """{id as in the names of files: name}"""
+    """Returns {topic id as spelled in file names: topic name}."""
     with server.site() as site:
         return {base64.urlsafe_b64encode(topic["topic_id"]).rstrip(b"=").decode(): topic["name"]
                 for topic in site.kafka.ask("Metadata", topics=None)["topics"]}
 
 
 def label_of(name, topics):
-    """Topic ids are random, so a seed can repeat its choice only by the names of topics."""
+    """Replaces the random topic ids in a path with topic names, so that a seed is reproducible."""
     label = str(name)
     for topic_id, topic in topics.items():
         label = label.replace(topic_id, topic)
@@ -88,7 +88,8 @@ class DamageTest(contexts.ContextCase):
             self.assertEqual(server.stop(), 0)
 
     def test_damage_is_reported_stays_local_and_deletes_nothing(self):
-        """Only a segment can cost anything, only its own capability, and only until it is back."""
+        """Only a damaged segment loses data, only for its own capability, and only until it is
+        restored."""
         server = self.server().start()
         self.each(server, "write")
         topics = topics_of(server)

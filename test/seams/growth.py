@@ -33,7 +33,7 @@ def add_unrelated(site, count):
 
 
 def cost_ns(server, site, capability):
-    """The CPU time of all threads of the server, which excludes the time spent waiting."""
+    """Returns the CPU time that all server threads spend on a workload, excluding waits."""
     clock = ctypes.c_int()
     assert ctypes.CDLL(None).clock_getcpuclockid(server.process.pid, ctypes.byref(clock)) == 0
     before = time.clock_gettime_ns(clock.value)

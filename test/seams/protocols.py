@@ -49,7 +49,7 @@ class ProtocolsTest(contexts.ContextCase):
         self.site.until(unstable, 0)
 
     def test_an_adopted_topic_shows_only_committed_records(self):
-        """As a stream, as a bucket, to a consumer and in a mirror."""
+        """Checked through the stream, the bucket, a consumer and a mirror."""
         nats, topic = self.site.nats, "KV_prices"
         self.site.create(topic)
         self.transact(topic, b"apple", b"committed", True)
@@ -78,7 +78,7 @@ class ProtocolsTest(contexts.ContextCase):
             self.restart()
 
     def test_a_group_reads_a_stream(self):
-        """Its offsets end when a NATS client deletes the stream."""
+        """The group's offsets are removed when a NATS client deletes the stream."""
         groups = capabilities.Groups()
         self.site.add_stream("grouped")
         self.site.publish("grouped.a", "1")

@@ -13,7 +13,7 @@ EVERYTHING = [(TOPIC, "*", ALL), (GROUP, "*", ALL), (CLUSTER, "kafka-cluster", A
               (TRANSACTIONAL_ID, "*", ALL)]
 # The authorization errors of Kafka, HTTP and NATS.
 REFUSED = r"^(29|30|31|53|403) != |Permissions Violation"
-# What check() and use() of each workload need, according to the manual.
+# The permissions that check() and use() of each workload need, according to the manual.
 NEEDS = {
     "Records": [(TOPIC, "records", READ), (TOPIC, "records-more", WRITE)],
     "Transactions": [(TOPIC, "transactions", READ), (TOPIC, "transactions-more", WRITE),

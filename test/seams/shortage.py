@@ -92,7 +92,7 @@ class ShortageTest(contexts.ContextCase):
         self.each(server, "check")
 
     def test_a_full_disk(self):
-        """Reads go on, nothing that was answered is lost, and writes resume without a restart."""
+        """Reads continue, nothing acknowledged is lost, and writes resume without a restart."""
         folder = self.small_disk()
         server = self.server()
         server.data = folder / "data"

@@ -1,4 +1,4 @@
-"""Kafka's own configuration starts leatd: server.properties, and the variables of its images."""
+"""leatd starts from Kafka's configuration: server.properties and its images' variables."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
@@ -36,7 +36,7 @@ log.retention.hours=168
 
 
 class KafkaServer(leatd.Server):
-    """Started as Kafka is: by a file, by variables, or both."""
+    """A server configured like Kafka: with a file, environment variables, or both."""
 
     def __init__(self, properties=None, variables=None):
         super().__init__()
@@ -63,7 +63,7 @@ class ConfigurationTest(unittest.TestCase):
         return server.start()
 
     def seen_at(self, port):
-        """The brokers that a client is told of, and whose it dials."""
+        """Returns the id and address of each broker advertised to a client of this port."""
         done = subprocess.run(["kcat", "-b", f"127.0.0.1:{port}", "-L", "-J"], check=True,
                               stdout=subprocess.PIPE, timeout=60 * case.SLOWER)
         return [(each["id"], each["name"]) for each in json.loads(done.stdout)["brokers"]]
@@ -113,7 +113,7 @@ class ConfigurationTest(unittest.TestCase):
                 self.assertIn(name, words)
 
     def test_administrators_see_where_it_is(self):
-        """As librdkafka shows it, beside what can be changed."""
+        """librdkafka shows the listener settings along with the dynamic ones."""
         port = leatd.free_port()
         server = self.start(f"listeners=PLAINTEXT://127.0.0.1:{port}\nnode.id=7\n"
                             f"advertised.listeners=PLAINTEXT://localhost:{port}\n")

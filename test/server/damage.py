@@ -1,4 +1,4 @@
-"""Records that the disk has lost: readers go on behind them, and the server says which they are."""
+"""Records lost on disk: consumers skip them, and the server reports their offsets."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
@@ -63,7 +63,8 @@ class DamageTest(unittest.TestCase):
         return found
 
     def assert_told(self, first):
-        """The log, the health page and the metric name the partition; the offsets are in there."""
+        """Checks that the log, the health page and the metric report the partition and its
+        offsets."""
         words = "records are damaged or missing on disk"
         lines = case.eventually(lambda: [line for line in self.server.lines if words in line],
                                 10 * case.SLOWER)
@@ -89,7 +90,7 @@ class DamageTest(unittest.TestCase):
         self.assertEqual(self.read(), found + [damaged.COUNT])
 
     def test_logs_that_were_given_up(self):
-        """Saying so once is enough, whether anybody reads them or not."""
+        """Accepting the loss once is enough, whether or not the logs are read."""
         damaged.lose_logs(self.server)
         self.start()
         self.assert_told(0)
@@ -123,7 +124,7 @@ class DamageTest(unittest.TestCase):
             self.server.stop()
 
     def test_the_next_start_knows(self):
-        """Before anybody has read there."""
+        """After a restart the damage is reported before any client reads it."""
         damaged.zero_end(self.server)
         self.start()
         found = self.read()
@@ -161,7 +162,7 @@ class DamageTest(unittest.TestCase):
         self.assertIsNone(self.warning())
 
     def test_clients_can_ask(self):
-        """DescribeLogDirs has it in tagged fields, which clients skip that do not know them."""
+        """DescribeLogDirs reports damage in tagged fields, which other clients ignore."""
         damaged.zero_end(self.server)
         self.start()
         found = self.read()

@@ -1,4 +1,4 @@
-"""Metrics have the names that dashboards for nats-server, Kafka and Redpanda ask for."""
+"""Metrics have the names that dashboards for nats-server, Kafka and Redpanda expect."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import unittest
@@ -15,7 +15,7 @@ from lib import leatd
 TOPIC = {"topic": "t"}
 PLACE = TOPIC | {"partition": "0"}
 REDPANDA = {"redpanda_namespace": "kafka", "redpanda_topic": "t"}
-# Page: {beginning: (names, labels that one of the series has)}
+# page: {name prefix: (names, labels that one of the series has)}
 PAGES = {
     "/metrics": {
         "nats_varz_": ("""connections cpu mem in_msgs out_msgs in_bytes out_bytes slow_consumers
@@ -92,7 +92,7 @@ class Dashboards(case.ServerCase):
         super().serve(**options)
 
     def series(self, path):
-        """{name: [labels]} and {(name, topic): value}."""
+        """Returns {name: [(labels, value)]} for a metrics page."""
         with urllib.request.urlopen(f"http://127.0.0.1:{self.port}{path}", timeout=30) as page:
             text = page.read().decode()
         found = {}
@@ -102,7 +102,7 @@ class Dashboards(case.ServerCase):
         return found
 
     def register(self):
-        """A schema, and a question for one that is not there."""
+        """Registers a schema and requests a version that does not exist."""
         url = f"http://127.0.0.1:{self.port}/subjects/t-value/versions"
         schema = json.dumps({"schema": '"string"'}).encode()
         urllib.request.urlopen(url, schema, timeout=30).close()

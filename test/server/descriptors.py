@@ -1,4 +1,4 @@
-"""Clients take every connection there is: files keep their descriptors, nothing stays broken."""
+"""Clients use up all connections: files still get descriptors, and the server recovers."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import resource
@@ -16,7 +16,7 @@ TOPICS = 6
 
 
 class Few(leatd.Server):
-    """A server that may have few descriptors."""
+    """A server with a low descriptor limit."""
 
     def command(self):
         return ["prlimit", f"--nofile={LIMIT}:{LIMIT}", *super().command()]
@@ -38,13 +38,13 @@ class DescriptorsTest(unittest.TestCase):
         return client
 
     def codes(self, client):
-        """Of a record and a read in each partition."""
+        """Returns the error codes of a produce and a fetch on each partition."""
         one = batch.build([(None, b"v", ())], int(time.time() * 1000))
         return {code for i in range(TOPICS)
                 for code in (client.produce(f"t{i}", 0, one)[0], client.fetch(f"t{i}", 0, 0)[0])}
 
     def is_served(self):
-        """Somebody new is, as soon as the server has seen that the others are gone."""
+        """Returns whether a new client is served, which needs the old ones to be seen as closed."""
         try:
             return self.codes(self.client()) == {0}
         except (raw.Closed, OSError):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""One client that asks for much does not stop the others; counted in the server's CPU seconds."""
+"""A demanding client does not starve the others, measured in the server's CPU seconds."""
 # SPDX-License-Identifier: Apache-2.0
 import struct
 import threading
@@ -16,10 +16,10 @@ SLOWER = case.SLOWER
 TOPICS = 8000 // SLOWER
 CLIENTS = 100
 SUBSCRIPTIONS = 300_000 // SLOWER
-# Of the work that others asked for: what somebody may have to wait for.
+# The largest share of other clients' work that one request may have to wait for.
 SHARE_MAX = 0.2
 WATCHED_SIZE = 900_000
-TICKS = 0.02  # two of the clock that counts them
+TICKS = 0.02  # two ticks of the CPU clock
 
 EVERY_TOPIC = raw.frame(raw.METADATA, 4, 1, struct.pack(">i", -1) + b"\0")
 
@@ -41,7 +41,7 @@ class Fair(case.ServerCase):
             client.call(19, 2, raw.array(topics) + struct.pack(">ib", 60000, 0))
 
     def worst_wait(self, ask, until):
-        """CPU seconds that went by while somebody waited for the answer to a small question."""
+        """Returns the most CPU seconds that the server used while one small request was pending."""
         worst = 0
         while not until():
             before = self.server.cpu_s()
@@ -50,7 +50,7 @@ class Fair(case.ServerCase):
         return worst
 
     def check_beside(self, greedy, answers):
-        """Each of these clients has sent requests and gets so many answers."""
+        """Checks another client's wait while each greedy client sends `answers` requests."""
         other = self.kafka()
         other.api_versions()
         before = self.server.cpu_s()
@@ -90,7 +90,7 @@ class Fair(case.ServerCase):
         many.flush()
         made = self.server.cpu_s() - before
         many.close()
-        # Removing them takes a quarter of that.
+        # Removing the subscriptions takes a quarter of the time of creating them.
         before = self.server.cpu_s()
         worst = self.worst_wait(other.flush, lambda: self.server.cpu_s() - before > made / 2)
         self.assertLess(worst, made * SHARE_MAX / 4 + TICKS)
@@ -102,7 +102,8 @@ class Unpacked(case.ServerCase):
     cores = 1
 
     def cpu_to_watch(self, client, watcher, count):
-        """CPU seconds for a compressed batch of so many records until a NATS client has them."""
+        """Returns the CPU seconds to deliver a compressed batch of `count` records to a NATS
+        client."""
         packer = zlib.compressobj(6, zlib.DEFLATED, 31)
         body = b"".join(packer.compress(batch.record(i, None, bytes(WATCHED_SIZE)))
                         for i in range(count)) + packer.flush()
@@ -124,7 +125,7 @@ class Unpacked(case.ServerCase):
         watcher.flush()
         few = self.cpu_to_watch(client, watcher, 5)
         many = self.cpu_to_watch(client, watcher, 40)
-        # Eight times as much; anew for each part of it takes 40 times as long.
+        # Eight times the data. Decompressing again for each part would take 40 times as long.
         self.assertLess(many, few * 16 + TICKS)
 
 

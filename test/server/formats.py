@@ -1,4 +1,4 @@
-"""The data folder states its format version, and its catalogue survives damage to one copy."""
+"""The data directory states its format version; its catalogue survives damage to one copy."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import pathlib
@@ -20,7 +20,7 @@ HERE = pathlib.Path(__file__).parent
 
 
 def tree(data):
-    """Every name below the folder, with the content of files."""
+    """Returns every path under the directory, with the content of files."""
     return {path: path.is_file() and path.read_bytes() for path in data.rglob("*")}
 
 
@@ -59,7 +59,7 @@ class FolderCase(unittest.TestCase):
         return server
 
     def contents(self, server):
-        """Starts the server; the values of each topic."""
+        """Starts the server and returns the values of each topic."""
         server.lines.clear()
         with raw.Client(server.start().port) as client:
             return {name: [value.decode() for found in batch.split(client.fetch(name, 0, 0)[2])
@@ -220,7 +220,7 @@ class CatalogueTest(FolderCase):
         self.assertIn(["later"], self.contents(server).values())
 
     def test_an_older_catalogue_is_refused(self):
-        """It would make the server cut the logs back to its checkpoints."""
+        """An older catalogue would make the server truncate the logs to its checkpoints."""
         server = self.filled()
         shutil.copytree(server.data / "catalogue", server.folder / "saved")
         with raw.Client(server.start().port) as client:

@@ -1,4 +1,4 @@
-"""Who may use the HTTP ports: other machines, trusted networks, tokens and client certificates."""
+"""Access to the HTTP ports: remote hosts, trusted networks, tokens and client certificates."""
 # SPDX-License-Identifier: Apache-2.0
 #
 # The script runs in a network namespace of its own, where 192.0.2.x stands for other machines.
@@ -45,7 +45,7 @@ class HttpAccessTest(unittest.TestCase):
         return "".join(server.lines)
 
     def ask(self, request, headers=(), peer="127.0.0.1", port=8222, context=None):
-        """The status of the answer, whose body is in self.body."""
+        """Sends a request and returns its status; the body is saved in self.body."""
         options = {"timeout": TIMEOUT_S, "source_address": (peer, 0)}
         client = (http.client.HTTPSConnection("127.0.0.1", port, context=context, **options)
                   if context else http.client.HTTPConnection("127.0.0.1", port, **options))

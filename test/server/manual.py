@@ -1,4 +1,4 @@
-"""What the manual on security shows as configuration is one, as it stands there."""
+"""The configuration examples in the security manual are valid as written."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import re
@@ -23,7 +23,7 @@ class ManualTest(unittest.TestCase):
             shutil.copyfile(folder / same, folder / name)
         text = (api.ROOT / "docs/security.md").read_text(encoding="utf-8")
         examples = [body for kind, body in EXAMPLE.findall(text)
-                    if not kind and "eyJ0" not in body]  # the beginning of somebody's token
+                    if not kind and "eyJ0" not in body]  # skips examples that contain a JWT
         self.assertGreater(len(examples), 10)
         for body in examples:
             is_kafkas = re.search(r"^[\w.]+=", body, re.MULTILINE)

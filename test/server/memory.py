@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Memory that is full of what stays: who asks for little is served, and the log names the cause."""
+"""When long-lived state fills memory, small requests are served and the log names the cause."""
 # SPDX-License-Identifier: Apache-2.0
 import time
 import unittest
@@ -10,7 +10,7 @@ from lib import raw
 
 MEMORY_MIB = 32
 AT_ONCE = 500
-# More than there is room for: a producer takes some 350 bytes.
+# More than fit in memory: a producer takes about 350 bytes.
 PRODUCERS_MAX = 200_000
 
 
@@ -32,7 +32,7 @@ class Memory(case.ServerCase):
         return any("memory limit reached" in line for line in self.server.lines)
 
     def fill(self):
-        """Each record comes from a new producer, until the server has no room for another."""
+        """Sends each record from a new producer, until the server reaches its memory limit."""
         client = self.client()
         for first in range(0, PRODUCERS_MAX, AT_ONCE):
             for i in range(first, first + AT_ONCE):

@@ -82,7 +82,8 @@ class MemoryBound(unittest.TestCase):
         self.assertLess(size, RESIDENT_BYTES_MAX)
 
     def check(self, count, expected):
-        """count(client) finds all that was accepted, before and after a crash and a stop."""
+        """Checks that count(client) finds all accepted items, before and after a crash and a
+        stop."""
         for kill in (True, False, None):
             self.assertEqual(count(self.client()), expected)
             self.assertEqual(self.health()["status"], "ok")

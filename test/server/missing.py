@@ -1,4 +1,4 @@
-"""Data folders that lack a part, or have it damaged: a start says so, and takes nothing away."""
+"""Startup reports a missing or damaged part of the data directory, and deletes nothing."""
 # SPDX-License-Identifier: Apache-2.0
 import hashlib
 import os
@@ -17,12 +17,12 @@ COUNT = 40
 
 
 def gone(name):
-    """The part itself is missing."""
+    """Damage: the directory is missing."""
     return lambda data: shutil.rmtree(data / name)
 
 
 def empty(name):
-    """It is there and holds nothing: a volume that is not mounted."""
+    """Damage: the directory is empty, like an unmounted volume."""
     def act(data):
         shutil.rmtree(data / name)
         (data / name).mkdir()
@@ -30,7 +30,7 @@ def empty(name):
 
 
 def truncated(name):
-    """Its files are there and have no bytes."""
+    """Damage: the directory's files are empty."""
     def act(data):
         for path in (data / name).rglob("*"):
             if path.is_file():
@@ -39,7 +39,7 @@ def truncated(name):
 
 
 def shortened(name):
-    """Its files lack their ends."""
+    """Damage: the directory's files have lost their ends."""
     def act(data):
         for path in (data / name).rglob("*"):
             if path.is_file():
@@ -48,7 +48,7 @@ def shortened(name):
 
 
 def tree(data):
-    """Every file below but the lock, with its content."""
+    """Returns a content hash of every file under `data` except the lock."""
     return {str(path.relative_to(data)): hashlib.sha256(path.read_bytes()).hexdigest()
             for path in data.rglob("*") if path.is_file() and path.name != "lock"}
 
@@ -56,7 +56,7 @@ def tree(data):
 class MissingTest(unittest.TestCase):
 
     def filled(self, kill, topics=("t",)):
-        """A server that has stopped, with records of each topic in two partitions."""
+        """Returns a stopped server with records in two partitions of each topic."""
         server = leatd.Server()
         self.addCleanup(server.close)
         server.start()
@@ -77,7 +77,7 @@ class MissingTest(unittest.TestCase):
             return [client.list_offset(topic, i, -1)[2] for i in range(2)]
 
     def records(self, server, topic="t"):
-        """How many are read back, of all partitions."""
+        """Returns the number of records that can be fetched from all partitions."""
         count = 0
         with raw.Client(server.port) as client:
             for partition in range(2):
@@ -86,7 +86,7 @@ class MissingTest(unittest.TestCase):
         return count
 
     def refused(self, server, *words):
-        """The start ends with 1 and these words; not a byte below the folder has changed."""
+        """Checks that startup exits with 1, logs `words`, and leaves the directory unchanged."""
         before = tree(server.data)
         server.lines.clear()
         with self.assertRaises(leatd.ServerError):
@@ -111,7 +111,8 @@ class MissingTest(unittest.TestCase):
                     self.assertEqual(self.records(server), COUNT)
 
     def recovered(self, server):
-        """Starts once without a catalogue, then as ever: every topic is there with all records."""
+        """Starts once with --recover catalogue, then normally; all topics and records must
+        exist."""
         server.args = ["--recover", "catalogue"]
         server.lines.clear()
         server.start()
@@ -141,7 +142,7 @@ class MissingTest(unittest.TestCase):
                     self.recovered(server)
 
     def test_open_transactions_without_a_catalogue(self):
-        """Who would end them is lost, too: they are aborted, and readers go on."""
+        """The coordinator state is lost too, so they are aborted and consumers can continue."""
         for kill in (False, True):
             with self.subTest(kill=kill):
                 server = self.filled(False)
@@ -159,7 +160,7 @@ class MissingTest(unittest.TestCase):
                         (topic,) = [name for name in client.metadata()
                                     if client.list_offset(name, 0, -1)[2] == COUNT // 2 + 1]
                         body = client.fetch_body(topic, 0, COUNT // 2)
-                        body = body[:16] + b"\1" + body[17:]  # what is committed
+                        body = body[:16] + b"\1" + body[17:]  # read_committed
                         reader = client.call(raw.FETCH, 4, body)
                         reader.take("i")
                         reader.take("i")
@@ -211,7 +212,7 @@ class MissingTest(unittest.TestCase):
         self.recovered(server)
 
     def test_logs_of_another_folder(self):
-        """Beside a catalogue that does not know them they stay; one warning names them."""
+        """Logs that the catalogue does not list are kept, and one warning names them."""
         old = self.filled(False, ("other",))
         server = self.filled(False)
         shutil.copytree(old.data / "logs", server.data / "logs", dirs_exist_ok=True)
@@ -241,14 +242,14 @@ class MissingTest(unittest.TestCase):
                 self.assertEqual(self.records(server), COUNT)
 
     def test_no_logs_after_a_kill(self):
-        """The journal has all that no checkpoint speaks of: nothing is missing."""
+        """The journal holds every record that no checkpoint covers, so nothing is lost."""
         server = self.filled(True)
         shutil.rmtree(server.data / "logs")
         server.start()
         self.assertEqual(self.records(server), COUNT)
 
     def test_no_journal_after_a_clean_stop(self):
-        """Nothing is lost: a warning when the folder itself is gone."""
+        """Nothing is lost. A warning is logged only if the directory itself is missing."""
         for damage in (gone, empty, truncated):
             with self.subTest(damage=damage.__name__):
                 server = self.filled(False)
@@ -260,7 +261,8 @@ class MissingTest(unittest.TestCase):
                                  damage is gone, server.tail())
 
     def test_no_journal_after_a_kill(self):
-        """Acknowledged records are there and nowhere else: refused, until somebody accepts that."""
+        """Acknowledged records were only in the journal: startup fails until the loss is
+        accepted."""
         for damage in (gone, empty, truncated, shortened):
             with self.subTest(damage=damage.__name__):
                 server = self.filled(True)
@@ -304,7 +306,7 @@ class MissingTest(unittest.TestCase):
                 self.assertEqual(tree(server.data), before)
 
     def test_a_deletion_that_was_killed(self):
-        """What a kill leaves of a deleted topic's files goes with the next start."""
+        """Files that a kill leaves of a deleted topic are removed at the next start."""
         server = self.filled(False, ("t", "dead"))
         server.start()
         with raw.Client(server.port) as client:

@@ -1,4 +1,4 @@
-"""Configuration files as people save them: the same settings, or words that name the cause."""
+"""Configuration files as editors save them give the same settings, or an error with the cause."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import re

@@ -1,4 +1,4 @@
-"""A producer's latency while queries read the log: they have the CPU when nobody else wants it."""
+"""A producer's latency while queries read the log: queries use only idle CPU time."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
@@ -11,19 +11,19 @@ from lib import batch
 from lib import case
 from lib import sql
 
-QUERIES = 3  # as many as the server has threads for them
-# reads the topic again and again, and never has a row
+QUERIES = 3  # the server's number of query threads
+# reads the topic repeatedly and never returns a row
 ENDLESS = ("WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n) SELECT sum((SELECT count(*) "
            "FROM old WHERE _offset >= i % 9 AND _value LIKE '%nothing%')) AS sum FROM n")
 
 
 class BesideTest(sql.SqlCase):
-    """Phases with queries and without take turns, so that other load on the machine meets both."""
+    """Phases with and without queries alternate, so that other load on the machine affects both."""
 
     kafka = "log.retention.ms: -1"  # The records have old timestamps.
 
     def ask(self):
-        """Starts a query that goes on until its connection is closed."""
+        """Starts a query that runs until its connection is closed."""
         body = json.dumps({"sql": ENDLESS})
         client = socket.create_connection(("127.0.0.1", self.http_port))
         self.addCleanup(client.close)
@@ -32,7 +32,7 @@ class BesideTest(sql.SqlCase):
         return client
 
     def threads(self):
-        """{name: (nice value, CPU time in ticks) of each}."""
+        """Returns {thread name: [(nice value, CPU time in ticks)]}."""
         found = {}
         for task in pathlib.Path(f"/proc/{self.server.process.pid}/task").iterdir():
             fields = (task / "stat").read_text().rpartition(")")[2].split()
@@ -41,11 +41,11 @@ class BesideTest(sql.SqlCase):
         return found
 
     def work(self):
-        """CPU time of the threads for queries."""
+        """Returns the CPU time of the query threads."""
         return sum(ticks for _, ticks in self.threads().get("query", ()))
 
     def latencies(self, client, count=25):
-        """Milliseconds from each request to its answer."""
+        """Returns the latency of each produce request in milliseconds."""
         data = batch.build([(None, b"x" * 100, ())], 1700000000000)
         found = []
         for _ in range(count):

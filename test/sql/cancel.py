@@ -14,7 +14,7 @@ CANCELLED = {"@error": {"message": "The query was cancelled."}}
 
 
 def long_row(term, count):
-    """Each column of the second row adds count terms, and SQLite passes no loop meanwhile."""
+    """Each column of the second row sums `count` terms, which SQLite evaluates without a loop."""
     column = "+".join([term] * count)
     return (f"SELECT 0 AS a{',0' * (COLUMNS - 1)} UNION ALL SELECT {','.join([column] * COLUMNS)}"
             " FROM (SELECT printf('%.*c', 10000000, 'a') AS x LIMIT 1)")

@@ -1,4 +1,4 @@
-"""The lag of groups, rates of topics and metrics agree with what was written and read."""
+"""Group lag, topic rates and metrics agree with what was written and read."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import json
@@ -167,13 +167,13 @@ class ManyPartitionsTest(MonitoringCase):
 
 class RatesTest(MonitoringCase):
     def written(self):
-        """The topics of which a finished step of the history has counted records."""
+        """Returns the topics with written records in a completed interval of the history."""
         query = ("SELECT name FROM sys.history, json_each(numbers) "
                  "WHERE measure = 'written' AND history.type = 'topic' AND value > 0")
         return {row["name"] for row in self.rows(query)}
 
     def test_the_first_records_of_a_new_topic_count(self):
-        """Those of a topic from before the start do not."""
+        """Records that a topic had before the server started are not counted."""
         old = self.make_topic(1)
         self.write(old, 0, 500)
         self.server.restart()

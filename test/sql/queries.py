@@ -1,4 +1,4 @@
-"""What POST /api/v1/sql answers: rows, formats, errors, rights, and how queries end."""
+"""POST /api/v1/sql: rows, formats, errors, permissions and query termination."""
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
@@ -27,7 +27,7 @@ class QueriesTest(sql.SqlCase):
                  "customer": {"name": f"c{number % 5}"}} for number in range(100)])
 
     def write(self, topic, values, partition=0, time=1700000000000):
-        """One batch."""
+        """Produces the values as one batch."""
         data = batch.build([(None, json.dumps(value).encode(), ((b"trace", b"7"),))
                             for value in values], time)
         with self.raw() as client:
@@ -71,7 +71,7 @@ class QueriesTest(sql.SqlCase):
         self.assertEqual([row["i"] for row in rows], list(range(1, 100001)))
 
     def test_limits(self):
-        """A query that needs more is refused with what it takes."""
+        """A query that exceeds a limit fails with a message that states the limit."""
         def fault(query, status=400, **limits):
             answer = self.sql(query, limits=limits)
             self.assertEqual(answer.status, status, answer.text)
@@ -89,7 +89,7 @@ class QueriesTest(sql.SqlCase):
     def test_the_newest_records_come_without_the_others(self):
         topic = self.topic_name("times")
         self.make_topic(2, name=topic)
-        times = [(number ^ 1) * 1000 for number in range(60)]  # each second one goes back
+        times = [(number ^ 1) * 1000 for number in range(60)]  # every second timestamp goes back
         for number, time in enumerate(times):
             self.write(topic, [{"id": number * 100 + i} for i in range(100)], number % 2, time)
         for where, newest in (("id > 5", 59000), ("id < 5800", 57000)):
@@ -132,7 +132,7 @@ class QueriesTest(sql.SqlCase):
         self.assertEqual([row["i"] for row in rows], list(range(20000, 0, -1)))
 
     def ask_and_wait(self, query, **more):
-        """A client that asks and does not read."""
+        """Returns a client that has sent a query and does not read the response."""
         body = json.dumps({"sql": query, **more})
         client = socket.create_connection(("127.0.0.1", self.http_port))
         self.addCleanup(client.close)
@@ -141,7 +141,7 @@ class QueriesTest(sql.SqlCase):
         return client
 
     def test_nobody_holds_others_up(self):
-        """A closed connection ends its query; one that does not read lets others go on."""
+        """Closing a connection ends its query; a client that does not read blocks no others."""
         endless = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT "
         self.ask_and_wait(endless + "count(*) FROM n").close()
         self.assertEqual(self.rows("SELECT 1 AS one"), [{"one": 1}])
@@ -157,12 +157,12 @@ class QueriesTest(sql.SqlCase):
             f'SELECT id FROM "{topic}" WHERE id > 2 EMIT CHANGES', stats=True)
         answer = client.makefile("rb")
         while b"@columns" not in answer.readline():
-            pass  # now it waits for records
+            pass  # then the query is waiting for records
         for number in (2, 3, 4):
             self.write(topic, [{"id": number}], partition=number % 2)
         lines = (line for line in answer if line.startswith(b"{"))
         found = [json.loads(next(lines))["id"] for _ in range(2)]
-        self.assertEqual(sorted(found), [3, 4])  # partitions have no order among them
+        self.assertEqual(sorted(found), [3, 4])  # there is no order across partitions
         answer.close()
 
     def test_what_the_server_knows(self):
@@ -182,7 +182,7 @@ class QueriesTest(sql.SqlCase):
                              [{"protocol": "kafka", "name": "watcher"}])
 
     def test_examples_of_the_manual(self):
-        """Each is a query that the server takes."""
+        """The server accepts every example query."""
         found = re.findall(r"```sql\n(.*?)```", MANUAL.read_text(encoding="utf-8"), re.DOTALL)
         queries = [query for block in found for query in block.split(";\n") if query.strip()]
         self.assertGreater(len(queries), 5)

@@ -24,7 +24,7 @@ STATES = ("paid", "open", "failed", "geprüft")
 
 
 def value_of(random_, number):
-    """Most are objects; members come in any order, and not all are there."""
+    """Returns a random value: mostly a JSON object with shuffled and sometimes missing members."""
     if random_.random() < 0.03:
         return random_.choice((None, b"", b"no json", b"[1, 2]", b'"text"'))
     members = [("id", number), ("status", random_.choice(STATES)),
@@ -35,11 +35,11 @@ def value_of(random_, number):
 
 
 class SameTest(sql.SqlCase):
-    """Two topics with transactions, one of them with the server's times, and a stream with deleted
+    """Two topics with transactions, one of them with LogAppendTime, and a stream with deleted
     messages."""
 
     def write_orders(self, random_, topic, time_type, codecs):
-        """Committed and aborted transactions."""
+        """Writes committed and aborted transactions."""
         self.make_topic(3, {"message.timestamp.type": time_type}, topic)
         for codec in codecs:
             producer = confluent_kafka.Producer({
@@ -48,7 +48,7 @@ class SameTest(sql.SqlCase):
             producer.init_transactions(30)
             for number in range(5):
                 producer.begin_transaction()
-                # In order, or not at all; old records among them are appended later.
+                # Timestamps are either ordered or shuffled, and some old ones are appended late.
                 first_ms = int(time.time() * 1000) - random_.choice((0, 1000, 3600000))
                 spread = random_.choice((1, 1, 2000))
                 for i in range(RECORDS // 5 // len(codecs)):
@@ -65,7 +65,7 @@ class SameTest(sql.SqlCase):
             client.delete_records(topic, 1, 20)
 
     def write_events(self, random_):
-        """A stream whose messages were deleted one by one."""
+        """Creates a stream and deletes some of its messages individually."""
         client = jetstream.Client(self.server.nats_port)
         self.addCleanup(client.close)
         client.must("STREAM.CREATE.events", {"name": "events", "subjects": ["ev.*"]})
@@ -75,7 +75,7 @@ class SameTest(sql.SqlCase):
             client.must("STREAM.MSG.DELETE.events", {"seq": number})
 
     def copy(self, database, topic, partitions):
-        """What a consumer of committed records gets, as a table."""
+        """Copies what a read_committed consumer gets into a SQLite table."""
         consumer = confluent_kafka.Consumer({
             **case.connect(self.server.address), "group.id": "copy", "enable.partition.eof": True,
             "auto.offset.reset": "earliest", "isolation.level": "read_committed"})
@@ -116,7 +116,7 @@ class SameTest(sql.SqlCase):
 
     @staticmethod
     def condition(random_, database, topic):
-        """One that is sometimes true."""
+        """Returns a random condition that is true for some rows."""
         name = random_.choice(list(TYPES))
         found = database.execute(
             f"SELECT {name} FROM {topic} ORDER BY random() LIMIT 1").fetchone()[0]
@@ -132,7 +132,8 @@ class SameTest(sql.SqlCase):
         return " WHERE " + random_.choice((" AND ", " AND ", " OR ")).join(parts) if parts else ""
 
     def narrow(self, random_, database, topic):
-        """Conditions that the log takes over: whole batches count by their headers then."""
+        """Returns conditions that are pushed down to the log, which counts whole batches by
+        header."""
         names = random_.sample(("_partition", "_offset", "_timestamp", "_key"),
                                random_.randrange(3))
         parts = []
@@ -145,7 +146,7 @@ class SameTest(sql.SqlCase):
         return " WHERE " + " AND ".join(parts) if parts else ""
 
     def newest(self, random_, database, topic):
-        """Readers that may find what others have opened."""
+        """Returns a query whose reader may reuse what earlier readers opened."""
         return (f"SELECT * FROM (SELECT _offset FROM {topic}{self.narrow(random_, database, topic)}"
                 f" ORDER BY _offset DESC LIMIT {random_.randrange(60)})")
 
@@ -185,7 +186,7 @@ class SameTest(sql.SqlCase):
             f"FROM orders o WHERE _partition = {random_.randrange(4)} ORDER BY 1 DESC LIMIT 5"))
 
     def test_old_records_appended_later(self):
-        """The newest records are found without reading what is old, before and behind them."""
+        """The newest records are found without reading the old ones before and after them."""
         topic, now_ms, count = self.make_topic(2), int(time.time() * 1000), 60000
         times = [now_ms + 1000, *(now_ms - count + i for i in range(count)),
                  *(now_ms - 10 * count + i for i in range(2 * count))]

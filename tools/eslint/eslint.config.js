@@ -1,4 +1,4 @@
-// The rules for JavaScript: eslint's own recommendation, in programs for Node.js.
+// Lint rules for JavaScript: eslint's recommended set, with the globals of Node.js.
 // SPDX-License-Identifier: Apache-2.0
 import js from '@eslint/js'
 
