@@ -339,7 +339,7 @@ class MemberTest(unittest.TestCase):
         self.assertEqual(member.stop(), 0)
         for change, words in (({"node": 8}, "the data directory belongs to the node 7"),
                               ({"extra": "leat.cluster.id=other"},
-                               f"the data directory belongs to the cluster {controller.CLUSTER_ID}")):
+                               f"data directory belongs to the cluster {controller.CLUSTER_ID}")):
             member.write(f"127.0.0.1:{self.controller.port}", **change)
             with self.assertRaisesRegex(leatd.ServerError, words):
                 member.start()

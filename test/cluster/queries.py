@@ -360,8 +360,8 @@ class PlayedLeaderTest(Case):
             "SELECT leader, end_offset FROM sys.partitions WHERE topic = 'assigned'") ==
             [(7, -1)], 10))
         self.assertEqual(self.member.error("SELECT count(*) FROM assigned"),
-                         "Partition 0 of the topic cannot be read: this node is its leader but does "
-                         "not yet know which records are committed.")
+                         "Partition 0 of the topic cannot be read: this node is its leader but "
+                         "does not yet know which records are committed.")
 
     def test_leaders_change(self):
         self.leader.write(b"a")

@@ -139,7 +139,8 @@ class PathsTest(case.ServerCase):
             self.assertEqual(there[1].replace("secret", "absent"), missing[1], path)
 
     def test_registry(self):
-        for method, path in found("service/schemas/routes.c", r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
+        for method, path in found("service/schemas/routes.c",
+                                  r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
             path = path.replace("*", "1")
             if path in OPEN:  # served as a monitoring page
                 continue

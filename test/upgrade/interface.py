@@ -48,9 +48,9 @@ def settings(source):
                        if not path.stem.endswith("_test")
                        for found in re.findall(f'"({pattern})"', path.read_text())})
 
-    kafka = strings(r"[a-z][a-z0-9]*(?:\.[a-z0-9]+)+", "server/*.def", "server/settings*.c",
-                    "broker/*settings.def")
-    nats = strings("[a-z][a-z_]+", "server/nats*", "server/settings*.c")
+    kafka = strings(r"[a-z][a-z0-9]*(?:\.[a-z0-9]+)+", "server/settings/*.def",
+                    "server/settings/settings*.c", "broker/*settings.def")
+    nats = strings("[a-z][a-z_]+", "server/**/nats*", "server/settings/settings*.c")
     return {kind: [line for block in blocks for name in names
                    if (line := accepted(kind, block, name))]
             for kind, blocks, names in (("properties", ["%s"], kafka), ("conf", BLOCKS, nats))}
@@ -112,7 +112,8 @@ def routes(source, server):
     asked = [("GET", path) for path in found("service/monitor/pages.c", r'^ {8}\{"(/[^"]*)", ')]
     asked += [("GET" if is_read else "POST", path) for path, is_read in
               found("service/console/console.c", r'^ {8}\{"(/api/[^"]*)", \w+, \{(NULL)?')]
-    for method, path in found("service/schemas/routes.c", r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
+    for method, path in found("service/schemas/routes.c",
+                              r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
         subject = "orders-value" if method == "GET" else "absent"
         path = re.sub(r"^(/subjects|/config|/mode|/compatibility/subjects)/\*", rf"\1/{subject}",
                       path)
