@@ -1,4 +1,4 @@
-// Opens every room in order, runs them, and drains them in the opposite order.
+// Opens every room in order, runs them, and closes them in the opposite order.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/server.h"
 
@@ -25,15 +25,13 @@
 #include "server/reload.h"
 #include "server/settings/sasl.h"
 #include "server/settings/settings_jetstream.h"
-#include "server/topics.h"
+#include "server/state.h"
+#include "server/stop.h"
 #include "service/monitor/system.h"
 #include "state/audit/audit.h"
 #include "store/loss.h"
 
-#define SERVER_DRAIN_MS 10000 /* for connections to finish what is in flight */
-#define SERVER_HELPERS  2
-/* A terminal and the program that started the server may both pass one Ctrl-C on. */
-#define SAME_WISH_NS (UINT64_C(500) * 1000000)
+#define SERVER_HELPERS 2
 /* Shares of the memory budget. */
 #define SERVER_FILES_SHARE         4  /* of the descriptors: for segments */
 #define SERVER_FILES_CORE          64 /* of each core, for its journal */
@@ -44,174 +42,6 @@
 #define SERVER_JOURNAL_SIZE_MAX    ((size_t)128 << 20)
 #define SERVER_JOURNAL_PIECE_BYTES ((size_t)8 << 20)
 #define SERVER_FREE_SPACE_MIN      ((uint64_t)64 << 20)
-
-struct server {
-    struct server_options options;
-    struct budget budget;
-    struct reactor *reactor;
-    struct store *store;
-    struct broker *broker;
-    struct kafka *kafka;
-    struct listener *listeners[SERVER_SETTINGS_LISTENERS_MAX];
-    size_t listener_count;
-    struct server_sasl_all sasl;
-    struct server_tls_reload secure;
-    struct server_staples staples;
-    struct server_keystores keystores;
-    const void *secured[SERVER_TLS_RELOAD_MAX]; /* by its doors: Kafka's listener, a room, or the
-                                                     place of the listener for WebSocket */
-    struct cluster *cluster;                    /* NULL: this node is in none */
-    struct cluster_replicas *replicas;          /* also of a cluster that it has left */
-    struct nats *nats;
-    struct jetstream *jetstream;    /* NULL: off */
-    struct listener *nats_listener; /* NULL: none */
-    struct listener *websocket_listener;
-    struct server_http http;
-    struct monitor_system *system;
-    struct core_watch signals;
-    struct server_topics topics;
-    unsigned waits; /* for what has to be there before clients are let in */
-    struct server_backup backup;
-    struct server_reload_state loading;
-    struct diag failure; /* why it ends although nobody asked it to; empty: it does not */
-    bool is_waiting;     /* clients are not let in yet */
-    bool has_files;      /* pid and ports are written */
-    bool watching;
-    bool draining;
-    bool sending_away;               /* draining, or before that as a lame duck */
-    bool is_lame;                    /* until the end */
-    _Atomic uint64_t short_until_ns; /* that memory is short has been told */
-    uint64_t interrupted_ns; /* by SIGINT or SIGTERM: the next one does not wait for the drain */
-    bool drained;
-};
-
-/* --- going down ------------------------------------------------------------------------------- */
-
-static void store_is_drained(void *arg)
-{
-    struct server *server = arg;
-    server->drained = true;
-    reactor_stop(server->reactor);
-}
-
-static void broker_is_drained(void *arg)
-{
-    struct server *server = arg;
-    store_drain(server->store, store_is_drained, server);
-}
-
-static void consumers_are_durable(void *arg)
-{
-    struct server *server = arg;
-    audit_finish(reactor_core(server->reactor, 0));
-    broker_drain(server->broker, broker_is_drained, server);
-}
-
-static void conns_are_closed(void *arg)
-{
-    struct server *server = arg;
-    if (server->jetstream)
-        jetstream_drain(server->jetstream, consumers_are_durable, server);
-    else
-        consumers_are_durable(server);
-}
-
-static void close_one(struct listener **listener)
-{
-    if (*listener)
-        listener_close(*listener);
-    *listener = NULL;
-}
-
-static void close_listeners(struct server *server)
-{
-    for (size_t i = 0; i < server->listener_count; i++)
-        listener_close(server->listeners[i]);
-    memset(server->listeners, 0, sizeof(server->listeners));
-    server->listener_count = 0;
-    close_one(&server->nats_listener);
-    close_one(&server->websocket_listener);
-    server_http_stop(&server->http);
-    server_backup_stop_listening(&server->backup);
-}
-
-/* No broker and no client of the cluster is sent here any more. */
-static void clients_leave(void *arg)
-{
-    struct server *server = arg;
-    close_listeners(server);
-    if (server->jetstream)
-        jetstream_notify_shutdown(server->jetstream);
-    conn_shutdown_all(server->reactor, SERVER_DRAIN_MS, conns_are_closed, server);
-}
-
-static void server_stop(struct server *server)
-{
-    if (server->draining)
-        return;
-    log_info(server->options.logger, "server",
-             server->options.settings->is_nats_server ? "Initiating Shutdown..." : "draining");
-    server_notify(&server->options, "STOPPING=1");
-    server->draining = server->sending_away = true;
-    server_cluster_leave(server->cluster, clients_leave, server);
-}
-
-static void nats_is_gone(void *arg)
-{
-    server_stop(arg);
-}
-
-/* Clients are told to go elsewhere and leave little by little; then the server stops. */
-static void server_go_lame(struct server *server)
-{
-    if (!server->nats_listener || server->draining)
-        return;
-    log_info(server->options.logger, "server", "lame duck mode: new NATS clients are refused");
-    server->sending_away = server->is_lame = true;
-    close_one(&server->nats_listener);
-    close_one(&server->websocket_listener);
-    nats_lame_duck(server->nats, nats_is_gone, server);
-}
-
-/* A lame duck ends the server by itself. Supervisors ask for one and send SIGTERM right after it:
- * only SIGINT cuts it short, as in nats-server. */
-static void server_interrupt(struct server *server, int number)
-{
-    if (number == SIGTERM && server->is_lame) {
-        log_info(server->options.logger, "server",
-                 "SIGTERM ignored: lame duck mode ends by itself; SIGINT stops the server now");
-        return;
-    }
-    uint64_t now_ns = core_now_ns(reactor_core(server->reactor, 0));
-    if (server->interrupted_ns && now_ns - server->interrupted_ns < SAME_WISH_NS)
-        return;
-    if (server->interrupted_ns) {
-        log_warn(server->options.logger, "server", "stopped by a second signal");
-        reactor_stop(server->reactor);
-        return;
-    }
-    server->interrupted_ns = now_ns;
-    server_stop(server);
-}
-
-static void server_signal(struct core *core, struct core_watch *watch, uint32_t events)
-{
-    struct server *server = CONTAINER_OF(watch, struct server, signals);
-    struct os *os = server->options.os;
-    int number;
-    while ((number = os->ops->signal_read(os, watch->fd)) > 0) {
-        if (number == SIGHUP)
-            server_reload_begin(&server->loading, NULL);
-        else if (number == SIGUSR2)
-            server_go_lame(server);
-        else if (number == SIGUSR1)
-            server->options.reopen(server->options.arg);
-        else
-            server_interrupt(server, number);
-    }
-}
-
-/* --- coming up -------------------------------------------------------------------------------- */
 
 static enum err open_signals(struct server *server, struct diag *diag)
 {
@@ -224,7 +54,7 @@ static enum err open_signals(struct server *server, struct diag *diag)
     }
     server->loading.core = reactor_core(server->reactor, 0);
     server->loading.options = &server->options;
-    server->signals = (struct core_watch){.run = server_signal, .fd = fd};
+    server->signals = (struct core_watch){.run = server_stop_on_signal, .fd = fd};
     enum err err = core_watch_add(reactor_core(server->reactor, 0), &server->signals, EPOLLIN);
     server->watching = err == ERR_OK;
     if (err) {
@@ -687,7 +517,7 @@ const char *server_failure(const struct server *server)
 bool server_close(struct server *server)
 {
     struct os *os = server->options.os;
-    close_listeners(server);
+    server_stop_listeners(server);
     if (server->has_files)
         server_nats_remove_files(&server->options);
     server_staple_close(&server->staples);

@@ -1,0 +1,138 @@
+// Handles signals, and drains the rooms in the reverse order of their startup.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/stop.h"
+
+#include <signal.h>
+
+#include "server/cluster.h"
+#include "server/notify.h"
+#include "server/state.h"
+#include "state/audit/audit.h"
+
+#define SERVER_DRAIN_MS 10000 /* for connections to finish what is in flight */
+/* A terminal and the program that started the server may both pass one Ctrl-C on. */
+#define SAME_WISH_NS (UINT64_C(500) * 1000000)
+
+static void store_is_drained(void *arg)
+{
+    struct server *server = arg;
+    server->drained = true;
+    reactor_stop(server->reactor);
+}
+
+static void broker_is_drained(void *arg)
+{
+    struct server *server = arg;
+    store_drain(server->store, store_is_drained, server);
+}
+
+static void consumers_are_durable(void *arg)
+{
+    struct server *server = arg;
+    audit_finish(reactor_core(server->reactor, 0));
+    broker_drain(server->broker, broker_is_drained, server);
+}
+
+static void conns_are_closed(void *arg)
+{
+    struct server *server = arg;
+    if (server->jetstream)
+        jetstream_drain(server->jetstream, consumers_are_durable, server);
+    else
+        consumers_are_durable(server);
+}
+
+static void close_one(struct listener **listener)
+{
+    if (*listener)
+        listener_close(*listener);
+    *listener = NULL;
+}
+
+void server_stop_listeners(struct server *server)
+{
+    for (size_t i = 0; i < server->listener_count; i++)
+        listener_close(server->listeners[i]);
+    memset(server->listeners, 0, sizeof(server->listeners));
+    server->listener_count = 0;
+    close_one(&server->nats_listener);
+    close_one(&server->websocket_listener);
+    server_http_stop(&server->http);
+    server_backup_stop_listening(&server->backup);
+}
+
+/* No broker and no client of the cluster is sent here any more. */
+static void clients_leave(void *arg)
+{
+    struct server *server = arg;
+    server_stop_listeners(server);
+    if (server->jetstream)
+        jetstream_notify_shutdown(server->jetstream);
+    conn_shutdown_all(server->reactor, SERVER_DRAIN_MS, conns_are_closed, server);
+}
+
+void server_stop(struct server *server)
+{
+    if (server->draining)
+        return;
+    log_info(server->options.logger, "server",
+             server->options.settings->is_nats_server ? "Initiating Shutdown..." : "draining");
+    server_notify(&server->options, "STOPPING=1");
+    server->draining = server->sending_away = true;
+    server_cluster_leave(server->cluster, clients_leave, server);
+}
+
+static void nats_is_gone(void *arg)
+{
+    server_stop(arg);
+}
+
+/* Clients are told to go elsewhere and leave little by little; then the server stops. */
+static void server_go_lame(struct server *server)
+{
+    if (!server->nats_listener || server->draining)
+        return;
+    log_info(server->options.logger, "server", "lame duck mode: new NATS clients are refused");
+    server->sending_away = server->is_lame = true;
+    close_one(&server->nats_listener);
+    close_one(&server->websocket_listener);
+    nats_lame_duck(server->nats, nats_is_gone, server);
+}
+
+/* A lame duck ends the server by itself. Supervisors ask for one and send SIGTERM right after it:
+ * only SIGINT cuts it short, as in nats-server. */
+static void server_interrupt(struct server *server, int number)
+{
+    if (number == SIGTERM && server->is_lame) {
+        log_info(server->options.logger, "server",
+                 "SIGTERM ignored: lame duck mode ends by itself; SIGINT stops the server now");
+        return;
+    }
+    uint64_t now_ns = core_now_ns(reactor_core(server->reactor, 0));
+    if (server->interrupted_ns && now_ns - server->interrupted_ns < SAME_WISH_NS)
+        return;
+    if (server->interrupted_ns) {
+        log_warn(server->options.logger, "server", "stopped by a second signal");
+        reactor_stop(server->reactor);
+        return;
+    }
+    server->interrupted_ns = now_ns;
+    server_stop(server);
+}
+
+void server_stop_on_signal(struct core *core, struct core_watch *watch, uint32_t events)
+{
+    struct server *server = CONTAINER_OF(watch, struct server, signals);
+    struct os *os = server->options.os;
+    int number;
+    while ((number = os->ops->signal_read(os, watch->fd)) > 0) {
+        if (number == SIGHUP)
+            server_reload_begin(&server->loading, NULL);
+        else if (number == SIGUSR2)
+            server_go_lame(server);
+        else if (number == SIGUSR1)
+            server->options.reopen(server->options.arg);
+        else
+            server_interrupt(server, number);
+    }
+}
