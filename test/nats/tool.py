@@ -307,7 +307,7 @@ class Side:
 
     def run(self, line):
         """Runs the command and returns the part of its output that must match."""
-        mode, line = (line[0], line[1:]) if line[0] in "~#$" else ("", line)
+        mode, line = (line[0], line[1:]) if line[0] in "~#$%" else ("", line)
         user, line = ("admin", line[1:]) if line[0] == "@" else ("ann", line)
         with self.start(user, line) as process:
             shown, _ = process.communicate(timeout=30 * case.SLOWER)
