@@ -1,7 +1,7 @@
 // Fuzzes consumer configurations: an accepted one must survive a store and restore.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/config/consumer_config.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -11,7 +11,7 @@ static void check_stored(struct jetstream_consumer_config *config)
     struct text text;
     text_init(&text);
     jetstream_consumer_config_write(config, JETSTREAM_METADATA_FULL, &text);
-    CHECK(wire_nats_json_is_object(text_slice(&text)));
+    CHECK(json_is_object(text_slice(&text)));
     text_clear(&text);
     jetstream_consumer_config_write(config, JETSTREAM_METADATA_OWN, &text);
     struct jetstream_consumer_config *again = jetstream_consumer_config_restore(text_slice(&text));

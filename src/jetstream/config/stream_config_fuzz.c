@@ -1,7 +1,7 @@
 // Fuzzes stream configurations: an accepted one must survive a store and restore.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/config/stream_config.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -11,7 +11,7 @@ static void check_stored(struct jetstream_stream_config *config)
     struct text text;
     text_init(&text);
     jetstream_stream_config_write(config, JETSTREAM_METADATA_FULL, &text);
-    CHECK(wire_nats_json_is_object(text_slice(&text)));
+    CHECK(json_is_object(text_slice(&text)));
     text_clear(&text);
     jetstream_stream_config_write(config, JETSTREAM_METADATA_OWN, &text);
     struct jetstream_stream_config *again = jetstream_stream_config_restore(text_slice(&text));

@@ -8,7 +8,7 @@
 #include "jetstream/consumer/consumer_state.h"
 #include "jetstream/gocompat/json_read.h"
 #include "lib/base/varint.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 #define NS_PER_S      UINT64_C(1000000000)
 #define FILE_MAGIC    22
@@ -68,21 +68,20 @@ static bool read_position(struct slice state, const char *name, struct jetstream
 /* {"5":{"Sequence":7,"Timestamp":1700000000000000000}} */
 static bool read_pending(struct slice object, struct pending *out)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice key = SLICE_NULL;
     struct jetstream_unacked_message *message = NULL;
     uint64_t number = 0;
-    wire_nats_json_init(&json, object);
-    while (object.data && wire_nats_json_next(&json, &token) == ERR_OK &&
-           token.kind != WIRE_NATS_JSON_DONE) {
+    json_reader_init(&json, object);
+    while (json_next(&json, &token)) {
         if (token.is_key && token.depth == 1) {
             message = text_parse_u64(token.raw, &number) ? add(out, number) : NULL;
             if (!message)
                 return false;
         } else if (token.is_key) {
             key = token.raw;
-        } else if (message && token.kind == WIRE_NATS_JSON_NUMBER) {
+        } else if (message && token.kind == JSON_NUMBER) {
             if (slice_equal_text(key, "Sequence") &&
                 !text_parse_u64(token.raw, &message->consumer_seq))
                 return false;
@@ -95,16 +94,15 @@ static bool read_pending(struct slice object, struct pending *out)
 
 static bool read_redelivered(struct slice object, struct pending *pending)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     uint64_t seq = 0;
     uint64_t count = 0;
-    wire_nats_json_init(&json, object);
-    while (object.data && wire_nats_json_next(&json, &token) == ERR_OK &&
-           token.kind != WIRE_NATS_JSON_DONE) {
+    json_reader_init(&json, object);
+    while (json_next(&json, &token)) {
         if (token.is_key && !text_parse_u64(token.raw, &seq))
             return false;
-        if (token.kind != WIRE_NATS_JSON_NUMBER)
+        if (token.kind != JSON_NUMBER)
             continue;
         if (!text_parse_u64(token.raw, &count))
             return false;

@@ -7,12 +7,12 @@
 
 #include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/time.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 #define LEVELS_MAX 4 /* maximum nesting of the tables */
 
 struct reader {
-    struct wire_nats_json json;
+    struct json_reader json;
     const struct jetstream_json_object *root;
     struct arena *arena;
     struct diag *diag;
@@ -51,16 +51,16 @@ static void refuse(struct reader *reader, const char *words, struct slice raw)
     text_deinit(&text);
 }
 
-static const char *kind_name(enum wire_nats_json_kind kind)
+static const char *kind_name(enum json_kind kind)
 {
     switch (kind) {
-    case WIRE_NATS_JSON_OBJECT:
+    case JSON_OBJECT:
         return "object";
-    case WIRE_NATS_JSON_ARRAY:
+    case JSON_ARRAY:
         return "array";
-    case WIRE_NATS_JSON_STRING:
+    case JSON_STRING:
         return "string";
-    case WIRE_NATS_JSON_NUMBER:
+    case JSON_NUMBER:
         return "number";
     default:
         return "bool";
@@ -68,11 +68,11 @@ static const char *kind_name(enum wire_nats_json_kind kind)
 }
 
 /* Reports a value that does not fit go_type. `number` is the out-of-range number, or null. */
-static void mismatch(struct reader *reader, const struct wire_nats_json_token *token,
-                     struct slice number, const char *go_type)
+static void mismatch(struct reader *reader, const struct json_token *token, struct slice number,
+                     const char *go_type)
 {
     struct text text;
-    if (token->kind == WIRE_NATS_JSON_NULL)
+    if (token->kind == JSON_NULL)
         return;
     text_init(&text);
     text_add_format(&text, "json: cannot unmarshal %s", kind_name(token->kind));
@@ -95,20 +95,19 @@ static void mismatch(struct reader *reader, const struct wire_nats_json_token *t
 
 /* Reads a string, bool or number. */
 static enum err read_scalar(struct reader *reader, enum jetstream_json_kind kind,
-                            const char *go_type, const struct wire_nats_json_token *token,
-                            void *out)
+                            const char *go_type, struct json_token *token, void *out)
 {
-    bool is_number = token->kind == WIRE_NATS_JSON_NUMBER;
+    bool is_number = token->kind == JSON_NUMBER;
     int64_t number = 0;
     switch (kind) {
     case JETSTREAM_JSON_TEXT:
-        if (token->kind == WIRE_NATS_JSON_STRING)
-            return wire_nats_json_unescape(token, reader->arena, out);
+        if (token->kind == JSON_STRING)
+            return json_unescape(token, reader->arena, out);
         is_number = false;
         break;
     case JETSTREAM_JSON_BOOL:
-        if (token->kind == WIRE_NATS_JSON_TRUE || token->kind == WIRE_NATS_JSON_FALSE) {
-            *(bool *)out = token->kind == WIRE_NATS_JSON_TRUE;
+        if (token->kind == JSON_TRUE || token->kind == JSON_FALSE) {
+            *(bool *)out = token->kind == JSON_TRUE;
             return ERR_OK;
         }
         is_number = false;
@@ -126,22 +125,22 @@ static enum err read_scalar(struct reader *reader, enum jetstream_json_kind kind
         break;
     }
     mismatch(reader, token, is_number ? token->raw : SLICE_NULL, go_type);
-    return wire_nats_json_skip(&reader->json, token);
+    return json_skip(&reader->json, token);
 }
 
 /* Counts the values of the array or object just opened, using a copy of the tokenizer. */
-static enum err count_values(struct wire_nats_json json, size_t *out)
+static enum err count_values(struct json_reader json, size_t *out)
 {
     size_t count = 0;
     while (true) {
-        struct wire_nats_json_token token;
-        enum err err = wire_nats_json_next(&json, &token);
-        if (err || token.kind == WIRE_NATS_JSON_END) {
+        struct json_token token;
+        enum err err = json_read(&json, &token);
+        if (err || token.kind == JSON_END) {
             *out = count;
             return err;
         }
         count += !token.is_key;
-        if (wire_nats_json_skip(&json, &token))
+        if (json_skip(&json, &token))
             return ERR_INVALID;
     }
 }
@@ -152,13 +151,13 @@ static enum err read_array(struct reader *reader, const struct jetstream_json_fi
     bool is_texts = field->kind == JETSTREAM_JSON_TEXTS;
     size_t size = is_texts ? sizeof(struct slice) : sizeof(int64_t);
     size_t count = 0;
-    struct wire_nats_json_token token;
+    struct json_token token;
     enum err err = count_values(reader->json, &count);
     uint8_t *items = err ? NULL : arena_alloc_array(reader->arena, count, size);
     if (!err && !items)
         err = ERR_NO_MEMORY;
     for (size_t i = 0; i < count && !err; i++) {
-        err = wire_nats_json_next(&reader->json, &token);
+        err = json_read(&reader->json, &token);
         if (!err && is_texts)
             *(struct slice *)(items + i * size) = slice_text("");
         if (!err)
@@ -169,7 +168,7 @@ static enum err read_array(struct reader *reader, const struct jetstream_json_fi
         return err;
     *(void **)(out + field->offset) = items;
     *(size_t *)(out + field->more) = count;
-    return wire_nats_json_next(&reader->json, &token); /* the closing bracket */
+    return json_read(&reader->json, &token); /* the closing bracket */
 }
 
 static int compare_pairs(const void *a, const void *b)
@@ -207,7 +206,7 @@ static enum err read_pairs(struct reader *reader, const struct jetstream_json_fi
                            uint8_t *out)
 {
     size_t count = 0;
-    struct wire_nats_json_token token;
+    struct json_token token;
     enum err err = count_values(reader->json, &count);
     struct jetstream_pair *pairs =
         err ? NULL : arena_alloc_array(reader->arena, count, sizeof(*pairs));
@@ -215,11 +214,11 @@ static enum err read_pairs(struct reader *reader, const struct jetstream_json_fi
         err = ERR_NO_MEMORY;
     for (size_t i = 0; i < count && !err; i++) {
         pairs[i].value = slice_text("");
-        err = wire_nats_json_next(&reader->json, &token);
+        err = json_read(&reader->json, &token);
         if (!err)
-            err = wire_nats_json_unescape(&token, reader->arena, &pairs[i].name);
+            err = json_unescape(&token, reader->arena, &pairs[i].name);
         if (!err)
-            err = wire_nats_json_next(&reader->json, &token);
+            err = json_read(&reader->json, &token);
         if (!err)
             err = read_scalar(reader, JETSTREAM_JSON_TEXT, "string", &token, &pairs[i].value);
     }
@@ -229,35 +228,35 @@ static enum err read_pairs(struct reader *reader, const struct jetstream_json_fi
         return err;
     *(struct jetstream_pair **)(out + field->offset) = pairs;
     *(size_t *)(out + field->more) = count;
-    return wire_nats_json_next(&reader->json, &token); /* the closing brace */
+    return json_read(&reader->json, &token); /* the closing brace */
 }
 
 /* Reads an object into a separate struct. */
 static enum err read_item(struct reader *reader, const struct jetstream_json_object *object,
-                          const struct wire_nats_json_token *token, void *out)
+                          struct json_token *token, void *out)
 {
     char go_type[64];
-    if (token->kind == WIRE_NATS_JSON_OBJECT)
+    if (token->kind == JSON_OBJECT)
         return read_object(reader, object, out);
     (void)snprintf(go_type, sizeof(go_type), "server.%s", object->go_name);
     mismatch(reader, token, SLICE_NULL, go_type);
-    return wire_nats_json_skip(&reader->json, token);
+    return json_skip(&reader->json, token);
 }
 
 static enum err read_list(struct reader *reader, const struct jetstream_json_field *field,
-                          const struct wire_nats_json_token *first, uint8_t *out)
+                          const struct json_token *first, uint8_t *out)
 {
     bool is_one = field->kind == JETSTREAM_JSON_ONE;
     size_t size = field->object->size;
     size_t count = 1;
-    struct wire_nats_json_token token = *first;
+    struct json_token token = *first;
     enum err err = is_one ? ERR_OK : count_values(reader->json, &count);
     uint8_t *items = err ? NULL : arena_alloc_array(reader->arena, count, size);
     if (!err && !items)
         err = ERR_NO_MEMORY;
     for (size_t i = 0; i < count && !err; i++) {
         if (!is_one)
-            err = wire_nats_json_next(&reader->json, &token);
+            err = json_read(&reader->json, &token);
         if (!err)
             err = read_item(reader, field->object, &token, items + i * size);
     }
@@ -265,29 +264,15 @@ static enum err read_list(struct reader *reader, const struct jetstream_json_fie
         return err;
     *(void **)(out + field->offset) = items;
     *(size_t *)(out + field->more) = count;
-    return is_one ? ERR_OK : wire_nats_json_next(&reader->json, &token); /* the closing bracket */
-}
-
-/* Skips the value and returns its raw JSON, including quotes. */
-static enum err read_raw(struct reader *reader, const struct wire_nats_json_token *token,
-                         struct slice *out)
-{
-    const uint8_t *start = token->raw.data;
-    if (token->kind == WIRE_NATS_JSON_STRING)
-        start--;
-    if (token->kind == WIRE_NATS_JSON_OBJECT || token->kind == WIRE_NATS_JSON_ARRAY)
-        start = reader->json.input.data + reader->json.position - 1;
-    enum err err = wire_nats_json_skip(&reader->json, token);
-    *out = slice_make(start, (size_t)(reader->json.input.data + reader->json.position - start));
-    return err;
+    return is_one ? ERR_OK : json_read(&reader->json, &token); /* the closing bracket */
 }
 
 static enum err read_choice(struct reader *reader, const struct jetstream_json_field *field,
-                            const struct wire_nats_json_token *token, void *out)
+                            struct json_token *token, void *out)
 {
-    struct slice raw;
-    if (read_raw(reader, token, &raw))
+    if (json_skip(&reader->json, token))
         return ERR_INVALID;
+    struct slice raw = token->source;
     const struct jetstream_json_choice *choice = field->choices;
     while (choice->raw && !slice_equal_text(raw, choice->raw))
         choice++;
@@ -301,7 +286,7 @@ static enum err read_choice(struct reader *reader, const struct jetstream_json_f
         refuse(reader, "can not unmarshal ", raw);
         return ERR_OK;
     case JETSTREAM_JSON_REFUSAL_COMPRESSION:
-        if (token->kind == WIRE_NATS_JSON_STRING || token->kind == WIRE_NATS_JSON_NULL)
+        if (token->kind == JSON_STRING || token->kind == JSON_NULL)
             refuse(reader, "unknown compression algorithm", SLICE_NULL);
         else
             mismatch(reader, token, SLICE_NULL, "string");
@@ -321,30 +306,30 @@ static enum err read_choice(struct reader *reader, const struct jetstream_json_f
 }
 
 static enum err read_time(struct reader *reader, const struct jetstream_json_field *field,
-                          const struct wire_nats_json_token *token, uint8_t *out)
+                          struct json_token *token, uint8_t *out)
 {
     struct diag diag;
-    *(bool *)(out + field->more) = token->kind != WIRE_NATS_JSON_NULL;
-    if (token->kind == WIRE_NATS_JSON_NULL)
+    *(bool *)(out + field->more) = token->kind != JSON_NULL;
+    if (token->kind == JSON_NULL)
         return ERR_OK;
-    if (token->kind != WIRE_NATS_JSON_STRING)
+    if (token->kind != JSON_STRING)
         refuse(reader, "Time.UnmarshalJSON: input is not a JSON string", SLICE_NULL);
     else if (!jetstream_time_read(token->raw, (int64_t *)(out + field->offset), &diag))
         refuse(reader, diag.text, SLICE_NULL);
-    return wire_nats_json_skip(&reader->json, token);
+    return json_skip(&reader->json, token);
 }
 
 /* Sets *out if the value is not null, false, zero or empty. */
-static enum err read_any(struct reader *reader, const struct wire_nats_json_token *token, bool *out)
+static enum err read_any(struct reader *reader, struct json_token *token, bool *out)
 {
     size_t count = 0;
-    bool is_open = token->kind == WIRE_NATS_JSON_OBJECT || token->kind == WIRE_NATS_JSON_ARRAY;
+    bool is_open = token->kind == JSON_OBJECT || token->kind == JSON_ARRAY;
     if (is_open && count_values(reader->json, &count))
         return ERR_INVALID;
-    *out = count > 0 || token->kind == WIRE_NATS_JSON_TRUE ||
-           (token->kind == WIRE_NATS_JSON_STRING && token->raw.size > 0) ||
-           (token->kind == WIRE_NATS_JSON_NUMBER && !slice_equal_text(token->raw, "0"));
-    return wire_nats_json_skip(&reader->json, token);
+    *out = count > 0 || token->kind == JSON_TRUE ||
+           (token->kind == JSON_STRING && token->raw.size > 0) ||
+           (token->kind == JSON_NUMBER && !slice_equal_text(token->raw, "0"));
+    return json_skip(&reader->json, token);
 }
 
 static bool is_array(const struct jetstream_json_field *field)
@@ -355,18 +340,18 @@ static bool is_array(const struct jetstream_json_field *field)
 
 /* Reads an array, map or object; null empties it. */
 static enum err read_open(struct reader *reader, const struct jetstream_json_field *field,
-                          const struct wire_nats_json_token *token, uint8_t *out)
+                          struct json_token *token, uint8_t *out)
 {
-    if (token->kind == WIRE_NATS_JSON_NULL) {
+    if (token->kind == JSON_NULL) {
         if (field->kind == JETSTREAM_JSON_OBJECT)
             *(bool *)(out + field->offset) = false;
         else
             *(size_t *)(out + field->more) = 0;
         return ERR_OK;
     }
-    if (token->kind != (is_array(field) ? WIRE_NATS_JSON_ARRAY : WIRE_NATS_JSON_OBJECT)) {
+    if (token->kind != (is_array(field) ? JSON_ARRAY : JSON_OBJECT)) {
         mismatch(reader, token, SLICE_NULL, field->go_type);
-        return wire_nats_json_skip(&reader->json, token);
+        return json_skip(&reader->json, token);
     }
     if (field->kind == JETSTREAM_JSON_LIST || field->kind == JETSTREAM_JSON_ONE)
         return read_list(reader, field, token, out);
@@ -374,19 +359,19 @@ static enum err read_open(struct reader *reader, const struct jetstream_json_fie
         return read_array(reader, field, out);
     if (field->kind == JETSTREAM_JSON_PAIRS)
         return read_pairs(reader, field, out);
-    struct wire_nats_json ahead = reader->json;
-    struct wire_nats_json_token first;
-    if (wire_nats_json_next(&ahead, &first))
+    struct json_reader ahead = reader->json;
+    struct json_token first;
+    if (json_read(&ahead, &first))
         return ERR_INVALID;
-    *(bool *)(out + field->offset) = first.kind != WIRE_NATS_JSON_END;
+    *(bool *)(out + field->offset) = first.kind != JSON_END;
     return read_object(reader, field->object, out);
 }
 
 static enum err read_member(struct reader *reader, const struct jetstream_json_field *field,
                             uint8_t *out)
 {
-    struct wire_nats_json_token token;
-    if (wire_nats_json_next(&reader->json, &token))
+    struct json_token token;
+    if (json_read(&reader->json, &token))
         return ERR_INVALID;
     switch (field->kind) {
     case JETSTREAM_JSON_CHOICE:
@@ -438,7 +423,7 @@ static const struct jetstream_json_field *find_field(const struct jetstream_json
 /* Skips the value of an unknown member. */
 static enum err skip_unknown(struct reader *reader, struct slice key)
 {
-    struct wire_nats_json_token token;
+    struct json_token token;
     if (reader->root->mode == JETSTREAM_JSON_STRICT && !reader->has_error) {
         struct text words;
         text_init(&words);
@@ -447,9 +432,9 @@ static enum err skip_unknown(struct reader *reader, struct slice key)
         set_error(reader, &words);
         text_deinit(&words);
     }
-    if (wire_nats_json_next(&reader->json, &token))
+    if (json_read(&reader->json, &token))
         return ERR_INVALID;
-    return wire_nats_json_skip(&reader->json, &token);
+    return json_skip(&reader->json, &token);
 }
 
 static enum err read_object(struct reader *reader, const struct jetstream_json_object *object,
@@ -458,12 +443,12 @@ static enum err read_object(struct reader *reader, const struct jetstream_json_o
     CHECK(reader->path_size < LEVELS_MAX);
     size_t level = reader->path_size;
     while (true) {
-        struct wire_nats_json_token token;
+        struct json_token token;
         struct slice key;
-        enum err err = wire_nats_json_next(&reader->json, &token);
-        if (err || token.kind == WIRE_NATS_JSON_END)
+        enum err err = json_read(&reader->json, &token);
+        if (err || token.kind == JSON_END)
             return err;
-        err = wire_nats_json_unescape(&token, reader->arena, &key);
+        err = json_unescape(&token, reader->arena, &key);
         if (err)
             return err;
         const struct jetstream_json_field *field = find_field(object, key);
@@ -483,15 +468,10 @@ static enum err read_object(struct reader *reader, const struct jetstream_json_o
 
 static enum err read_root(struct reader *reader, void *out)
 {
-    struct wire_nats_json_token token;
-    if (wire_nats_json_next(&reader->json, &token))
+    struct json_token token;
+    if (json_read(&reader->json, &token))
         return ERR_INVALID;
-    if (token.kind == WIRE_NATS_JSON_OBJECT)
-        return read_object(reader, reader->root, out);
-    char go_type[64];
-    (void)snprintf(go_type, sizeof(go_type), "server.%s", reader->root->go_name);
-    mismatch(reader, &token, SLICE_NULL, go_type);
-    return wire_nats_json_skip(&reader->json, &token);
+    return read_item(reader, reader->root, &token, out);
 }
 
 static size_t skip_blanks(struct slice json, size_t at)
@@ -501,6 +481,45 @@ static size_t skip_blanks(struct slice json, size_t at)
     return at;
 }
 
+/* Appends 'x' as Go quotes a byte, which it treats as a code point. */
+static void quote_byte(struct text *out, uint8_t byte)
+{
+    uint8_t utf8[2] = {(uint8_t)(0xc0 | byte >> 6), (uint8_t)(0x80 | (byte & 0x3f))};
+    if (byte == '"' || byte == '\'') {
+        text_add_text(out, byte == '"' ? "'\"'" : "'\\''");
+        return;
+    }
+    size_t start = out->size;
+    jetstream_json_quote(out, byte < 0x80 ? slice_make(&byte, 1) : slice_make(utf8, sizeof(utf8)));
+    if (!out->failed)
+        out->data[start] = out->data[out->size - 1] = '\'';
+}
+
+/* Sets `diag` to the syntax error of the value that begins at `start`. */
+static void explain(struct slice json, size_t start, bool is_strict, struct diag *diag)
+{
+    struct json_reader reader;
+    struct json_token token;
+    json_reader_init(&reader, slice_make(json.data + start, json.size - start));
+    while (json_next(&reader, &token))
+        continue;
+    DCHECK(reader.error);
+    size_t at = start + reader.position;
+    if (at >= json.size) {
+        diag_set(diag, "%s", is_strict ? "unexpected EOF" : "unexpected end of JSON input");
+        return;
+    }
+    struct text words;
+    text_init(&words);
+    text_add_text(&words, "invalid character ");
+    quote_byte(&words, json.data[at]);
+    text_add_format(&words, " %s", reader.error);
+    if (is_strict)
+        text_add_format(&words, " at offset %zu", at + 1);
+    diag_set(diag, "%s", words.failed ? "not JSON" : words.data);
+    text_deinit(&words);
+}
+
 enum err jetstream_json_read(struct slice json, const struct jetstream_json_object *object,
                              struct arena *arena, void *out, struct diag *diag)
 {
@@ -508,11 +527,11 @@ enum err jetstream_json_read(struct slice json, const struct jetstream_json_obje
     size_t at = skip_blanks(json, 0);
     while (at < json.size || !is_strict) {
         struct reader reader = {.root = object, .arena = arena, .diag = diag};
-        wire_nats_json_init(&reader.json, slice_make(json.data + at, json.size - at));
+        json_reader_init(&reader.json, slice_make(json.data + at, json.size - at));
         enum err err = read_root(&reader, out);
         size_t end = skip_blanks(json, at + reader.json.position);
         if (err == ERR_INVALID || (!err && !is_strict && end < json.size)) {
-            jetstream_json_explain(json, at, object->mode, diag);
+            explain(json, at, is_strict, diag);
             return ERR_INVALID;
         }
         if (err || reader.has_error)
@@ -524,37 +543,15 @@ enum err jetstream_json_read(struct slice json, const struct jetstream_json_obje
     return ERR_OK;
 }
 
-/* Returns true if the object has the member; *json is then positioned after its name. */
-static bool find_member(struct wire_nats_json *json, struct slice object, const char *name)
-{
-    struct wire_nats_json_token token;
-    wire_nats_json_init(json, object);
-    while (object.data && wire_nats_json_next(json, &token) == ERR_OK &&
-           token.kind != WIRE_NATS_JSON_DONE)
-        if (token.is_key && token.depth == 1 && slice_equal_text(token.raw, name))
-            return true;
-    return false;
-}
-
 struct slice jetstream_json_member(struct slice object, const char *name)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
-    if (!find_member(&json, object, name) || wire_nats_json_next(&json, &token) != ERR_OK ||
-        token.kind != WIRE_NATS_JSON_OBJECT)
-        return SLICE_NULL;
-    size_t start = json.position - 1;
-    return wire_nats_json_skip(&json, &token) == ERR_OK
-               ? slice_make(object.data + start, json.position - start)
-               : SLICE_NULL;
+    struct json_token token;
+    return json_find(object, name, &token) && token.kind == JSON_OBJECT ? token.source : SLICE_NULL;
 }
 
 uint64_t jetstream_json_number(struct slice object, const char *name)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_token token;
     uint64_t number = 0;
-    if (!find_member(&json, object, name) || wire_nats_json_next(&json, &token) != ERR_OK)
-        return 0;
-    return text_parse_u64(token.raw, &number) ? number : 0;
+    return json_find(object, name, &token) && text_parse_u64(token.raw, &number) ? number : 0;
 }

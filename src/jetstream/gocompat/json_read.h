@@ -78,9 +78,6 @@ NODISCARD enum err jetstream_json_read(struct slice json,
 struct slice jetstream_json_member(struct slice object, const char *name);
 /* Returns the value of a numeric member, or 0 if there is none. */
 uint64_t jetstream_json_number(struct slice object, const char *name);
-/* Sets `diag` to the syntax error of the value that begins at `start`. */
-void jetstream_json_explain(struct slice json, size_t start, enum jetstream_json_mode mode,
-                            struct diag *diag);
 /* Appends the object with its members in table order. */
 void jetstream_json_write(const struct jetstream_json_object *object, const void *from,
                           struct text *out);

@@ -9,8 +9,8 @@
 #include "jetstream/index/memory.h"
 #include "jetstream/stream/publish.h"
 #include "jetstream/stream/read.h"
+#include "lib/json/json.h"
 #include "lib/wire/nats_headers.h"
-#include "lib/wire/nats_json.h"
 
 #define SIZE_MAX_KEPT ((size_t)1 << 20) /* cache bytes per stream */
 #define SOURCES       "Nats-Counter-Sources"
@@ -109,7 +109,7 @@ static enum err cache_message(struct jetstream_stream *stream, struct slice subj
         value = SLICE_NULL;
     if (!wire_nats_headers_find(header, SOURCES, &sources) || slice_equal_text(sources, "{}"))
         sources = SLICE_NULL;
-    if (sources.size > 0 && !wire_nats_json_is_object(sources))
+    if (sources.size > 0 && !json_is_object(sources))
         value = SLICE_NULL;
     if (err != ERR_NO_MEMORY)
         err = remember(stream, subject, seq, value, sources);

@@ -9,8 +9,8 @@
 
 #include "jetstream/gocompat/decimal.h"
 #include "jetstream/gocompat/json.h"
+#include "lib/json/json.h"
 #include "lib/wire/nats_headers.h"
-#include "lib/wire/nats_json.h"
 
 #define INCREMENT "Nats-Incr"
 #define SOURCES   "Nats-Counter-Sources"
@@ -33,20 +33,20 @@ static int share_compare(const void *a, const void *b)
 static enum err read_shares(struct slice text, struct arena *arena, struct share *shares,
                             size_t *out_count)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct share share = {0};
     enum err err = ERR_OK;
     *out_count = 0;
-    wire_nats_json_init(&json, text);
-    while (text.size > 0 && !err && (err = wire_nats_json_next(&json, &token)) == ERR_OK &&
-           token.kind != WIRE_NATS_JSON_DONE) {
-        if (token.kind != WIRE_NATS_JSON_STRING)
+    json_reader_init(&json, text);
+    while (text.size > 0 && !err && (err = json_read(&json, &token)) == ERR_OK &&
+           token.kind != JSON_DONE) {
+        if (token.kind != JSON_STRING)
             continue;
         struct slice *to = !token.is_key      ? &share.sum
                            : token.depth == 1 ? &share.source
                                               : &share.subject;
-        err = wire_nats_json_unescape(&token, arena, to);
+        err = json_unescape(&token, arena, to);
         if (!err && !token.is_key && token.depth == 2)
             shares[(*out_count)++] = share;
     }
