@@ -6,7 +6,7 @@
 
 #include "cli/client/nats.h"
 #include "cli/term/doc.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 struct reply {
     struct slice why;     /* null if the response is an error */
@@ -16,26 +16,25 @@ struct reply {
 };
 
 /* Parses the server's JSON response. The relevant keys are unique, so nesting is ignored. */
-static bool read_reply(struct cli *cli, struct slice json_text, struct reply *out)
+static bool read_reply(struct cli *cli, struct slice body, struct reply *out)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice name = SLICE_NULL;
     enum err err = ERR_OK;
     *out = (struct reply){0};
-    wire_nats_json_init(&json, json_text);
-    while (!err && !(err = wire_nats_json_next(&json, &token)) &&
-           token.kind != WIRE_NATS_JSON_DONE) {
+    json_reader_init(&json, body);
+    while (!err && !(err = json_read(&json, &token)) && token.kind != JSON_DONE) {
         if (token.is_key) {
             name = token.raw;
             continue;
         }
         if (slice_equal_text(name, "why"))
-            err = wire_nats_json_unescape(&token, &cli->arena, &out->why);
+            err = json_unescape(&token, &cli->arena, &out->why);
         else if (slice_equal_text(name, "fix"))
-            err = wire_nats_json_unescape(&token, &cli->arena, &out->fix);
+            err = json_unescape(&token, &cli->arena, &out->fix);
         else if (slice_equal_text(name, "description"))
-            err = wire_nats_json_unescape(&token, &cli->arena, &out->problem);
+            err = json_unescape(&token, &cli->arena, &out->problem);
         else if (slice_equal_text(name, "num_pending") && !text_parse_i64(token.raw, &out->pending))
             err = ERR_INVALID;
         name = SLICE_NULL;

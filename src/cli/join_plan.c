@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/base/text.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 enum kind { TEXT, NUMBER, FLAG, LIST };
 
@@ -73,7 +73,7 @@ static const struct shape plan = SHAPE(cli_join_plan, plan_members);
 
 struct reading {
     struct cli *cli;
-    struct wire_nats_json json;
+    struct json_reader json;
 };
 
 static bool read_object(struct reading *reading, const struct shape *shape, void *out);
@@ -83,9 +83,9 @@ static bool read_list(struct reading *reading, const struct member *member, void
 {
     size_t count = 0, capacity = 0, size = member->item->size;
     uint8_t *items = NULL;
-    struct wire_nats_json_token token;
-    while (wire_nats_json_next(&reading->json, &token) == ERR_OK) {
-        if (token.kind == WIRE_NATS_JSON_END) {
+    struct json_token token;
+    while (json_read(&reading->json, &token) == ERR_OK) {
+        if (token.kind == JSON_END) {
             memcpy((uint8_t *)out + member->at, &items, sizeof(items));
             memcpy((uint8_t *)out + member->count_at, &count, sizeof(count));
             return true;
@@ -97,7 +97,7 @@ static bool read_list(struct reading *reading, const struct member *member, void
             items = more;
             capacity = capacity * 2 + 16;
         }
-        if (token.kind != WIRE_NATS_JSON_OBJECT ||
+        if (token.kind != JSON_OBJECT ||
             !read_object(reading, member->item, items + count++ * size))
             return false;
     }
@@ -105,22 +105,20 @@ static bool read_list(struct reading *reading, const struct member *member, void
 }
 
 static bool read_value(struct reading *reading, const struct member *member,
-                       const struct wire_nats_json_token *token, void *out)
+                       const struct json_token *token, void *out)
 {
     uint8_t *at = (uint8_t *)out + member->at;
     switch (member->kind) {
     case TEXT:
-        return token->kind == WIRE_NATS_JSON_STRING &&
-               wire_nats_json_unescape(token, &reading->cli->arena, (struct slice *)(void *)at) ==
-                   ERR_OK;
+        return token->kind == JSON_STRING &&
+               json_unescape(token, &reading->cli->arena, (struct slice *)(void *)at) == ERR_OK;
     case NUMBER:
-        return token->kind == WIRE_NATS_JSON_NUMBER &&
-               text_parse_i64(token->raw, (int64_t *)(void *)at);
+        return token->kind == JSON_NUMBER && text_parse_i64(token->raw, (int64_t *)(void *)at);
     case FLAG:
-        *(bool *)at = token->kind == WIRE_NATS_JSON_TRUE;
+        *(bool *)at = token->kind == JSON_TRUE;
         return true;
     case LIST:
-        return token->kind == WIRE_NATS_JSON_ARRAY && read_list(reading, member, out);
+        return token->kind == JSON_ARRAY && read_list(reading, member, out);
     }
     return false;
 }
@@ -128,18 +126,18 @@ static bool read_value(struct reading *reading, const struct member *member,
 /* Parses the rest of an object after its opening brace. */
 static bool read_object(struct reading *reading, const struct shape *shape, void *out)
 {
-    struct wire_nats_json_token token, value;
-    while (wire_nats_json_next(&reading->json, &token) == ERR_OK) {
+    struct json_token token, value;
+    while (json_read(&reading->json, &token) == ERR_OK) {
         const struct member *member = NULL;
-        if (token.kind == WIRE_NATS_JSON_END)
+        if (token.kind == JSON_END)
             return true;
         for (size_t i = 0; i < shape->count; i++)
             if (slice_equal_text(token.raw, shape->members[i].name))
                 member = &shape->members[i];
-        if (wire_nats_json_next(&reading->json, &value) != ERR_OK)
+        if (json_read(&reading->json, &value) != ERR_OK)
             return false;
         if (member ? !read_value(reading, member, &value, out)
-                   : wire_nats_json_skip(&reading->json, &value) != ERR_OK)
+                   : json_skip(&reading->json, &value) != ERR_OK)
             return false;
     }
     return false;
@@ -157,11 +155,11 @@ static int offset_order(const void *a, const void *b)
 bool cli_join_plan_read(struct cli *cli, struct slice json, struct cli_join_plan *out)
 {
     struct reading reading = {.cli = cli};
-    struct wire_nats_json_token token;
+    struct json_token token;
     *out = (struct cli_join_plan){0};
-    wire_nats_json_init(&reading.json, json);
-    if (wire_nats_json_next(&reading.json, &token) != ERR_OK ||
-        token.kind != WIRE_NATS_JSON_OBJECT || !read_object(&reading, &plan, out))
+    json_reader_init(&reading.json, json);
+    if (json_read(&reading.json, &token) != ERR_OK || token.kind != JSON_OBJECT ||
+        !read_object(&reading, &plan, out))
         return false;
     if (out->offset_count > 0)
         qsort(out->offsets, out->offset_count, sizeof(*out->offsets), offset_order);

@@ -4,7 +4,7 @@
 
 #include <ctype.h>
 
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 /* Adds a name as a candidate, in double quotes unless it is a plain SQL identifier. */
 static void learn_name(struct cli_sql_complete *words, struct slice name)
@@ -20,14 +20,14 @@ static void learn_name(struct cli_sql_complete *words, struct slice name)
 
 static void learn_line(struct cli_sql_complete *words, struct slice line)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice name;
     bool is_name = false;
-    wire_nats_json_init(&json, line);
-    while (wire_nats_json_next(&json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
-        if (is_name && token.kind == WIRE_NATS_JSON_STRING &&
-            wire_nats_json_unescape(&token, &words->http->cli->arena, &name) == ERR_OK)
+    json_reader_init(&json, line);
+    while (json_next(&json, &token)) {
+        if (is_name && token.kind == JSON_STRING &&
+            json_unescape(&token, &words->http->cli->arena, &name) == ERR_OK)
             learn_name(words, name);
         is_name = token.is_key && slice_equal_text(token.raw, "name");
     }

@@ -8,7 +8,7 @@
 #include "broker/run_as.h"
 #include "broker/tenant.h"
 #include "lib/base/subject.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 #include "nats/bound.h"
 #include "nats/mapping.h"
 #include "nats/state.h"
@@ -237,14 +237,14 @@ bool nats_authorizer_may_direct(struct nats_conn *conn, struct slice subject)
 static struct slice find_delivery(struct nats_conn *conn, struct slice body, struct arena *arena)
 {
     static const char name[] = "deliver_subject";
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice text;
     bool is_next = false;
-    wire_nats_json_init(&json, body);
-    while (wire_nats_json_next(&json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
-        bool is_text = token.kind == WIRE_NATS_JSON_STRING;
-        if (is_text && wire_nats_json_unescape(&token, arena, &text) != ERR_OK)
+    json_reader_init(&json, body);
+    while (json_next(&json, &token)) {
+        bool is_text = token.kind == JSON_STRING;
+        if (is_text && json_unescape(&token, arena, &text) != ERR_OK)
             return token.raw;
         if (is_next && is_text && !is_subject_allowed(conn, text, SECURITY_ACL_WRITE))
             return token.raw;
@@ -265,15 +265,15 @@ static bool is_one_of(struct slice key, const char *first, const char *second)
 /* Returns a mirror or source origin that the client may not read, or a null slice. */
 static struct slice find_origin(struct nats_conn *conn, struct slice body, struct arena *arena)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice text;
     bool is_origin = false;
     bool is_next = false;
-    wire_nats_json_init(&json, body);
-    while (wire_nats_json_next(&json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
-        bool is_text = token.kind == WIRE_NATS_JSON_STRING;
-        if (is_text && wire_nats_json_unescape(&token, arena, &text) != ERR_OK)
+    json_reader_init(&json, body);
+    while (json_next(&json, &token)) {
+        bool is_text = token.kind == JSON_STRING;
+        if (is_text && json_unescape(&token, arena, &text) != ERR_OK)
             return token.raw;
         if (is_next && is_text && !is_allowed(conn, SECURITY_ACL_TOPIC, SECURITY_ACL_READ, text))
             return token.raw;

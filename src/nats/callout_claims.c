@@ -122,7 +122,7 @@ static const char *check_times(const struct security_jwt *jwt, int64_t now_ms)
 /* Returns the key of the issuing account. */
 static struct slice signer_of(const struct security_jwt *jwt)
 {
-    struct slice account = security_jwt_text(jwt->nats, "issuer_account");
+    struct slice account = json_get_string(jwt->nats, "issuer_account");
     return account.size > 0 ? account : jwt->issuer;
 }
 
@@ -158,8 +158,8 @@ static const char *read_response(const struct nats_callout_response *expected, s
         why = check_signer(expected, &response);
     if (why)
         return why;
-    struct slice error = security_jwt_text(response.nats, "error");
-    *out = security_jwt_text(response.nats, "jwt");
+    struct slice error = json_get_string(response.nats, "error");
+    *out = json_get_string(response.nats, "jwt");
     if (error.size > 0) {
         diag_set(diag, "the callout service returned an error: %.*s",
                  (int)MIN(error.size, (size_t)256), (const char *)error.data);
@@ -191,7 +191,7 @@ static const char *check_user(struct admission *admission)
         why = check_times(user, admission->given->now_ms);
     if (why)
         return why;
-    if (security_jwt_text(user->nats, "issuer_account").size > 0)
+    if (json_get_string(user->nats, "issuer_account").size > 0)
         return "the callout's user JWT has an issuer_account, which requires operator mode";
     if (!slice_equal(user->issuer, admission->callout->issuer))
         return "the callout's user JWT is not signed by the configured issuer";
@@ -238,7 +238,7 @@ static struct nats_auth_result admit(struct admission *admission)
         return auth;
     }
     const struct nats_account *account = admission->account;
-    const struct security_claim *rules = admission->user.nats;
+    const struct json_node *rules = admission->user.nats;
     int64_t ends_ms = admission->user.expires_s * 1000;
     struct security_limits limits = {
         .subscriptions_max = nats_claims_lower(nats_claims_limit(rules, "subs"),

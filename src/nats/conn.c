@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/base/subject.h"
+#include "lib/json/json.h"
 #include "nats/account_state.h"
 #include "nats/audit.h"
 #include "nats/closed.h"
@@ -189,7 +190,7 @@ static void act(struct nats_conn *conn, const struct wire_nats_request *request,
         nats_connect_handle(conn, request->args);
         break;
     case WIRE_NATS_INFO:
-        if (!wire_nats_json_is_object(request->args))
+        if (!json_is_object(request->args))
             nats_conn_fail(conn, NATS_ERROR_PARSE);
         break;
     case WIRE_NATS_ERR:

@@ -228,12 +228,11 @@ static struct entry *find_busy(struct entry *entry, unsigned depth)
     entry->mark = entry->resolver->mark;
     if (entry->is_busy)
         return entry;
-    const struct security_claim *imports =
-        entry->claims ? security_jwt_get(entry->claims->jwt.nats, "imports") : NULL;
+    const struct json_node *imports =
+        entry->claims ? json_get(entry->claims->jwt.nats, "imports") : NULL;
     struct entry *found = NULL;
-    for (const struct security_claim *at = imports ? imports->first : NULL; at && !found;
-         at = at->next)
-        found = find_busy(entry_of(entry->resolver, security_jwt_text(at, "account")), depth + 1);
+    for (const struct json_node *at = imports ? imports->first : NULL; at && !found; at = at->next)
+        found = find_busy(entry_of(entry->resolver, json_get_string(at, "account")), depth + 1);
     return found;
 }
 
@@ -328,9 +327,9 @@ static void need(struct nats_resolver *resolver, struct slice key);
 
 static void need_exporters(struct entry *entry)
 {
-    const struct security_claim *imports = security_jwt_get(entry->claims->jwt.nats, "imports");
-    for (const struct security_claim *at = imports ? imports->first : NULL; at; at = at->next)
-        need(entry->resolver, security_jwt_text(at, "account"));
+    const struct json_node *imports = json_get(entry->claims->jwt.nats, "imports");
+    for (const struct json_node *at = imports ? imports->first : NULL; at; at = at->next)
+        need(entry->resolver, json_get_string(at, "account"));
 }
 
 static void read_run(struct core_work *work)

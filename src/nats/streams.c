@@ -7,7 +7,7 @@
 #include "broker/binding.h"
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 #include "nats/state.h"
 
 #define CACHE_ENTRIES 64
@@ -97,20 +97,19 @@ static enum err filter_add(struct stream *stream, struct slice text)
 static enum err filters_add_noted(struct stream *stream,
                                   const struct broker_stream_config *stream_config)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct arena arena;
     struct slice text;
     bool is_subject = false;
     enum err err = ERR_OK;
     arena_init(&arena, 0);
-    wire_nats_json_init(&json, slice_make(stream_config->text, stream_config->size));
-    while (!err && wire_nats_json_next(&json, &token) == ERR_OK &&
-           token.kind != WIRE_NATS_JSON_DONE) {
+    json_reader_init(&json, slice_make(stream_config->text, stream_config->size));
+    while (!err && json_next(&json, &token)) {
         if (token.is_key) {
             is_subject = token.depth == 1 && slice_equal_text(token.raw, "subjects");
-        } else if (is_subject && token.kind == WIRE_NATS_JSON_STRING) {
-            err = wire_nats_json_unescape(&token, &arena, &text);
+        } else if (is_subject && token.kind == JSON_STRING) {
+            err = json_unescape(&token, &arena, &text);
             err = err ? err : filter_add(stream, text);
         }
     }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 #include "nats/account_stats.h"
 #include "nats/reply.h"
 #include "nats/report.h"
@@ -174,14 +174,13 @@ static struct nats_report_options read_options(const struct wire_nats_request *r
     struct nats_report_options options = {.limit = LIMIT_CONNS};
     struct slice body = slice_make(request->payload.data + request->header_size,
                                    request->payload.size - request->header_size);
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice name = SLICE_NULL;
     uint64_t number;
-    wire_nats_json_init(&json, body);
-    while (body.size > 0 && wire_nats_json_next(&json, &token) == ERR_OK &&
-           token.kind != WIRE_NATS_JSON_DONE) {
-        bool is_true = token.kind == WIRE_NATS_JSON_TRUE;
+    json_reader_init(&json, body);
+    while (body.size > 0 && json_next(&json, &token)) {
+        bool is_true = token.kind == JSON_TRUE;
         if (token.depth != 1)
             continue;
         if (token.is_key)

@@ -9,7 +9,7 @@
 #include "cli/client/property.h"
 #include "cli/client/tls.h"
 #include "lib/base/base64.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 #define LINE_SIZE_MAX  ((size_t)8 << 10)
 #define CHUNK_SIZE_MAX ((uint64_t)1 << 30)
@@ -227,16 +227,16 @@ void cli_http_close(struct cli_http *http)
     cli_conn_close(&http->conn);
 }
 
-struct slice cli_http_json_member(struct cli *cli, struct slice json_text, const char *name)
+struct slice cli_http_json_member(struct cli *cli, struct slice body, const char *name)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice text;
     bool is_it = false;
-    wire_nats_json_init(&json, json_text);
-    while (wire_nats_json_next(&json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
-        if (is_it && token.kind == WIRE_NATS_JSON_STRING &&
-            wire_nats_json_unescape(&token, &cli->arena, &text) == ERR_OK)
+    json_reader_init(&json, body);
+    while (json_next(&json, &token)) {
+        if (is_it && token.kind == JSON_STRING &&
+            json_unescape(&token, &cli->arena, &text) == ERR_OK)
             return text;
         if (is_it)
             return token.raw;

@@ -28,4 +28,4 @@ enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slic
 enum cli_exit cli_http_read(struct cli_http *http, struct text *out, bool *out_is_eof);
 void cli_http_close(struct cli_http *http);
 /* Returns the value of the first member with this name at any depth, or null if it is absent. */
-struct slice cli_http_json_member(struct cli *cli, struct slice json_text, const char *name);
+struct slice cli_http_json_member(struct cli *cli, struct slice body, const char *name);

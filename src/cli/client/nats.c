@@ -7,7 +7,7 @@
 #include "cli/client/cluster.h"
 #include "cli/client/conn.h"
 #include "cli/client/tls.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 #define LINE_SIZE_MAX  ((size_t)64 << 10)
 #define REPLY_SIZE_MAX ((uint64_t)64 << 20)
@@ -76,16 +76,8 @@ static enum cli_exit unreachable(const struct session *session, const char *why)
 /* Returns true if the named boolean field of the server's INFO is true. */
 static bool info_has_flag(struct slice info, const char *name)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
-    bool is_it = false;
-    wire_nats_json_init(&json, info);
-    while (wire_nats_json_next(&json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
-        if (is_it)
-            return token.kind == WIRE_NATS_JSON_TRUE;
-        is_it = token.is_key && token.depth == 1 && slice_equal_text(token.raw, name);
-    }
-    return false;
+    struct json_token token;
+    return json_find(info, name, &token) && token.kind == JSON_TRUE;
 }
 
 static void add_option(struct text *out, const char *name, struct slice value)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "cli/term/escape.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 #define CELL_WIDTH_MAX 60
 
@@ -62,32 +62,32 @@ static struct cli_sql_cell *cells_grow(struct cli_sql_cell *cells, size_t count)
 }
 
 /* Parses the value that starts with token. Binary values arrive as {"base64": "..."}. */
-static struct cli_sql_cell cell_of(struct cli_sql_table *table, struct wire_nats_json *json,
-                                   struct wire_nats_json_token token)
+static struct cli_sql_cell cell_of(struct cli_sql_table *table, struct json_reader *json,
+                                   struct json_token token)
 {
     struct cli_sql_cell cell = {.text = SLICE_LITERAL("")};
-    bool is_object = token.kind == WIRE_NATS_JSON_OBJECT;
-    while (is_object && wire_nats_json_next(json, &token) == ERR_OK && token.is_key)
-        if (wire_nats_json_next(json, &token) == ERR_OK)
+    bool is_object = token.kind == JSON_OBJECT;
+    while (is_object && json_read(json, &token) == ERR_OK && token.is_key)
+        if (json_read(json, &token) == ERR_OK)
             cell.text = cell_text(table, token.raw);
     if (is_object)
         return cell;
-    cell.is_null = token.kind == WIRE_NATS_JSON_NULL;
-    cell.is_number = token.kind == WIRE_NATS_JSON_NUMBER;
+    cell.is_null = token.kind == JSON_NULL;
+    cell.is_number = token.kind == JSON_NUMBER;
     if (cell.is_number)
         cell.text = arena_copy(&table->arena, token.raw);
-    else if (token.kind == WIRE_NATS_JSON_STRING &&
-             wire_nats_json_unescape(&token, &table->arena, &cell.text) == ERR_OK)
+    else if (token.kind == JSON_STRING &&
+             json_unescape(&token, &table->arena, &cell.text) == ERR_OK)
         cell.text = cell_text(table, cell.text);
     return cell;
 }
 
 /* Parses the column list, such as [{"name":"total","type":"REAL"}]. */
-static void add_columns(struct cli_sql_table *table, struct wire_nats_json *json)
+static void add_columns(struct cli_sql_table *table, struct json_reader *json)
 {
-    struct wire_nats_json_token token;
+    struct json_token token;
     bool is_name = false;
-    while (wire_nats_json_next(json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
+    while (json_next(json, &token)) {
         if (is_name) {
             table->names = cells_grow(table->names, table->width);
             table->names[table->width++] = cell_of(table, json, token);
@@ -98,18 +98,18 @@ static void add_columns(struct cli_sql_table *table, struct wire_nats_json *json
 
 bool cli_sql_table_add(struct cli_sql_table *table, struct slice line)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     size_t at = table->count * table->width, added = 0;
-    wire_nats_json_init(&json, line);
-    if (wire_nats_json_next(&json, &token) || token.kind != WIRE_NATS_JSON_OBJECT)
+    json_reader_init(&json, line);
+    if (json_read(&json, &token) || token.kind != JSON_OBJECT)
         return false;
-    while (wire_nats_json_next(&json, &token) == ERR_OK && token.is_key) {
+    while (json_read(&json, &token) == ERR_OK && token.is_key) {
         if (slice_equal_text(token.raw, "@columns") && table->width == 0) {
             add_columns(table, &json);
             return true;
         }
-        if (wire_nats_json_next(&json, &token) || added == table->width)
+        if (json_read(&json, &token) || added == table->width)
             return false;
         table->cells = cells_grow(table->cells, at + added);
         table->cells[at + added++] = cell_of(table, &json, token);

@@ -5,7 +5,7 @@
 #include "cli/term/base64.h"
 #include "cli/term/template.h"
 #include "lib/base/endian.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 #define READ_SIZE ((size_t)64 << 10)
 
@@ -399,21 +399,21 @@ enum err cli_template_read(const struct cli_template *format, struct cli_templat
 
 /* --- JSON --- */
 
-static enum err json_text(struct wire_nats_json *json, struct arena *arena, bool base64,
-                          struct slice *out)
+static enum err read_json_text(struct json_reader *json, struct arena *arena, bool base64,
+                               struct slice *out)
 {
-    struct wire_nats_json_token token;
-    enum err err = wire_nats_json_next(json, &token);
+    struct json_token token;
+    enum err err = json_read(json, &token);
     if (err)
         return err;
-    if (token.kind == WIRE_NATS_JSON_NULL) {
+    if (token.kind == JSON_NULL) {
         *out = SLICE_NULL;
         return ERR_OK;
     }
-    if (token.kind != WIRE_NATS_JSON_STRING)
+    if (token.kind != JSON_STRING)
         return ERR_INVALID;
     struct slice text;
-    err = wire_nats_json_unescape(&token, arena, &text);
+    err = json_unescape(&token, arena, &text);
     if (err)
         return err;
     if (!text.data)
@@ -424,30 +424,30 @@ static enum err json_text(struct wire_nats_json *json, struct arena *arena, bool
     return ERR_OK;
 }
 
-static enum err json_number(struct wire_nats_json *json, int64_t *out)
+static enum err read_json_number(struct json_reader *json, int64_t *out)
 {
-    struct wire_nats_json_token token;
-    enum err err = wire_nats_json_next(json, &token);
-    if (err || token.kind != WIRE_NATS_JSON_NUMBER || !text_parse_i64(token.raw, out))
+    struct json_token token;
+    enum err err = json_read(json, &token);
+    if (err || token.kind != JSON_NUMBER || !text_parse_i64(token.raw, out))
         return err ? err : ERR_INVALID;
     return ERR_OK;
 }
 
-static enum err json_header(struct wire_nats_json *json, struct arena *arena,
-                            struct cli_record_header *out)
+static enum err read_json_header(struct json_reader *json, struct arena *arena,
+                                 struct cli_record_header *out)
 {
-    struct wire_nats_json_token token;
+    struct json_token token;
     *out = (struct cli_record_header){slice_text(""), SLICE_NULL};
     for (;;) {
-        enum err err = wire_nats_json_next(json, &token);
-        if (err || token.kind == WIRE_NATS_JSON_END)
+        enum err err = json_read(json, &token);
+        if (err || token.kind == JSON_END)
             return err;
         if (slice_equal_text(token.raw, "key"))
-            err = json_text(json, arena, false, &out->name);
+            err = read_json_text(json, arena, false, &out->name);
         else if (slice_equal_text(token.raw, "value"))
-            err = json_text(json, arena, false, &out->value);
+            err = read_json_text(json, arena, false, &out->value);
         else if (slice_equal_text(token.raw, "value_base64"))
-            err = json_text(json, arena, true, &out->value);
+            err = read_json_text(json, arena, true, &out->value);
         else
             err = ERR_INVALID;
         if (err)
@@ -455,27 +455,27 @@ static enum err json_header(struct wire_nats_json *json, struct arena *arena,
     }
 }
 
-static enum err json_headers(struct wire_nats_json *json, struct arena *arena,
-                             struct cli_record *record)
+static enum err read_json_headers(struct json_reader *json, struct arena *arena,
+                                  struct cli_record *record)
 {
-    struct wire_nats_json_token token;
-    enum err err = wire_nats_json_next(json, &token);
-    if (err || token.kind != WIRE_NATS_JSON_ARRAY)
-        return err ? err : token.kind == WIRE_NATS_JSON_NULL ? ERR_OK : ERR_INVALID;
+    struct json_token token;
+    enum err err = json_read(json, &token);
+    if (err || token.kind != JSON_ARRAY)
+        return err ? err : token.kind == JSON_NULL ? ERR_OK : ERR_INVALID;
     struct cli_record_header *headers =
         arena_alloc_array(arena, CLI_TEMPLATE_HEADER_MAX, sizeof(*headers));
     size_t count = 0;
     if (!headers)
         return ERR_NO_MEMORY;
     for (;;) {
-        err = wire_nats_json_next(json, &token);
-        if (err || token.kind == WIRE_NATS_JSON_END)
+        err = json_read(json, &token);
+        if (err || token.kind == JSON_END)
             break;
-        if (token.kind != WIRE_NATS_JSON_OBJECT)
+        if (token.kind != JSON_OBJECT)
             return ERR_INVALID;
         if (count == CLI_TEMPLATE_HEADER_MAX)
             return ERR_TOO_LARGE;
-        err = json_header(json, arena, &headers[count++]);
+        err = read_json_header(json, arena, &headers[count++]);
         if (err)
             return err;
     }
@@ -484,29 +484,29 @@ static enum err json_headers(struct wire_nats_json *json, struct arena *arena,
     return err;
 }
 
-static enum err json_member(struct wire_nats_json *json, struct arena *arena, struct slice name,
-                            struct cli_record *record)
+static enum err read_json_member(struct json_reader *json, struct arena *arena, struct slice name,
+                                 struct cli_record *record)
 {
     int64_t number = -1;
     enum err err;
     if (slice_equal_text(name, "key"))
-        return json_text(json, arena, false, &record->key);
+        return read_json_text(json, arena, false, &record->key);
     if (slice_equal_text(name, "key_base64"))
-        return json_text(json, arena, true, &record->key);
+        return read_json_text(json, arena, true, &record->key);
     if (slice_equal_text(name, "value"))
-        return json_text(json, arena, false, &record->value);
+        return read_json_text(json, arena, false, &record->value);
     if (slice_equal_text(name, "value_base64"))
-        return json_text(json, arena, true, &record->value);
+        return read_json_text(json, arena, true, &record->value);
     if (slice_equal_text(name, "headers"))
-        return json_headers(json, arena, record);
+        return read_json_headers(json, arena, record);
     if (slice_equal_text(name, "topic")) {
         struct slice ignored;
-        return json_text(json, arena, false, &ignored);
+        return read_json_text(json, arena, false, &ignored);
     }
     if (!slice_equal_text(name, "timestamp") && !slice_equal_text(name, "partition") &&
         !slice_equal_text(name, "offset"))
         return ERR_INVALID;
-    err = json_number(json, &number);
+    err = read_json_number(json, &number);
     if (!err && slice_equal_text(name, "timestamp"))
         record->timestamp_ms = number;
     if (!err && slice_equal_text(name, "partition")) {
@@ -519,19 +519,19 @@ static enum err json_member(struct wire_nats_json *json, struct arena *arena, st
 
 enum err cli_template_read_json(struct slice line, struct arena *arena, struct cli_record *record)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
-    wire_nats_json_init(&json, line);
-    enum err err = wire_nats_json_next(&json, &token);
-    if (err || token.kind != WIRE_NATS_JSON_OBJECT)
+    struct json_reader json;
+    struct json_token token;
+    json_reader_init(&json, line);
+    enum err err = json_read(&json, &token);
+    if (err || token.kind != JSON_OBJECT)
         return err ? err : ERR_INVALID;
     while (!err) {
-        err = wire_nats_json_next(&json, &token);
-        if (err || token.kind == WIRE_NATS_JSON_END)
+        err = json_read(&json, &token);
+        if (err || token.kind == JSON_END)
             break;
-        err = json_member(&json, arena, token.raw, record);
+        err = read_json_member(&json, arena, token.raw, record);
     }
     if (!err)
-        err = wire_nats_json_next(&json, &token);
-    return err || token.kind == WIRE_NATS_JSON_DONE ? err : ERR_INVALID;
+        err = json_read(&json, &token);
+    return err || token.kind == JSON_DONE ? err : ERR_INVALID;
 }

@@ -13,7 +13,7 @@
 
 #include "lib/base/base64.h"
 #include "lib/base/text.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 
 #define RSA_BITS_MIN 2048
 #define RSA_BITS_MAX 16384
@@ -33,67 +33,52 @@ struct security_bearer_key {
 /* A member to extract from a JSON object. */
 struct member {
     const char *name;
-    enum wire_nats_json_kind kind; /* WIRE_NATS_JSON_NULL if absent */
-    struct slice text;             /* a string's contents, or the raw text of another value */
+    enum json_kind kind; /* JSON_NULL if absent */
+    struct slice text;   /* a string's contents, or the raw text of another value */
 };
 
-static enum err member_read(struct wire_nats_json *json, struct member *member, struct arena *arena)
+static bool member_set(struct member *member, const struct json_token *value, struct arena *arena)
 {
-    struct wire_nats_json_token token;
-    enum err err = wire_nats_json_next(json, &token);
-    if (err)
-        return err;
-    size_t start = json->position - 1;
-    if (member && member->kind != WIRE_NATS_JSON_NULL)
-        return ERR_INVALID; /* duplicate key: parsers would disagree on its value */
-    err = wire_nats_json_skip(json, &token);
-    if (err || !member)
-        return err;
-    member->kind = token.kind;
-    member->text = token.raw;
-    if (token.kind == WIRE_NATS_JSON_STRING)
-        return wire_nats_json_unescape(&token, arena, &member->text);
-    if (token.kind == WIRE_NATS_JSON_OBJECT || token.kind == WIRE_NATS_JSON_ARRAY)
-        member->text = slice_make(json->input.data + start, json->position - start);
-    return ERR_OK;
+    if (member->kind != JSON_NULL)
+        return false; /* duplicate key: parsers would disagree on its value */
+    member->kind = value->kind;
+    member->text = value->source;
+    return value->kind != JSON_STRING || json_unescape(value, arena, &member->text) == ERR_OK;
 }
 
 /* Returns false unless text is exactly one JSON object. */
 static bool members_read(struct slice text, struct member *members, size_t count,
                          struct arena *arena)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
-    wire_nats_json_init(&json, text);
+    struct json_reader json;
+    struct json_token token, value;
+    json_reader_init(&json, text);
     for (size_t i = 0; i < count; i++)
-        members[i].kind = WIRE_NATS_JSON_NULL;
-    if (wire_nats_json_next(&json, &token) || token.kind != WIRE_NATS_JSON_OBJECT)
+        members[i].kind = JSON_NULL;
+    if (json_read(&json, &token) || token.kind != JSON_OBJECT)
         return false;
-    for (;;) {
+    while (json_next_member(&json, &token, &value)) {
         struct slice name;
         struct member *found = NULL;
-        if (wire_nats_json_next(&json, &token))
-            return false;
-        if (token.kind == WIRE_NATS_JSON_END)
-            return wire_nats_json_next(&json, &token) == ERR_OK;
-        if (wire_nats_json_unescape(&token, arena, &name))
+        if (json_unescape(&token, arena, &name))
             return false;
         for (size_t i = 0; i < count; i++)
             if (slice_equal_text(name, members[i].name))
                 found = &members[i];
-        if (member_read(&json, found, arena))
+        if (found && !member_set(found, &value, arena))
             return false;
     }
+    return json_read(&json, &token) == ERR_OK;
 }
 
 static struct slice text_of(const struct member *member)
 {
-    return member->kind == WIRE_NATS_JSON_STRING ? member->text : SLICE_NULL;
+    return member->kind == JSON_STRING ? member->text : SLICE_NULL;
 }
 
 static bool number_of(const struct member *member, double *out)
 {
-    return member->kind == WIRE_NATS_JSON_NUMBER && text_parse_double(member->text, out);
+    return member->kind == JSON_NUMBER && text_parse_double(member->text, out);
 }
 
 /* --- keys ------------------------------------------------------------------------------------- */
@@ -181,14 +166,13 @@ static EVP_PKEY *edwards_key(struct slice curve, struct slice x)
 /* If present, key_ops lists every permitted use of the key (RFC 7517, section 4.3). */
 static bool may_verify(const struct member *operations)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
-    if (operations->kind != WIRE_NATS_JSON_ARRAY)
-        return operations->kind == WIRE_NATS_JSON_NULL;
-    wire_nats_json_init(&json, operations->text);
-    while (!wire_nats_json_next(&json, &token) && token.kind != WIRE_NATS_JSON_DONE)
-        if (token.kind == WIRE_NATS_JSON_STRING && token.depth == 1 &&
-            slice_equal_text(token.raw, "verify"))
+    struct json_reader json;
+    struct json_token token;
+    if (operations->kind != JSON_ARRAY)
+        return operations->kind == JSON_NULL;
+    json_reader_init(&json, operations->text);
+    while (json_next(&json, &token))
+        if (token.kind == JSON_STRING && token.depth == 1 && slice_equal_text(token.raw, "verify"))
             return true;
     return false;
 }
@@ -206,8 +190,7 @@ static bool key_read(struct slice text, struct arena *arena, struct security_bea
     *out = (struct security_bearer_key){0};
     if (!members_read(text, members, COUNT_OF(members), arena))
         return false;
-    if (members[USE].kind != WIRE_NATS_JSON_NULL &&
-        !slice_equal_text(text_of(&members[USE]), "sig"))
+    if (members[USE].kind != JSON_NULL && !slice_equal_text(text_of(&members[USE]), "sig"))
         return true;
     if (!may_verify(&members[OPS]))
         return true;
@@ -240,26 +223,24 @@ enum err security_bearer_load(struct security_bearer *bearer, struct slice set, 
                               struct diag *diag)
 {
     struct member keys = {.name = "keys"};
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     set = arena_copy(arena, set);
     bearer->key_count = 0;
     bearer->keys = arena_alloc_array(arena, SECURITY_BEARER_KEYS_MAX, sizeof(*bearer->keys));
     if (!set.data || !bearer->keys)
         return ERR_NO_MEMORY;
-    if (!members_read(set, &keys, 1, arena) || keys.kind != WIRE_NATS_JSON_ARRAY)
+    if (!members_read(set, &keys, 1, arena) || keys.kind != JSON_ARRAY)
         return invalid(diag, "it is not a key set: {\"keys\": [...]}");
-    wire_nats_json_init(&json, keys.text);
-    CHECK(wire_nats_json_next(&json, &token) == ERR_OK);
+    json_reader_init(&json, keys.text);
+    CHECK(json_read(&json, &token) == ERR_OK);
     for (;;) {
         struct security_bearer_key *key = &bearer->keys[bearer->key_count];
-        CHECK(wire_nats_json_next(&json, &token) == ERR_OK);
-        size_t start = json.position - 1;
-        if (token.kind == WIRE_NATS_JSON_END)
+        CHECK(json_read(&json, &token) == ERR_OK);
+        if (token.kind == JSON_END)
             break;
-        CHECK(wire_nats_json_skip(&json, &token) == ERR_OK);
-        struct slice text = slice_make(keys.text.data + start, json.position - start);
-        if (token.kind != WIRE_NATS_JSON_OBJECT || !key_read(text, arena, key))
+        CHECK(json_skip(&json, &token) == ERR_OK);
+        if (token.kind != JSON_OBJECT || !key_read(token.source, arena, key))
             return invalid(diag, "one of its keys is not an object or has a duplicate member");
         bearer->key_count += key->key != NULL;
         if (bearer->key_count == SECURITY_BEARER_KEYS_MAX)
@@ -389,7 +370,7 @@ static const char *check_signature(const struct security_bearer *bearer, struct 
     if (!members_read(header, members, COUNT_OF(members), arena))
         return "the token's header is not JSON";
     struct slice alg = text_of(&members[ALG]), id = text_of(&members[KID]);
-    if (members[CRIT].kind != WIRE_NATS_JSON_NULL)
+    if (members[CRIT].kind != JSON_NULL)
         return "the token's header requires unsupported extensions (crit)";
     if (alg.size != 5 || (!hash_of(alg) && !slice_equal_text(alg, "EdDSA")))
         return "the token's algorithm is not EdDSA or one of RS, PS and ES with 256, 384 or 512 "
@@ -419,15 +400,15 @@ static bool is_wanted(const struct security_bearer *bearer, struct slice audienc
 static bool is_for_us(const struct security_bearer *bearer, const struct member *audience,
                       struct arena *arena)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice text;
-    if (audience->kind != WIRE_NATS_JSON_ARRAY)
+    if (audience->kind != JSON_ARRAY)
         return is_wanted(bearer, text_of(audience));
-    wire_nats_json_init(&json, audience->text);
-    while (!wire_nats_json_next(&json, &token) && token.kind != WIRE_NATS_JSON_DONE)
-        if (token.kind == WIRE_NATS_JSON_STRING && !token.is_key && token.depth == 1 &&
-            !wire_nats_json_unescape(&token, arena, &text) && is_wanted(bearer, text))
+    json_reader_init(&json, audience->text);
+    while (json_next(&json, &token))
+        if (token.kind == JSON_STRING && !token.is_key && token.depth == 1 &&
+            !json_unescape(&token, arena, &text) && is_wanted(bearer, text))
             return true;
     return false;
 }
@@ -460,12 +441,12 @@ static const char *check_claims(const struct security_bearer *bearer, struct sli
         return "the token has no iat or no exp claim";
     if (now - skew >= expires)
         return "the token has expired";
-    if (members[NBF].kind != WIRE_NATS_JSON_NULL &&
+    if (members[NBF].kind != JSON_NULL &&
         (!number_of(&members[NBF], &begins) || now + skew < begins))
         return "the token is not valid yet (nbf)";
     if (bearer->issuer.data && !slice_equal(text_of(&members[ISS]), bearer->issuer))
         return "the token has the wrong issuer (iss)";
-    if (bearer->audience_count == 0 && members[AUD].kind != WIRE_NATS_JSON_NULL)
+    if (bearer->audience_count == 0 && members[AUD].kind != JSON_NULL)
         return "the token has an audience (aud), but sasl.oauthbearer.expected.audience is not set";
     if (bearer->audience_count > 0 && !is_for_us(bearer, &members[AUD], arena))
         return "the token has the wrong audience (aud)";

@@ -9,6 +9,7 @@
 
 #include "lib/base/base64.h"
 #include "lib/base/text.h"
+#include "lib/json/json.h"
 
 #define DAY_S 86400
 
@@ -16,79 +17,20 @@ static const char no_memory[] = "out of memory";
 
 /* --- claims ----------------------------------------------------------------------------------- */
 
-static const char *parse(struct slice json, struct arena *arena, const struct security_claim **out)
+/* Of several members with the same key, lookups find the first. */
+static const char *parse(struct slice json, struct arena *arena, const struct json_node **out)
 {
-    const struct security_claim **ends[WIRE_NATS_JSON_DEPTH_MAX + 2];
-    struct wire_nats_json_token token;
-    struct wire_nats_json reader;
-    struct slice key = SLICE_NULL;
-    unsigned depth = 0;
-    enum err err;
-    *out = NULL;
-    ends[0] = out;
-    wire_nats_json_init(&reader, json);
-    while ((err = wire_nats_json_next(&reader, &token)) == ERR_OK &&
-           token.kind != WIRE_NATS_JSON_DONE) {
-        struct slice text = token.raw;
-        if (token.kind == WIRE_NATS_JSON_END) {
-            depth--;
-            continue;
-        }
-        if (token.kind == WIRE_NATS_JSON_STRING &&
-            wire_nats_json_unescape(&token, arena, &text) != ERR_OK)
-            return no_memory;
-        if (token.kind == WIRE_NATS_JSON_STRING && token.is_key) {
-            key = text;
-            continue;
-        }
-        struct security_claim *claim = arena_alloc_array(arena, 1, sizeof(*claim));
-        if (!claim)
-            return no_memory;
-        *claim = (struct security_claim){.kind = token.kind, .key = key, .text = text};
-        key = SLICE_NULL;
-        *ends[depth] = claim;
-        ends[depth] = &claim->next;
-        if (token.kind == WIRE_NATS_JSON_OBJECT || token.kind == WIRE_NATS_JSON_ARRAY) {
-            CHECK(depth <= WIRE_NATS_JSON_DEPTH_MAX);
-            ends[++depth] = &claim->first;
-        }
-    }
-    return err || !*out || (*out)->kind != WIRE_NATS_JSON_OBJECT ? "the token is not valid JSON"
-                                                                 : NULL;
+    struct json_node *root = NULL;
+    enum err err = json_parse(json, JSON_TREE_VERBATIM, arena, &root);
+    *out = root;
+    if (err && err != ERR_INVALID)
+        return no_memory;
+    return json_is(root, JSON_OBJECT) ? NULL : "the token is not valid JSON";
 }
 
-const struct security_claim *security_jwt_get(const struct security_claim *object, const char *key)
+bool security_jwt_has(const struct json_node *array, struct slice text)
 {
-    const struct security_claim *member = object ? object->first : NULL;
-    while (member && !(member->key.data && slice_equal_text(member->key, key)))
-        member = member->next;
-    return member;
-}
-
-struct slice security_jwt_text(const struct security_claim *object, const char *key)
-{
-    const struct security_claim *member = security_jwt_get(object, key);
-    return member && member->kind == WIRE_NATS_JSON_STRING ? member->text : SLICE_NULL;
-}
-
-int64_t security_jwt_number(const struct security_claim *object, const char *key)
-{
-    const struct security_claim *member = security_jwt_get(object, key);
-    int64_t number;
-    return member && member->kind == WIRE_NATS_JSON_NUMBER && text_parse_i64(member->text, &number)
-               ? number
-               : 0;
-}
-
-bool security_jwt_flag(const struct security_claim *object, const char *key)
-{
-    const struct security_claim *member = security_jwt_get(object, key);
-    return member && member->kind == WIRE_NATS_JSON_TRUE;
-}
-
-bool security_jwt_has(const struct security_claim *array, struct slice text)
-{
-    const struct security_claim *item = array ? array->first : NULL;
+    const struct json_node *item = array ? array->first : NULL;
     while (item && !slice_equal(item->text, text))
         item = item->next;
     return item != NULL;
@@ -111,46 +53,45 @@ static struct slice next_part(struct slice *rest, struct arena *arena)
 
 static const char *check_header(struct slice header, struct arena *arena)
 {
-    const struct security_claim *claims;
+    const struct json_node *claims;
     const char *why = parse(header, arena, &claims);
     if (why)
         return why;
-    struct slice algorithm = security_jwt_text(claims, "alg");
+    struct slice algorithm = json_get_string(claims, "alg");
     return slice_equal_text(algorithm, "ed25519-nkey") || slice_equal_text(algorithm, "ed25519")
                ? NULL
                : "the token has an unsupported algorithm";
 }
 
 /* Version 1 tokens have their type outside "nats", and their signature covers only the claims. */
-static bool is_old(const struct security_claim *claims)
+static bool is_old(const struct json_node *claims)
 {
-    return security_jwt_text(claims, "type").size > 0;
+    return json_get_string(claims, "type").size > 0;
 }
 
 /* Moves the top-level fields of version 1 into "nats". Absent limits become unlimited. */
-static const char *modernize(const struct security_claim *claims, struct arena *arena,
-                             const struct security_claim **out)
+static const char *modernize(const struct json_node *claims, struct arena *arena,
+                             const struct json_node **out)
 {
     static const char *const moved[] = {"type", "tags", "issuer_account"};
     static const char *const limits[] = {"subs", "data", "payload"};
-    const struct security_claim *nats = security_jwt_get(claims, "nats");
-    struct security_claim *members =
+    const struct json_node *nats = json_get(claims, "nats");
+    struct json_node *members =
         arena_alloc_array(arena, 1 + COUNT_OF(moved) + COUNT_OF(limits), sizeof(*members));
     if (!members)
         return no_memory;
-    members[0] =
-        (struct security_claim){.kind = WIRE_NATS_JSON_OBJECT, .first = nats ? nats->first : NULL};
-    struct security_claim *next = members + 1;
+    members[0] = (struct json_node){.kind = JSON_OBJECT, .first = nats ? nats->first : NULL};
+    struct json_node *next = members + 1;
     for (size_t i = 0; i < COUNT_OF(moved) + COUNT_OF(limits); i++) {
         bool is_limit = i >= COUNT_OF(moved);
         const char *key = is_limit ? limits[i - COUNT_OF(moved)] : moved[i];
-        const struct security_claim *member = security_jwt_get(is_limit ? nats : claims, key);
+        const struct json_node *member = json_get(is_limit ? nats : claims, key);
         if (is_limit == (member != NULL))
             continue;
         *next = member ? *member
-                       : (struct security_claim){.kind = WIRE_NATS_JSON_NUMBER,
-                                                 .key = slice_text(key),
-                                                 .text = SLICE_LITERAL("-1")};
+                       : (struct json_node){.kind = JSON_NUMBER,
+                                            .key = slice_text(key),
+                                            .text = SLICE_LITERAL("-1")};
         next->next = members[0].first;
         members[0].first = next++;
     }
@@ -158,29 +99,28 @@ static const char *modernize(const struct security_claim *claims, struct arena *
     return NULL;
 }
 
-static const char *read_claims(const struct security_claim *claims, enum security_jwt_type type,
+static const char *read_claims(const struct json_node *claims, enum security_jwt_type type,
                                struct arena *arena, struct security_jwt *out)
 {
     static const enum security_nkey_kind kinds[] = {SECURITY_NKEY_OPERATOR, SECURITY_NKEY_ACCOUNT,
                                                     SECURITY_NKEY_USER, SECURITY_NKEY_USER};
     static const char *const types[] = {"operator", "account", "user", "authorization_response"};
     *out = (struct security_jwt){
-        .issuer = security_jwt_text(claims, "iss"),
-        .subject = security_jwt_text(claims, "sub"),
-        .audience = security_jwt_text(claims, "aud"),
-        .name = security_jwt_text(claims, "name"),
-        .issued_s = security_jwt_number(claims, "iat"),
-        .starts_s = security_jwt_number(claims, "nbf"),
-        .expires_s = security_jwt_number(claims, "exp"),
-        .nats = security_jwt_get(claims, "nats"),
+        .issuer = json_get_string(claims, "iss"),
+        .subject = json_get_string(claims, "sub"),
+        .audience = json_get_string(claims, "aud"),
+        .name = json_get_string(claims, "name"),
+        .issued_s = json_get_int(claims, "iat"),
+        .starts_s = json_get_int(claims, "nbf"),
+        .expires_s = json_get_int(claims, "exp"),
+        .nats = json_get(claims, "nats"),
     };
     const char *why = is_old(claims) ? modernize(claims, arena, &out->nats) : NULL;
     if (why)
         return why;
-    if (!slice_equal_text(security_jwt_text(out->nats, "type"), types[type]))
+    if (!slice_equal_text(json_get_string(out->nats, "type"), types[type]))
         return "the token has the wrong type";
-    if (!is_old(claims) && type != SECURITY_JWT_RESPONSE &&
-        security_jwt_number(out->nats, "version") != 2)
+    if (!is_old(claims) && type != SECURITY_JWT_RESPONSE && json_get_int(out->nats, "version") != 2)
         return "the token has an unsupported version";
     if (!security_nkey_decode(out->subject, kinds[type], out->key))
         return "the token's subject is not a valid key";
@@ -194,7 +134,7 @@ const char *security_jwt_decode(struct slice token, enum security_jwt_type type,
     enum security_nkey_kind issuer = type == SECURITY_JWT_USER || type == SECURITY_JWT_RESPONSE
                                          ? SECURITY_NKEY_ACCOUNT
                                          : SECURITY_NKEY_OPERATOR;
-    const struct security_claim *claims;
+    const struct json_node *claims;
     uint8_t key[SECURITY_NKEY_BYTES];
     uint8_t signature[SECURITY_NKEY_SIGNATURE_BYTES];
     struct slice rest = token;
@@ -302,11 +242,11 @@ bool security_jwt_networks_contain(struct slice networks, const char *address)
     return false;
 }
 
-bool security_jwt_allows_source(const struct security_claim *claims, const char *address)
+bool security_jwt_allows_source(const struct json_node *claims, const char *address)
 {
-    const struct security_claim *networks = security_jwt_get(claims, "src");
-    const struct security_claim *item = networks ? networks->first : NULL;
-    if (networks && networks->text.size > 0 && networks->kind == WIRE_NATS_JSON_STRING)
+    const struct json_node *networks = json_get(claims, "src");
+    const struct json_node *item = networks ? networks->first : NULL;
+    if (networks && networks->text.size > 0 && networks->kind == JSON_STRING)
         return security_jwt_networks_contain(networks->text, address);
     if (!item)
         return true;
@@ -328,11 +268,10 @@ static int64_t time_of_day(struct slice text)
     return (int64_t)(hour * 3600 + minute * 60 + second);
 }
 
-bool security_jwt_allows_time(const struct security_claim *claims, int64_t now_ms,
-                              int64_t *out_until_ms)
+bool security_jwt_allows_time(const struct json_node *claims, int64_t now_ms, int64_t *out_until_ms)
 {
-    const struct security_claim *times = security_jwt_get(claims, "times");
-    struct slice place = security_jwt_text(claims, "times_location");
+    const struct json_node *times = json_get(claims, "times");
+    struct slice place = json_get_string(claims, "times_location");
     time_t now_s = (time_t)(now_ms / 1000);
     struct tm date;
     *out_until_ms = 0;
@@ -345,9 +284,9 @@ bool security_jwt_allows_time(const struct security_claim *claims, int64_t now_m
     else
         return false;
     int64_t now = date.tm_hour * 3600 + date.tm_min * 60 + date.tm_sec;
-    for (const struct security_claim *range = times->first; range; range = range->next) {
-        int64_t start = time_of_day(security_jwt_text(range, "start"));
-        int64_t end = time_of_day(security_jwt_text(range, "end"));
+    for (const struct json_node *range = times->first; range; range = range->next) {
+        int64_t start = time_of_day(json_get_string(range, "start"));
+        int64_t end = time_of_day(json_get_string(range, "end"));
         if (start < 0 || end < 0)
             return false;
         bool is_over_midnight = end < start;

@@ -96,9 +96,8 @@ static struct slice value_of(const struct security_jwt_names *names, struct slic
     if (!(is_account || has_prefix(template, "tag(")) || template.data[template.size - 1] != ')')
         return SLICE_NULL;
     struct slice tag = slice_make(template.data + start, template.size - start - 1);
-    const struct security_claim *tags =
-        security_jwt_get(is_account ? account->nats : user->nats, "tags");
-    for (const struct security_claim *at = tags ? tags->first : NULL; at; at = at->next) {
+    const struct json_node *tags = json_get(is_account ? account->nats : user->nats, "tags");
+    for (const struct json_node *at = tags ? tags->first : NULL; at; at = at->next) {
         if (at->text.size <= tag.size || at->text.data[tag.size] != ':' ||
             strncasecmp((const char *)at->text.data, (const char *)tag.data, tag.size) != 0)
             continue;
@@ -166,12 +165,12 @@ static const char *expand(struct expansion *to, struct slice text, unsigned dept
 
 /* --- permissions ------------------------------------------------------------------------------ */
 
-static const char *read_rules(struct expansion *to, const struct security_claim *list,
+static const char *read_rules(struct expansion *to, const struct json_node *list,
                               struct security_rules *out)
 {
     to->rules = NULL;
     to->count = to->capacity = 0;
-    for (const struct security_claim *item = list ? list->first : NULL; item; item = item->next) {
+    for (const struct json_node *item = list ? list->first : NULL; item; item = item->next) {
         const char *why = expand(to, item->text, 0);
         if (why)
             return why;
@@ -182,38 +181,38 @@ static const char *read_rules(struct expansion *to, const struct security_claim 
     return NULL;
 }
 
-static void read_responses(const struct security_claim *claims, struct security_permissions *out)
+static void read_responses(const struct json_node *claims, struct security_permissions *out)
 {
-    const struct security_claim *responses = security_jwt_get(claims, "resp");
-    if (!responses || responses->kind != WIRE_NATS_JSON_OBJECT)
+    const struct json_node *responses = json_get(claims, "resp");
+    if (!responses || responses->kind != JSON_OBJECT)
         return;
-    int64_t count = security_jwt_number(responses, "max");
-    int64_t ttl_ns = security_jwt_number(responses, "ttl");
+    int64_t count = json_get_int(responses, "max");
+    int64_t ttl_ns = json_get_int(responses, "ttl");
     out->has_responses = true;
     out->responses_max = count ? count : RESPONSES_MAX;
     out->response_ttl_ms = ttl_ns ? ttl_ns / NS_PER_MS : RESPONSE_TTL_MS;
     out->publish_allow.is_set = true;
 }
 
-const char *security_jwt_permissions(const struct security_claim *claims,
+const char *security_jwt_permissions(const struct json_node *claims,
                                      const struct security_jwt_names *names, struct arena *arena,
                                      const struct security_permissions **out)
 {
-    const struct security_claim *publish = security_jwt_get(claims, "pub");
-    const struct security_claim *subscribe = security_jwt_get(claims, "sub");
+    const struct json_node *publish = json_get(claims, "pub");
+    const struct json_node *subscribe = json_get(claims, "sub");
     struct security_permissions *made = arena_alloc_array(arena, 1, sizeof(*made));
     if (!made)
         return no_memory;
     const struct {
-        const struct security_claim *list;
+        const struct json_node *list;
         struct security_rules *to;
         bool is_deny;
         bool allows_queue;
     } parts[] = {
-        {security_jwt_get(publish, "allow"), &made->publish_allow, false, false},
-        {security_jwt_get(publish, "deny"), &made->publish_deny, true, false},
-        {security_jwt_get(subscribe, "allow"), &made->subscribe_allow, false, true},
-        {security_jwt_get(subscribe, "deny"), &made->subscribe_deny, true, true},
+        {json_get(publish, "allow"), &made->publish_allow, false, false},
+        {json_get(publish, "deny"), &made->publish_deny, true, false},
+        {json_get(subscribe, "allow"), &made->subscribe_allow, false, true},
+        {json_get(subscribe, "deny"), &made->subscribe_deny, true, true},
     };
     bool is_set = false;
     for (size_t i = 0; i < COUNT_OF(parts); i++) {

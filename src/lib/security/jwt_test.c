@@ -115,10 +115,10 @@ static void test_old_tokens(void **state)
     size_t size = base64_write(slice_make(signature, sizeof(signature)), BASE64_URL, letters);
     text_add(&token, slice_make(letters, size));
     assert_null(security_jwt_decode(text_slice(&token), SECURITY_JWT_USER, true, &arena, &jwt));
-    assert_true(slice_equal_text(security_jwt_text(jwt.nats, "issuer_account"), "A"));
-    assert_non_null(security_jwt_get(jwt.nats, "pub"));
-    assert_int_equal(security_jwt_number(jwt.nats, "payload"), -1);
-    assert_int_equal(security_jwt_number(jwt.nats, "subs"), 7);
+    assert_true(slice_equal_text(json_get_string(jwt.nats, "issuer_account"), "A"));
+    assert_non_null(json_get(jwt.nats, "pub"));
+    assert_int_equal(json_get_int(jwt.nats, "payload"), -1);
+    assert_int_equal(json_get_int(jwt.nats, "subs"), 7);
     assert_true(security_jwt_allows_source(jwt.nats, "10.1.2.3"));
     assert_true(security_jwt_allows_source(jwt.nats, "192.0.2.1"));
     assert_false(security_jwt_allows_source(jwt.nats, "192.0.2.2"));
@@ -144,7 +144,7 @@ static void test_callouts(void **state)
     assert_true(slice_equal_text(jwt.issuer, ACCOUNT));
     assert_true(slice_equal_text(jwt.subject, USER));
     assert_true(slice_equal_text(jwt.audience, SERVER));
-    assert_true(slice_equal_text(security_jwt_text(jwt.nats, "error"), "not today"));
+    assert_true(slice_equal_text(json_get_string(jwt.nats, "error"), "not today"));
     assert_non_null(
         security_jwt_decode(slice_text(RESPONSE), SECURITY_JWT_USER, true, &arena, &jwt));
     assert_non_null(

@@ -1,5 +1,6 @@
 // Fuzz target of NATS's JSON: any bytes as CONNECT, and what was read written again.
 // SPDX-License-Identifier: Apache-2.0
+#include "lib/json/json.h"
 #include "lib/wire/nats_json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -18,7 +19,7 @@ static void check_again(const struct wire_nats_connect *connect, struct arena *a
     struct wire_nats_connect again;
     text_init(&text);
     text_add_text(&text, "{\"user\":");
-    text_add_json(&text, connect->user);
+    json_quote(&text, connect->user, JSON_PLAIN);
     text_add_text(&text, "}");
     wire_nats_json_connect_init(&again);
     CHECK(wire_nats_json_connect_decode(text_slice(&text), arena, &again) == ERR_OK);
@@ -34,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     arena_init(&arena, 0);
     wire_nats_json_connect_init(&connect);
     if (wire_nats_json_connect_decode(input, &arena, &connect) == ERR_OK) {
-        CHECK(wire_nats_json_is_object(input));
+        CHECK(json_is_object(input));
         check_strings(&connect);
         check_again(&connect, &arena);
     }

@@ -1,5 +1,6 @@
 // Tests of NATS's JSON: the reader's rules, CONNECT's fields, INFO's text.
 // SPDX-License-Identifier: Apache-2.0
+#include "lib/json/json.h"
 #include "lib/wire/nats_json.h"
 
 #include <setjmp.h>
@@ -87,17 +88,17 @@ static void test_wrong(void **state)
     memset(deep, '[', 70);
     memset(deep + 70, ']', 70);
     deep[140] = '\0';
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
-    wire_nats_json_init(&json, slice_text(deep));
-    assert_int_equal(wire_nats_json_next(&json, &token), ERR_OK);
-    assert_int_equal(wire_nats_json_skip(&json, &token), ERR_INVALID);
-    wire_nats_json_init(&json, slice_make(deep + 6, 128));
-    assert_int_equal(wire_nats_json_next(&json, &token), ERR_OK);
-    assert_int_equal(wire_nats_json_skip(&json, &token), ERR_OK);
-    assert_true(wire_nats_json_is_object(SLICE_LITERAL(" {\"a\":[1,2e5,-0.5]} ")));
-    assert_false(wire_nats_json_is_object(SLICE_LITERAL("[1]")));
-    assert_false(wire_nats_json_is_object(SLICE_LITERAL("{} {}")));
+    struct json_reader json;
+    struct json_token token;
+    json_reader_init(&json, slice_text(deep));
+    assert_int_equal(json_read(&json, &token), ERR_OK);
+    assert_int_equal(json_skip(&json, &token), ERR_INVALID);
+    json_reader_init(&json, slice_make(deep + 6, 128));
+    assert_int_equal(json_read(&json, &token), ERR_OK);
+    assert_int_equal(json_skip(&json, &token), ERR_OK);
+    assert_true(json_is_object(SLICE_LITERAL(" {\"a\":[1,2e5,-0.5]} ")));
+    assert_false(json_is_object(SLICE_LITERAL("[1]")));
+    assert_false(json_is_object(SLICE_LITERAL("{} {}")));
     arena_deinit(&arena);
 }
 
@@ -132,7 +133,7 @@ static void test_info(void **state)
     text_clear(&text);
     wire_nats_json_info_encode(&info, &text);
     assert_non_null(strstr(text.data, ",\"connect_urls\":[\"a:1\",\"b:2\"],\"connect_info\""));
-    assert_true(wire_nats_json_is_object(slice_make(text.data + 5, text.size - 8)));
+    assert_true(json_is_object(slice_make(text.data + 5, text.size - 8)));
     text_deinit(&text);
 }
 

@@ -18,17 +18,17 @@ enum err nats_claims_error(struct diag *diag, const struct security_jwt *jwt, co
     return ERR_INVALID;
 }
 
-static const char *copy_texts(const struct security_claim *list, struct arena *arena,
+static const char *copy_texts(const struct json_node *list, struct arena *arena,
                               const struct slice **out, size_t *out_count)
 {
     size_t count = 0;
-    for (const struct security_claim *at = list ? list->first : NULL; at; at = at->next)
+    for (const struct json_node *at = list ? list->first : NULL; at; at = at->next)
         count++;
     struct slice *texts = arena_alloc_array(arena, MAX(count, (size_t)1), sizeof(*texts));
     if (!texts)
         return "out of memory";
     count = 0;
-    for (const struct security_claim *at = list ? list->first : NULL; at; at = at->next)
+    for (const struct json_node *at = list ? list->first : NULL; at; at = at->next)
         texts[count++] = at->text;
     *out = texts;
     *out_count = count;
@@ -38,8 +38,8 @@ static const char *copy_texts(const struct security_claim *list, struct arena *a
 /* Parses the `authorization` claim, which delegates this account's logins to a service. */
 static const char *read_callout(struct nats_claims *claims)
 {
-    const struct security_claim *from = security_jwt_get(claims->jwt.nats, "authorization");
-    const struct security_claim *users = security_jwt_get(from, "auth_users");
+    const struct json_node *from = json_get(claims->jwt.nats, "authorization");
+    const struct json_node *users = json_get(from, "auth_users");
     if (!users || !users->first)
         return NULL;
     struct nats_callout *callout = arena_alloc_array(&claims->arena, 1, sizeof(*callout));
@@ -47,14 +47,14 @@ static const char *read_callout(struct nats_claims *claims)
         return "out of memory";
     callout->issuer = callout->account = claims->jwt.subject;
     claims->callout = callout;
-    struct slice xkey = security_jwt_text(from, "xkey");
+    struct slice xkey = json_get_string(from, "xkey");
     callout->has_xkey = xkey.size > 0;
     if (xkey.size > 0 && !security_nkey_decode(xkey, SECURITY_NKEY_CURVE, callout->xkey))
         return "the xkey of its authorization callout is not a valid public xkey";
     const char *why = copy_texts(users, &claims->arena, &callout->users, &callout->user_count);
     return why ? why
-               : copy_texts(security_jwt_get(from, "allowed_accounts"), &claims->arena,
-                            &callout->accounts, &callout->account_count);
+               : copy_texts(json_get(from, "allowed_accounts"), &claims->arena, &callout->accounts,
+                            &callout->account_count);
 }
 
 static const char *read_token(struct nats_claims *claims)
@@ -66,11 +66,11 @@ static const char *read_token(struct nats_claims *claims)
         why = read_callout(claims);
     if (why)
         return why;
-    claims->signing_keys = security_jwt_get(jwt->nats, "signing_keys");
-    claims->revocations = security_jwt_get(jwt->nats, "revocations");
+    claims->signing_keys = json_get(jwt->nats, "signing_keys");
+    claims->revocations = json_get(jwt->nats, "revocations");
     claims->disallows_bearer =
-        security_jwt_flag(security_jwt_get(jwt->nats, "limits"), "disallow_bearer");
-    return security_jwt_permissions(security_jwt_get(jwt->nats, "default_permissions"), NULL,
+        json_is(json_get(json_get(jwt->nats, "limits"), "disallow_bearer"), JSON_TRUE);
+    return security_jwt_permissions(json_get(jwt->nats, "default_permissions"), NULL,
                                     &claims->arena, &claims->default_permissions);
 }
 
@@ -139,12 +139,11 @@ struct nats_claims_user *nats_claims_user_new(struct slice token)
     return NULL;
 }
 
-const char *nats_claims_check(const struct security_claim *rules,
-                              const struct nats_credentials *given, enum nats_kind kind,
-                              int64_t *out_until_ms)
+const char *nats_claims_check(const struct json_node *rules, const struct nats_credentials *given,
+                              enum nats_kind kind, int64_t *out_until_ms)
 {
-    const struct security_claim *types = security_jwt_get(rules, "allowed_connection_types");
-    if (security_jwt_flag(rules, "proxy_required"))
+    const struct json_node *types = json_get(rules, "allowed_connection_types");
+    if (json_is(json_get(rules, "proxy_required"), JSON_TRUE))
         return "the user requires a proxy";
     struct slice name =
         kind == NATS_KIND_WEBSOCKET ? SLICE_LITERAL("WEBSOCKET") : SLICE_LITERAL("STANDARD");
@@ -157,9 +156,9 @@ const char *nats_claims_check(const struct security_claim *rules,
     return NULL;
 }
 
-int64_t nats_claims_limit(const struct security_claim *limits, const char *key)
+int64_t nats_claims_limit(const struct json_node *limits, const char *key)
 {
-    return security_jwt_get(limits, key) ? security_jwt_number(limits, key) : -1;
+    return json_get(limits, key) ? json_get_int(limits, key) : -1;
 }
 
 int64_t nats_claims_lower(int64_t a, int64_t b)

@@ -15,8 +15,8 @@ struct nats_claims {
     struct budget *budget; /* charged for the arena; may be NULL */
     struct slice token;
     struct security_jwt jwt;
-    const struct security_claim *signing_keys;
-    const struct security_claim *revocations;
+    const struct json_node *signing_keys;
+    const struct json_node *revocations;
     bool disallows_bearer;
     const struct security_permissions *default_permissions; /* NULL allows everything */
     const struct nats_callout *callout;                     /* may be NULL */
@@ -45,10 +45,9 @@ struct nats_claims_user *nats_claims_user_new(struct slice token);
 void nats_claims_user_free(void *user);
 /* Checks the connection against the restrictions in a user JWT. Returns NULL, or the reason for the
  * log. out_until_ms is the end of the permitted time window, or 0 if there is none. */
-const char *nats_claims_check(const struct security_claim *rules,
-                              const struct nats_credentials *given, enum nats_kind kind,
-                              int64_t *out_until_ms);
+const char *nats_claims_check(const struct json_node *rules, const struct nats_credentials *given,
+                              enum nats_kind kind, int64_t *out_until_ms);
 /* Returns a limit from a JWT, or -1 if it is absent. */
-int64_t nats_claims_limit(const struct security_claim *limits, const char *key);
+int64_t nats_claims_limit(const struct json_node *limits, const char *key);
 /* Returns the lower of two limits, where -1 means unlimited. */
 int64_t nats_claims_lower(int64_t a, int64_t b);

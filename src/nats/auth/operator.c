@@ -44,16 +44,16 @@ enum err nats_operator_trust(struct nats_config *config, struct slice token, str
         why = "it is not self-signed";
     if (why)
         return nats_claims_error(diag, &jwt, why);
-    const struct security_claim *keys = security_jwt_get(jwt.nats, "signing_keys");
-    bool is_added =
-        security_jwt_flag(jwt.nats, "strict_signing_key_usage") || add_trusted(config, jwt.subject);
-    for (const struct security_claim *key = keys ? keys->first : NULL; key; key = key->next)
+    const struct json_node *keys = json_get(jwt.nats, "signing_keys");
+    bool is_added = json_is(json_get(jwt.nats, "strict_signing_key_usage"), JSON_TRUE) ||
+                    add_trusted(config, jwt.subject);
+    for (const struct json_node *key = keys ? keys->first : NULL; key; key = key->next)
         is_added &= add_trusted(config, key->text);
     config->has_operator = true;
-    struct slice server = security_jwt_text(jwt.nats, "account_server_url");
+    struct slice server = json_get_string(jwt.nats, "account_server_url");
     if (server.size > 4 && memcmp(server.data, "http", 4) == 0 && !keep_server(config, server))
         return ERR_NO_MEMORY;
-    struct slice system = security_jwt_text(jwt.nats, "system_account");
+    struct slice system = json_get_string(jwt.nats, "system_account");
     if (system.size > 0 && !config->system_account.data)
         config->system_account = system;
     else if (system.size > 0 && !slice_equal(system, config->system_account))
@@ -88,19 +88,19 @@ static enum err add_mappings(struct nats_config *config, struct nats_account *ac
                              struct diag *diag)
 {
     const struct security_jwt *jwt = &account->claims->jwt;
-    const struct security_claim *mappings = security_jwt_get(jwt->nats, "mappings");
-    for (const struct security_claim *at = mappings ? mappings->first : NULL; at; at = at->next) {
+    const struct json_node *mappings = json_get(jwt->nats, "mappings");
+    for (const struct json_node *at = mappings ? mappings->first : NULL; at; at = at->next) {
         struct nats_mapping_target targets[TARGETS_MAX + 1] = {0};
         size_t count = 0;
         struct diag why = {0};
-        for (const struct security_claim *to = at->first; to; to = to->next) {
-            int64_t weight = security_jwt_number(to, "weight");
-            if (security_jwt_text(to, "cluster").size > 0)
+        for (const struct json_node *to = at->first; to; to = to->next) {
+            int64_t weight = json_get_int(to, "weight");
+            if (json_get_string(to, "cluster").size > 0)
                 continue; /* cluster-scoped; this server is not in a NATS cluster */
             if (count == TARGETS_MAX)
                 return nats_claims_error(diag, jwt, "a mapping has too many destinations");
             targets[count++] = (struct nats_mapping_target){
-                .subject = security_jwt_text(to, "subject"), .weight = weight ? weight : 100};
+                .subject = json_get_string(to, "subject"), .weight = weight ? weight : 100};
         }
         enum err err = nats_mapping_table_add(config, &account->mappings, at->key, targets, &why);
         if (err)
@@ -109,37 +109,35 @@ static enum err add_mappings(struct nats_config *config, struct nats_account *ac
     return ERR_OK;
 }
 
-static bool has_storage(const struct security_claim *limits)
+static bool has_storage(const struct json_node *limits)
 {
-    return security_jwt_number(limits, "mem_storage") != 0 ||
-           security_jwt_number(limits, "disk_storage") != 0;
+    return json_get_int(limits, "mem_storage") != 0 || json_get_int(limits, "disk_storage") != 0;
 }
 
-static int64_t positive_limit(const struct security_claim *limits, const char *key)
+static int64_t positive_limit(const struct json_node *limits, const char *key)
 {
-    int64_t limit = security_jwt_number(limits, key);
+    int64_t limit = json_get_int(limits, key);
     return limit > 0 ? limit : -1;
 }
 
 /* With tiered limits, tier R1 applies to a single server. */
-static struct bus_account read_jetstream(const struct security_claim *limits)
+static struct bus_account read_jetstream(const struct json_node *limits)
 {
-    const struct security_claim *tier =
-        security_jwt_get(security_jwt_get(limits, "tiered_limits"), "R1");
+    const struct json_node *tier = json_get(json_get(limits, "tiered_limits"), "R1");
     bool has_tiers = tier && !has_storage(limits);
     if (has_tiers)
         limits = tier;
     return (struct bus_account){
         .has_jetstream = has_storage(limits),
         .has_tiers = has_tiers,
-        .memory_size_max = security_jwt_number(limits, "mem_storage"),
-        .storage_size_max = security_jwt_number(limits, "disk_storage"),
+        .memory_size_max = json_get_int(limits, "mem_storage"),
+        .storage_size_max = json_get_int(limits, "disk_storage"),
         .streams_max = nats_claims_limit(limits, "streams"),
         .consumers_max = nats_claims_limit(limits, "consumer"),
         .ack_pending_max = positive_limit(limits, "max_ack_pending"),
         .memory_stream_max = positive_limit(limits, "mem_max_stream_bytes"),
         .storage_stream_max = positive_limit(limits, "disk_max_stream_bytes"),
-        .needs_stream_max = security_jwt_flag(limits, "max_bytes_required"),
+        .needs_stream_max = json_is(json_get(limits, "max_bytes_required"), JSON_TRUE),
     };
 }
 
@@ -152,7 +150,7 @@ enum err nats_operator_add(struct nats_config *config, struct nats_claims *claim
     struct nats_account *account = arena_alloc_array(&config->arena, 1, sizeof(*account));
     if (!account)
         return ERR_NO_MEMORY;
-    const struct security_claim *limits = security_jwt_get(jwt->nats, "limits");
+    const struct json_node *limits = json_get(jwt->nats, "limits");
     int64_t conn_max = nats_claims_limit(limits, "conn");
     account->name = jwt->subject;
     account->claims = claims;
@@ -172,21 +170,21 @@ enum err nats_operator_add(struct nats_config *config, struct nats_claims *claim
 
 static enum err add_exports(struct nats_config *config, const struct nats_account *account)
 {
-    const struct security_claim *exports = security_jwt_get(account->claims->jwt.nats, "exports");
-    for (const struct security_claim *at = exports ? exports->first : NULL; at; at = at->next) {
+    const struct json_node *exports = json_get(account->claims->jwt.nats, "exports");
+    for (const struct json_node *at = exports ? exports->first : NULL; at; at = at->next) {
         struct nats_export *export = arena_alloc_array(&config->arena, 1, sizeof(*export));
-        struct slice responses = security_jwt_text(at, "response_type");
-        int64_t threshold_ms = security_jwt_number(at, "response_threshold") / 1000000;
+        struct slice responses = json_get_string(at, "response_type");
+        int64_t threshold_ms = json_get_int(at, "response_threshold") / 1000000;
         if (!export)
             return ERR_NO_MEMORY;
         *export = (struct nats_export){
             .account = account,
-            .subject = security_jwt_text(at, "subject"),
-            .is_service = slice_equal_text(security_jwt_text(at, "type"), "service"),
+            .subject = json_get_string(at, "subject"),
+            .is_service = slice_equal_text(json_get_string(at, "type"), "service"),
             .is_streamed =
                 slice_equal_text(responses, "Stream") || slice_equal_text(responses, "Chunked"),
-            .is_private = security_jwt_flag(at, "token_req") ||
-                          security_jwt_number(at, "account_token_position") > 0,
+            .is_private = json_is(json_get(at, "token_req"), JSON_TRUE) ||
+                          json_get_int(at, "account_token_position") > 0,
             .threshold_ms = threshold_ms > 0 && threshold_ms < INT32_MAX
                                 ? (unsigned)threshold_ms
                                 : NATS_ACCOUNT_THRESHOLD_MS,
@@ -201,18 +199,18 @@ static enum err add_exports(struct nats_config *config, const struct nats_accoun
 static enum err add_imports(struct nats_config *config, struct nats_account *account,
                             struct text *skipped, struct diag *diag)
 {
-    const struct security_claim *imports = security_jwt_get(account->claims->jwt.nats, "imports");
-    for (const struct security_claim *at = imports ? imports->first : NULL; at; at = at->next) {
-        struct slice local = security_jwt_text(at, "local_subject");
+    const struct json_node *imports = json_get(account->claims->jwt.nats, "imports");
+    for (const struct json_node *at = imports ? imports->first : NULL; at; at = at->next) {
+        struct slice local = json_get_string(at, "local_subject");
         struct nats_import import = {
-            .account = security_jwt_text(at, "account"),
-            .subject = security_jwt_text(at, "subject"),
+            .account = json_get_string(at, "account"),
+            .subject = json_get_string(at, "subject"),
             .local = local.size > 0 ? local : SLICE_NULL,
-            .is_service = slice_equal_text(security_jwt_text(at, "type"), "service"),
-            .is_shared = security_jwt_flag(at, "share"),
+            .is_service = slice_equal_text(json_get_string(at, "type"), "service"),
+            .is_shared = json_is(json_get(at, "share"), JSON_TRUE),
         };
         /* The older claim `to` is a stream's prefix, or a service's subject in its own account. */
-        struct slice to = local.size > 0 ? SLICE_NULL : security_jwt_text(at, "to");
+        struct slice to = local.size > 0 ? SLICE_NULL : json_get_string(at, "to");
         if (to.size > 0 && import.is_service) {
             import.local = import.subject;
             import.subject = to;
@@ -232,10 +230,10 @@ static enum err add_imports(struct nats_config *config, struct nats_account *acc
     return ERR_OK;
 }
 
-static bool any_has(const struct security_claim *list, const char *key)
+static bool any_has(const struct json_node *list, const char *key)
 {
-    const struct security_claim *at = list ? list->first : NULL;
-    while (at && !security_jwt_get(at, key))
+    const struct json_node *at = list ? list->first : NULL;
+    while (at && !json_get(at, key))
         at = at->next;
     return at != NULL;
 }
@@ -244,10 +242,9 @@ void nats_operator_list_ignored(const struct nats_config *config, struct text *o
 {
     const struct nats_account *account;
     for (size_t position = 0; (account = map_next(&config->accounts, &position)) != NULL;) {
-        const struct security_claim *claims = account->claims->jwt.nats;
-        const struct security_claim *exports = security_jwt_get(claims, "exports");
-        const struct security_claim *tiers =
-            security_jwt_get(security_jwt_get(claims, "limits"), "tiered_limits");
+        const struct json_node *claims = account->claims->jwt.nats;
+        const struct json_node *exports = json_get(claims, "exports");
+        const struct json_node *tiers = json_get(json_get(claims, "limits"), "tiered_limits");
         const struct {
             bool is_there;
             const char *reason;
@@ -255,10 +252,9 @@ void nats_operator_list_ignored(const struct nats_config *config, struct text *o
             {tiers && tiers->first && !account->jetstream.has_jetstream,
              "JetStream is off because tiered_limits has no storage for the tier R1"},
             {any_has(exports, "service_latency"), "service_latency is not supported"},
-            {any_has(exports, "allow_trace") ||
-                 any_has(security_jwt_get(claims, "imports"), "allow_trace"),
+            {any_has(exports, "allow_trace") || any_has(json_get(claims, "imports"), "allow_trace"),
              "allow_trace is not supported"},
-            {security_jwt_get(claims, "trace") != NULL, "a trace destination is not supported"},
+            {json_get(claims, "trace") != NULL, "a trace destination is not supported"},
         };
         for (size_t i = 0; i < COUNT_OF(ignored); i++)
             if (ignored[i].is_there)
@@ -290,16 +286,16 @@ struct slice nats_operator_token(const struct security_principal *principal)
 /* Finds a signing key and sets *out to its scope; *out stays NULL for an unscoped key. Returns
  * false if the account does not have the key. */
 static bool find_signer(const struct nats_account *account, struct slice issuer,
-                        const struct security_claim **out)
+                        const struct json_node **out)
 {
-    const struct security_claim *keys = account->claims->signing_keys;
+    const struct json_node *keys = account->claims->signing_keys;
     if (slice_equal(issuer, account->name))
         return true;
-    for (const struct security_claim *key = keys ? keys->first : NULL; key; key = key->next) {
-        bool is_scope = key->kind == WIRE_NATS_JSON_OBJECT;
-        if (!slice_equal(is_scope ? security_jwt_text(key, "key") : key->text, issuer))
+    for (const struct json_node *key = keys ? keys->first : NULL; key; key = key->next) {
+        bool is_scope = key->kind == JSON_OBJECT;
+        if (!slice_equal(is_scope ? json_get_string(key, "key") : key->text, issuer))
             continue;
-        *out = is_scope ? security_jwt_get(key, "template") : NULL;
+        *out = is_scope ? json_get(key, "template") : NULL;
         return !is_scope || *out;
     }
     return false;
@@ -307,36 +303,37 @@ static bool find_signer(const struct nats_account *account, struct slice issuer,
 
 bool nats_operator_has_signer(const struct nats_account *account, struct slice key)
 {
-    const struct security_claim *scope = NULL;
+    const struct json_node *scope = NULL;
     return find_signer(account, key, &scope);
 }
 
 /* A user signed by a scoped key must not have its own permissions or limits. */
-static bool has_own_rules(const struct security_claim *claims)
+static bool has_own_rules(const struct json_node *claims)
 {
     static const char *const lists[] = {"src", "times", "allowed_connection_types", "resp"};
     static const char *const sides[] = {"pub", "sub"};
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
-        const struct security_claim *list = security_jwt_get(claims, lists[i]);
+        const struct json_node *list = json_get(claims, lists[i]);
         if (list && list->first)
             return true;
     }
     for (size_t i = 0; i < COUNT_OF(sides); i++) {
-        const struct security_claim *side = security_jwt_get(claims, sides[i]);
-        const struct security_claim *allow = security_jwt_get(side, "allow");
-        const struct security_claim *deny = security_jwt_get(side, "deny");
+        const struct json_node *side = json_get(claims, sides[i]);
+        const struct json_node *allow = json_get(side, "allow");
+        const struct json_node *deny = json_get(side, "deny");
         if ((allow && allow->first) || (deny && deny->first))
             return true;
     }
-    return security_jwt_number(claims, "subs") != 0 || security_jwt_number(claims, "data") != 0 ||
-           security_jwt_number(claims, "payload") != 0 ||
-           security_jwt_text(claims, "times_location").size > 0 ||
-           security_jwt_flag(claims, "bearer_token") || security_jwt_flag(claims, "proxy_required");
+    return json_get_int(claims, "subs") != 0 || json_get_int(claims, "data") != 0 ||
+           json_get_int(claims, "payload") != 0 ||
+           json_get_string(claims, "times_location").size > 0 ||
+           json_is(json_get(claims, "bearer_token"), JSON_TRUE) ||
+           json_is(json_get(claims, "proxy_required"), JSON_TRUE);
 }
 
 static bool is_revoked(const struct nats_account *account, const struct security_jwt *user)
 {
-    const struct security_claim *at = account->claims->revocations;
+    const struct json_node *at = account->claims->revocations;
     for (at = at ? at->first : NULL; at; at = at->next) {
         int64_t until_s;
         if ((slice_equal(at->key, user->subject) || slice_equal_text(at->key, "*")) &&
@@ -360,7 +357,7 @@ struct attempt {
     struct slice name;                  /* the account's name; null until it is parsed */
     const struct nats_account *account; /* NULL if the account is unknown or expired */
     struct security_jwt user;
-    const struct security_claim *rules; /* from the user JWT, or from its signing key's scope */
+    const struct json_node *rules; /* from the user JWT, or from its signing key's scope */
     const struct security_permissions *permissions;
     int64_t expires_ms;
     unsigned trusts; /* enum nats_operator_trust */
@@ -371,13 +368,13 @@ static const char *check_chain(struct attempt *attempt, enum nats_error *out_err
 {
     struct security_jwt *user = &attempt->user;
     int64_t now_s = attempt->given->now_ms / 1000;
-    const struct security_claim *scope = NULL;
+    const struct json_node *scope = NULL;
     const char *why =
         security_jwt_decode(attempt->owner->token, SECURITY_JWT_USER,
                             !(attempt->trusts & NATS_OPERATOR_KNOWN), &attempt->owner->arena, user);
     if (why)
         return why;
-    struct slice name = security_jwt_text(user->nats, "issuer_account");
+    struct slice name = json_get_string(user->nats, "issuer_account");
     attempt->name = name.size > 0 ? name : user->issuer;
     attempt->account = nats_config_account(attempt->config, attempt->name);
     *out_error = NATS_ERROR_ACCOUNT_EXPIRED;
@@ -410,8 +407,8 @@ static const char *check_chain(struct attempt *attempt, enum nats_error *out_err
 /* Checks the connection against the user's restrictions. */
 static const char *check_rules(struct attempt *attempt)
 {
-    const struct security_claim *rules = attempt->rules;
-    bool is_bearer = security_jwt_flag(rules, "bearer_token");
+    const struct json_node *rules = attempt->rules;
+    bool is_bearer = json_is(json_get(rules, "bearer_token"), JSON_TRUE);
     int64_t until_ms;
     if (is_bearer && attempt->account->claims->disallows_bearer)
         return "the account does not allow bearer tokens";
@@ -440,7 +437,7 @@ static bool may_be_fetched(const struct attempt *attempt)
 static int64_t limit_of(const struct attempt *attempt, const char *key)
 {
     return attempt->trusts & NATS_OPERATOR_BY_CALLOUT ? nats_claims_limit(attempt->rules, key)
-                                                      : security_jwt_number(attempt->rules, key);
+                                                      : json_get_int(attempt->rules, key);
 }
 
 /* Takes over the attempt's owner. Returns NULL, or the reason for the log. */

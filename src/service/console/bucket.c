@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 #include "service/console/request.h"
 #include "service/console/state.h"
 
@@ -51,14 +51,14 @@ static void op_free(struct op *op)
 /* Returns the error description in a JetStream reply, or NULL if the reply has no error. */
 static const char *reply_error(struct slice reply, struct arena *arena)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice message = SLICE_NULL;
     bool is_next = false;
-    wire_nats_json_init(&json, reply);
-    while (wire_nats_json_next(&json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
+    json_reader_init(&json, reply);
+    while (json_next(&json, &token)) {
         if (is_next) {
-            enum err err = wire_nats_json_unescape(&token, arena, &message);
+            enum err err = json_unescape(&token, arena, &message);
             message = err ? SLICE_NULL : arena_copy(arena, message);
             return message.data ? (const char *)message.data : "JetStream rejected the request.";
         }

@@ -10,7 +10,7 @@
 #include <strings.h>
 
 #include "lib/base/subject.h"
-#include "lib/wire/nats_json.h"
+#include "lib/json/json.h"
 #include "nats/kick.h"
 #include "nats/report.h"
 
@@ -123,25 +123,11 @@ static void send_reply(struct request *request, const struct text *text)
  * elements without the brackets. */
 static struct slice member_of(struct slice object, const char *name)
 {
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
-    wire_nats_json_init(&json, object);
-    while (wire_nats_json_next(&json, &token) == ERR_OK && token.kind != WIRE_NATS_JSON_DONE) {
-        if (!token.is_key || token.depth != 1 || !slice_equal_text(token.raw, name))
-            continue;
-        if (wire_nats_json_next(&json, &token) != ERR_OK)
-            break;
-        bool is_text = token.kind == WIRE_NATS_JSON_STRING;
-        bool is_list = token.kind == WIRE_NATS_JSON_ARRAY;
-        if (is_list || token.kind == WIRE_NATS_JSON_OBJECT) {
-            size_t start = json.position - !is_list;
-            return wire_nats_json_skip(&json, &token) == ERR_OK
-                       ? slice_make(object.data + start, json.position - is_list - start)
-                       : SLICE_NULL;
-        }
-        return is_text ? slice_make(token.raw.data - 1, token.raw.size + 2) : token.raw;
-    }
-    return SLICE_NULL;
+    struct json_token token;
+    if (!json_find(object, name, &token))
+        return SLICE_NULL;
+    return token.kind == JSON_ARRAY ? slice_make(token.source.data + 1, token.source.size - 2)
+                                    : token.source;
 }
 
 static void add_member(struct text *out, const char *name, struct slice page, const char *from)
@@ -333,30 +319,29 @@ static void add_account(const struct request *request, struct text *query)
 static enum err read_options(struct request *request, struct text *query)
 {
     static const char *const choices[] = {"server_name", "host", "cluster", "domain"};
-    struct wire_nats_json json;
-    struct wire_nats_json_token token;
+    struct json_reader json;
+    struct json_token token;
     struct slice name = SLICE_NULL;
     bool is_exact = slice_equal_text(member_of(request->body, "exact_match"), "true");
-    if (request->body.size > 0 && !wire_nats_json_is_object(request->body))
+    if (request->body.size > 0 && !json_is_object(request->body))
         return ERR_INVALID;
     add_account(request, query);
-    wire_nats_json_init(&json, request->body);
-    while (request->body.size > 0 && wire_nats_json_next(&json, &token) == ERR_OK &&
-           token.kind != WIRE_NATS_JSON_DONE) {
+    json_reader_init(&json, request->body);
+    while (request->body.size > 0 && json_next(&json, &token)) {
         if (token.is_key && token.depth == 1) {
             name = token.raw;
             continue;
         }
         struct slice value = token.raw;
-        bool is_text = token.kind == WIRE_NATS_JSON_STRING;
-        bool is_set = is_text || token.kind == WIRE_NATS_JSON_TRUE ||
-                      (token.kind == WIRE_NATS_JSON_NUMBER && !slice_equal_text(value, "0"));
+        bool is_text = token.kind == JSON_STRING;
+        bool is_set = is_text || token.kind == JSON_TRUE ||
+                      (token.kind == JSON_NUMBER && !slice_equal_text(value, "0"));
         bool is_listed = token.depth == 2 && is_text && !request->account.data &&
                          slice_equal_text(name, "accounts");
         if ((token.depth != 1 && !is_listed) || !is_set || !name.data ||
             slice_equal_text(name, "exact_match"))
             continue;
-        if (is_text && wire_nats_json_unescape(&token, &request->arena, &value) != ERR_OK)
+        if (is_text && json_unescape(&token, &request->arena, &value) != ERR_OK)
             return ERR_NO_MEMORY;
         bool is_choice = false;
         for (size_t i = 0; i < COUNT_OF(choices); i++)
