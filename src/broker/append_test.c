@@ -377,7 +377,8 @@ struct read_call {
 static void read_fn(struct core *core, void *arg)
 {
     struct read_call *r = arg;
-    const struct broker_topic *topic = broker_topic_find(core, SLICE_LITERAL("t"));
+    const struct broker_topic *topic =
+        broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t"));
     broker_read(core, broker_partition_at(topic, r->partition), &r->read);
 }
 

@@ -35,7 +35,8 @@ struct slice broker_authorizer_subject_missing(const struct core *core,
     view.size += 2;
     if (!may_subscribe(permissions, view))
         return view;
-    const struct broker_topic *found = broker_topic_find((struct core *)(uintptr_t)core, topic);
+    const struct broker_topic *found =
+        broker_topic_find((struct core *)(uintptr_t)core, BROKER_SCOPE_LOCAL, topic);
     const struct broker_binding *binding = found ? found->binding : NULL;
     for (size_t i = 0; binding && i < binding->count; i++)
         if (!may_subscribe(permissions, binding->filters[i]))
@@ -52,7 +53,8 @@ static bool may_read_history(const struct core *core, const struct security_prin
                                               {"DIRECT.GET", ""},
                                               {"CONSUMER.CREATE", ""},
                                               {"CONSUMER.CREATE", ".*"}};
-    const struct broker_topic *topic = broker_topic_find((struct core *)(uintptr_t)core, name);
+    const struct broker_topic *topic =
+        broker_topic_find((struct core *)(uintptr_t)core, BROKER_SCOPE_LOCAL, name);
     uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
     struct text subject;
     bool may = false;

@@ -161,7 +161,7 @@ static void open_topic(struct opening *opening, struct slice key, struct slice v
     enum err err = ERR_NO_MEMORY;
     if (fact.settings)
         err = broker_facts_topic_decode(key, value, &fact, opening->diag);
-    if (!err && broker_topic_find(reactor_core(broker->reactor, 0), fact.name))
+    if (!err && broker_topic_find(reactor_core(broker->reactor, 0), BROKER_SCOPE_LOCAL, fact.name))
         err = ERR_CORRUPT; /* a name twice */
     if (!err) {
         broker_topic_config_resolve(fact.settings, opening->settings);
@@ -393,7 +393,8 @@ void broker_close(struct broker *broker)
         broker_leader_close(broker);
     if (core)
         broker_cluster_close(broker);
-    while (core && (topic = broker_topic_after(core, topic ? topic->name : SLICE_NULL))) {
+    while (core && (topic = broker_topic_after(core, BROKER_SCOPE_LOCAL,
+                                               topic ? topic->name : SLICE_NULL))) {
         for (uint32_t i = 0; i < topic->partition_count; i++)
             broker_partition_drop(topic->partitions[i]);
     }

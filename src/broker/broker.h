@@ -100,13 +100,27 @@ struct broker_topic {
     int64_t created_ms;
 };
 
-const struct broker_topic *broker_topic_find(struct core *core, struct slice name);
-const struct broker_topic *broker_topic_find_id(struct core *core, const struct uuid *id);
+/* The topics that a call covers. A cluster member has two sets: its local topics and the cluster's.
+ * A standalone node has only local topics, and every scope selects them. */
+enum broker_scope {
+    BROKER_SCOPE_LOCAL,
+    BROKER_SCOPE_CLUSTER, /* the topics that Kafka clients and the coordinators see */
+    BROKER_SCOPE_BOTH,    /* a cluster topic hides a local topic of the same name */
+};
+
+/* In a cluster topic, a partition is NULL unless this node leads it. */
+const struct broker_topic *broker_topic_find(struct core *core, enum broker_scope scope,
+                                             struct slice name);
+const struct broker_topic *broker_topic_find_id(struct core *core, enum broker_scope scope,
+                                                const struct uuid *id);
+/* Whether this node is a cluster member and the cluster currently has the topic. */
+bool broker_topic_is_in_cluster(struct core *core, const struct broker_topic *topic);
 const struct broker_topic *broker_topic_ref(const struct broker_topic *topic);
 void broker_topic_unref(const struct broker_topic *topic);
 /* This core's topics in name order; start with NULL. Iteration may continue in a later turn, even
  * if topics changed. */
-const struct broker_topic *broker_topic_after(struct core *core, struct slice name);
+const struct broker_topic *broker_topic_after(struct core *core, enum broker_scope scope,
+                                              struct slice name);
 size_t broker_topic_count(struct core *core);
 size_t broker_partition_count_total(struct core *core);
 

@@ -234,7 +234,7 @@ struct fixture_find {
 static inline void fixture_find_fn(struct core *core, void *arg)
 {
     struct fixture_find *find = arg;
-    find->topic = broker_topic_find(core, find->name);
+    find->topic = broker_topic_find(core, BROKER_SCOPE_LOCAL, find->name);
     if (find->topic)
         broker_topic_ref(find->topic);
 }
@@ -288,7 +288,8 @@ struct fixture_append {
 static inline void fixture_append_fn(struct core *core, void *arg)
 {
     struct fixture_append *a = arg;
-    const struct broker_topic *topic = broker_topic_find(core, slice_text(a->topic));
+    const struct broker_topic *topic =
+        broker_topic_find(core, BROKER_SCOPE_LOCAL, slice_text(a->topic));
     CHECK(topic);
     broker_append(core, topic, a->partition, &a->append);
 }

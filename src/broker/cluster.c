@@ -37,27 +37,6 @@ bool broker_cluster_is_new(const struct core *core)
     return broker_core(core)->broker->cluster_changes.is_beginning;
 }
 
-static struct topic_view *view_of(const struct core *core)
-{
-    struct broker_core *here = broker_core(core);
-    return broker_cluster_is_on(core) ? &here->cluster : &here->topics;
-}
-
-const struct broker_topic *broker_cluster_topic(struct core *core, struct slice name)
-{
-    return broker_topic_view_find(view_of(core), name);
-}
-
-const struct broker_topic *broker_cluster_topic_with_id(struct core *core, const struct uuid *id)
-{
-    return broker_topic_view_find_id(view_of(core), id);
-}
-
-const struct broker_topic *broker_cluster_topic_after(struct core *core, struct slice name)
-{
-    return broker_topic_view_after(view_of(core), name);
-}
-
 void broker_cluster_listen(struct core *core, struct broker_topic_listener *listener)
 {
     list_push_back(&broker_core(core)->cluster.listeners, &listener->node);

@@ -24,10 +24,6 @@ bool broker_cluster_is_known(const struct core *core);
 bool broker_cluster_log_config(void *arg, const struct cluster_image *image, struct slice topic,
                                struct store_log_config *out);
 
-/* Like broker_topic_find() and its variants. */
-const struct broker_topic *broker_cluster_topic(struct core *core, struct slice name);
-const struct broker_topic *broker_cluster_topic_with_id(struct core *core, const struct uuid *id);
-const struct broker_topic *broker_cluster_topic_after(struct core *core, struct slice name);
 /* Like broker_topic_listen(), for cluster topics. The listener is also called when this node gains
  * or loses leadership of a partition. It is never called without a cluster. */
 void broker_cluster_listen(struct core *core, struct broker_topic_listener *listener);

@@ -318,7 +318,8 @@ static void sender_delete(struct broker_sender *sender)
 static void sender_run(struct broker_sender *sender)
 {
     struct core *core = core_of(sender);
-    const struct broker_topic *topic = broker_cluster_topic_with_id(core, &sender->topic_id);
+    const struct broker_topic *topic =
+        broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &sender->topic_id);
     if (sender->is_requesting_id || (!sender->batch && list_empty(&sender->waiting)))
         return;
     if (!topic) {
@@ -390,8 +391,9 @@ static void append_serve(struct core *core, struct broker_call *call)
 void broker_cluster_append(struct core *core, const struct broker_topic *topic, int32_t partition,
                            struct broker_append *append)
 {
-    if (!broker_cluster_is_on(core) || !broker_cluster_topic_with_id(core, &topic->id) ||
-        partition < 0 || (uint32_t)partition >= topic->partition_count) {
+    if (!broker_cluster_is_on(core) ||
+        !broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &topic->id) || partition < 0 ||
+        (uint32_t)partition >= topic->partition_count) {
         broker_append(core, topic, partition, append);
         return;
     }

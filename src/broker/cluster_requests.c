@@ -67,7 +67,7 @@ static void marker_done(struct cluster_marker *remote)
 void broker_cluster_marker_write(struct core *core, struct slice name, int32_t partition,
                                  struct broker_marker *marker)
 {
-    const struct broker_topic *topic = broker_cluster_topic(core, name);
+    const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_CLUSTER, name);
     bool is_there = topic && partition >= 0 && (uint32_t)partition < topic->partition_count;
     if (!is_there) {
         broker_call_fail(core, &marker->call, ERR_NOT_FOUND);
@@ -147,7 +147,7 @@ static void topic_poll(struct core *core, struct core_timer *timer)
 {
     struct topic_request *request = CONTAINER_OF(timer, struct topic_request, timer);
     bool is_created = request->wanted.is_created;
-    if (is_created && !broker_cluster_topic(core, request->create->name) &&
+    if (is_created && !broker_topic_find(core, BROKER_SCOPE_CLUSTER, request->create->name) &&
         core_now_ns(core) < request->deadline_ns) {
         core_timer_set(core, timer, core_now_ns(core) + TOPIC_POLL_NS);
         return;
@@ -230,7 +230,8 @@ struct removal_request {
 static void removal_poll(struct core *core, struct core_timer *timer)
 {
     struct removal_request *request = CONTAINER_OF(timer, struct removal_request, timer);
-    if (!request->removal.err && broker_cluster_topic_with_id(core, &request->delete->id) &&
+    if (!request->removal.err &&
+        broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &request->delete->id) &&
         core_now_ns(core) < request->deadline_ns) {
         core_timer_set(core, timer, core_now_ns(core) + TOPIC_POLL_NS);
         return;
@@ -269,7 +270,8 @@ static void removal_arrives(struct core *core, struct core_message *message)
 void broker_cluster_topic_delete(struct core *core, struct broker_topic_delete *delete,
                                  const struct broker_caller *caller)
 {
-    const struct broker_topic *topic = broker_cluster_topic_with_id(core, &delete->id);
+    const struct broker_topic *topic =
+        broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &delete->id);
     if (!broker_cluster_is_on(core) || !topic) {
         broker_topic_delete(core, delete);
         return;

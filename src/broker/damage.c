@@ -55,7 +55,7 @@ static struct broker_partition *partition_find(const struct broker *broker,
                                                const struct broker_topic **out_topic)
 {
     const struct broker_topic *topic =
-        broker_topic_find_id(reactor_core(broker->reactor, 0), &key->topic);
+        broker_topic_find_id(reactor_core(broker->reactor, 0), BROKER_SCOPE_LOCAL, &key->topic);
     *out_topic = topic;
     return topic ? broker_partition_at(topic, (int32_t)key->partition) : NULL;
 }

@@ -4,7 +4,7 @@
 
 static struct broker_partition *partition_of(struct core *core)
 {
-    return broker_partition_at(broker_topic_find(core, SLICE_LITERAL("t")), 0);
+    return broker_partition_at(broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t")), 0);
 }
 
 static struct fixture *started(void)
@@ -38,7 +38,8 @@ static enum err put(struct fixture *f, int64_t producer_id, int32_t sequence)
 
 static void marker_fn(struct core *core, void *arg)
 {
-    broker_marker_write(core, broker_topic_find(core, SLICE_LITERAL("t")), 0, arg);
+    broker_marker_write(core, broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t")), 0,
+                        arg);
 }
 
 static enum err mark(struct fixture *f, int64_t producer_id, bool commit, int64_t *out_offset)

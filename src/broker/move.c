@@ -187,7 +187,8 @@ static void move_continue(struct core *core, struct broker_move *move)
     move->state = MOVE_RELEASING;
     move->left = partition->broker->core_count;
     memset(&partition->traffic, 0, sizeof(partition->traffic));
-    const struct broker_topic *topic = broker_topic_find_id(core, &partition->topic_id);
+    const struct broker_topic *topic =
+        broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &partition->topic_id);
     if (topic)
         broker_partition_settings_set(partition, broker_topic_version_of(topic)->settings);
     if (atomic_load_explicit(&partition->closing, memory_order_relaxed))

@@ -42,7 +42,8 @@ static struct load load;
 
 static inline struct broker_partition *partition_of(struct core *core)
 {
-    const struct broker_topic *topic = broker_topic_find(core, SLICE_LITERAL("t"));
+    const struct broker_topic *topic =
+        broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t"));
     return broker_partition_at(topic, 0);
 }
 
@@ -61,7 +62,8 @@ static inline void writer_send(struct writer *w, unsigned slot)
     append->batch = w->batches[slot];
     append->call.done = writer_done;
     w->sent++;
-    broker_append(w->core, broker_topic_find(w->core, SLICE_LITERAL("t")), 0, append);
+    broker_append(w->core, broker_topic_find(w->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t")), 0,
+                  append);
 }
 
 static inline void writer_done(struct broker_call *call)

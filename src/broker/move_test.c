@@ -61,7 +61,8 @@ static void parked_fn(struct core *core, void *arg)
     for (unsigned i = range[0]; i < range[1]; i++) {
         parked.appends[i].batch = parked.batch;
         parked.appends[i].call.done = parked_done;
-        broker_append(core, broker_topic_find(core, SLICE_LITERAL("t")), 0, &parked.appends[i]);
+        broker_append(core, broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t")), 0,
+                      &parked.appends[i]);
     }
 }
 

@@ -25,7 +25,7 @@ struct check {
 static const struct broker_topic *existing(const struct check *check,
                                            const struct broker_plan_topic *topic)
 {
-    return check->core ? broker_topic_find(check->core, topic->name) : NULL;
+    return check->core ? broker_topic_find(check->core, BROKER_SCOPE_LOCAL, topic->name) : NULL;
 }
 
 static enum err fault_at(struct check *check, enum broker_plan_part part, size_t setting,
@@ -196,9 +196,10 @@ static enum err check_settings(struct check *check, const struct broker_plan_top
 static enum err claim_others(struct check *check)
 {
     const struct broker_topic *topic =
-        check->core ? broker_topic_after(check->core, SLICE_NULL) : NULL;
+        check->core ? broker_topic_after(check->core, BROKER_SCOPE_LOCAL, SLICE_NULL) : NULL;
     enum err err = ERR_OK;
-    for (; topic && !err; topic = broker_topic_after(check->core, topic->name)) {
+    for (; topic && !err;
+         topic = broker_topic_after(check->core, BROKER_SCOPE_LOCAL, topic->name)) {
         const struct broker_plan_topic *planned = map_get(&check->names, topic->name);
         bool is_planned =
             planned && place_of(planned, BROKER_BINDING_NAME) < planned->setting_count;

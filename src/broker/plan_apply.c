@@ -209,7 +209,8 @@ static enum err plan_existing(struct broker_plan_apply *apply,
 static void plan_topic(struct broker_plan_apply *apply)
 {
     const struct broker_plan_topic *topic = &apply->plan->topics[apply->next];
-    const struct broker_topic *now = broker_topic_find(apply->core, topic->name);
+    const struct broker_topic *now =
+        broker_topic_find(apply->core, BROKER_SCOPE_LOCAL, topic->name);
     if (!now && apply->is_making) {
         plan_create(apply, topic);
         return;

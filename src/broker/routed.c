@@ -15,36 +15,6 @@
 #define RETRY_NS         UINT64_C(50000000)  /* retry delay, while waiting for a new leader */
 #define CANCEL_NS        UINT64_C(100000000) /* interval for polling is_cancelled */
 
-/* --- topics ----------------------------------------------------------------------------------- */
-
-const struct broker_topic *broker_routed_topic(struct core *core, struct slice name)
-{
-    const struct broker_topic *topic = broker_cluster_topic(core, name);
-    return topic || !broker_cluster_is_on(core) ? topic : broker_topic_find(core, name);
-}
-
-const struct broker_topic *broker_routed_topic_with_id(struct core *core, const struct uuid *id)
-{
-    const struct broker_topic *topic = broker_cluster_topic_with_id(core, id);
-    return topic || !broker_cluster_is_on(core) ? topic : broker_topic_find_id(core, id);
-}
-
-const struct broker_topic *broker_routed_topic_after(struct core *core, struct slice name)
-{
-    const struct broker_topic *shared = broker_cluster_topic_after(core, name);
-    if (!broker_cluster_is_on(core))
-        return shared;
-    const struct broker_topic *own = broker_topic_after(core, name);
-    if (!shared || !own)
-        return shared ? shared : own;
-    return slice_compare(own->name, shared->name) < 0 ? own : shared;
-}
-
-bool broker_routed_is_cluster_topic(struct core *core, const struct broker_topic *topic)
-{
-    return broker_cluster_is_on(core) && broker_cluster_topic_with_id(core, &topic->id);
-}
-
 /* --- leader and replicas ---------------------------------------------------------------------- */
 
 static bool own_nodes(struct core *core, const struct broker_partition *partition,
@@ -67,7 +37,7 @@ bool broker_routed_nodes(struct core *core, const struct broker_topic *topic, in
 {
     const struct broker *broker = broker_core(core)->broker;
     struct kafka_partition_record found;
-    if (!broker_routed_is_cluster_topic(core, topic))
+    if (!broker_topic_is_in_cluster(core, topic))
         return own_nodes(core, topic->partitions[partition], arena, out);
     const struct cluster_image *image = broker->cluster_ops->metadata(broker->cluster);
     if (!image || !cluster_image_partition(image, &topic->id, partition, arena, &found))
@@ -115,7 +85,7 @@ static int32_t leader_of(const struct broker_routed_call *routed)
 
 static void routed_end(struct broker_routed_call *routed, enum err err)
 {
-    bool is_cluster_topic = broker_routed_is_cluster_topic(routed->core, routed->topic);
+    bool is_cluster_topic = broker_topic_is_in_cluster(routed->core, routed->topic);
     routed->leader =
         is_cluster_topic && (err == ERR_MOVED || err == ERR_ACCESS) ? leader_of(routed) : -1;
     routed->is_here = routed->leader == broker_node_id(broker_of(routed->core));
@@ -275,7 +245,7 @@ static void records_are_read(struct broker_call *call)
     struct broker_routed_call *routed = CONTAINER_OF(call, struct broker_routed_call, read.call);
     const struct broker_read *read = &routed->read;
     bool is_unsure = !call->err && read->limit <= read->offset && read->offset < routed->end &&
-                     broker_routed_is_cluster_topic(routed->core, routed->topic);
+                     broker_topic_is_in_cluster(routed->core, routed->topic);
     local_end(routed, is_unsure ? ERR_MOVED : call->err);
 }
 
@@ -343,7 +313,7 @@ static void local_start(struct broker_routed_call *routed, struct broker_partiti
             .offset_min = routed->from,
             .is_rough = routed->time_ms != BROKER_ROUTED_NEWEST};
         broker_offset_find(core, partition, &routed->find);
-    } else if (broker_routed_is_cluster_topic(core, routed->topic)) {
+    } else if (broker_topic_is_in_cluster(core, routed->topic)) {
         routed->find = (struct broker_offset_find){.call.done = end_is_found,
                                                    .kind = BROKER_OFFSET_LATEST,
                                                    .epoch = BROKER_EPOCH_ANY,
@@ -366,7 +336,7 @@ static void routed_try(struct broker_routed_call *routed)
 {
     const struct broker_topic *topic = routed->topic;
     if (broker_cluster_is_on(routed->core))
-        topic = broker_routed_topic_with_id(routed->core, &topic->id);
+        topic = broker_topic_find_id(routed->core, BROKER_SCOPE_BOTH, &topic->id);
     if (!topic || (uint32_t)routed->partition >= topic->partition_count) {
         routed_end(routed, ERR_NOT_FOUND);
         return;
@@ -471,8 +441,7 @@ static void sizes_request(struct core *core, struct broker_routed_batch *batch)
     for (size_t i = 0; batch->sizes && i < batch->count; i++) {
         struct broker_routed_size *size = &batch->sizes[i];
         const struct broker_topic *topic = batch->list[i].topic;
-        if (topic->partitions[batch->list[i].partition] ||
-            !broker_routed_is_cluster_topic(core, topic))
+        if (topic->partitions[batch->list[i].partition] || !broker_topic_is_in_cluster(core, topic))
             continue;
         *size = (struct broker_routed_size){
             .remote = {.done = size_is_known,

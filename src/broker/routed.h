@@ -1,21 +1,13 @@
-// Topic lookups and partition reads that are routed to the leader, whichever node that is.
+// Partition reads that are routed to the leader, whichever node that is.
 // SPDX-License-Identifier: Apache-2.0
 //
-// On a cluster member these functions cover both the cluster's topics and the local ones. On a
-// standalone node they cover the local topics.
+// These functions run on core 0 and accept both local topics and cluster topics.
 #pragma once
 
 #include <stdatomic.h>
 
 #include "broker/cluster.h"
 #include "lib/base/arena.h"
-
-/* Like broker_topic_find() and its variants, on any core; all other functions here run on core 0. A
- * cluster topic hides a local topic of the same name. In a cluster topic, a partition is NULL if
- * another node leads it. */
-const struct broker_topic *broker_routed_topic(struct core *core, struct slice name);
-const struct broker_topic *broker_routed_topic_with_id(struct core *core, const struct uuid *id);
-const struct broker_topic *broker_routed_topic_after(struct core *core, struct slice name);
 
 /* --- Leader and replicas of a partition --- */
 struct broker_routed_nodes {
@@ -32,9 +24,8 @@ NODISCARD bool broker_routed_nodes(struct core *core, const struct broker_topic 
 /* Whether this node's replica of a cluster's partition has damaged records. */
 bool broker_routed_is_replica_damaged(struct core *core, const struct broker_topic *topic,
                                       int32_t partition);
-/* An upper bound on the partitions of the topics that broker_routed_topic_after() lists. */
+/* An upper bound on the partitions of the topics in BROKER_SCOPE_BOTH. */
 size_t broker_routed_partition_count(struct core *core);
-bool broker_routed_is_cluster_topic(struct core *core, const struct broker_topic *topic);
 
 /* --- Records and offsets of a partition --- */
 enum broker_routed_op { BROKER_ROUTED_READ, BROKER_ROUTED_TIME, BROKER_ROUTED_ENDS };

@@ -335,7 +335,7 @@ static void refresh_serve(struct core *core, struct broker_call *call)
     struct owner *owner = broker_owner_of(core);
     const struct broker_topic *topic;
     list_remove(&call->node);
-    while ((topic = broker_topic_after(core, owner->refresh_name))) {
+    while ((topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, owner->refresh_name))) {
         if (refresh_topic(core, topic))
             return;
         memcpy(owner->refresh_bytes, topic->name.data, topic->name.size);

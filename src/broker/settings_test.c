@@ -148,8 +148,9 @@ static void said_fn(struct core *core, void *arg)
     if (said->for_broker)
         broker_settings_each(core, false, said_entry, said);
     else
-        broker_topic_config_each(core, broker_topic_find(core, SLICE_LITERAL("t")), said_entry,
-                                 said);
+        broker_topic_config_each(core,
+                                 broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t")),
+                                 said_entry, said);
 }
 
 static struct said describe(struct fixture *f, unsigned core, const char *name, bool for_broker)

@@ -233,19 +233,51 @@ const struct broker_topic *broker_topic_view_after(struct topic_view *view, stru
     return node ? CONTAINER_OF(node, struct view_entry, node)->topic : NULL;
 }
 
-const struct broker_topic *broker_topic_find(struct core *core, struct slice name)
+static struct topic_view *view_first(struct broker_core *here, enum broker_scope scope)
 {
-    return broker_topic_view_find(&broker_core(core)->topics, name);
+    return scope != BROKER_SCOPE_LOCAL && here->broker->cluster ? &here->cluster : &here->topics;
 }
 
-const struct broker_topic *broker_topic_find_id(struct core *core, const struct uuid *id)
+/* Whether the local topics are searched after view_first(). */
+static bool has_second_view(const struct broker_core *here, enum broker_scope scope)
 {
-    return broker_topic_view_find_id(&broker_core(core)->topics, id);
+    return scope == BROKER_SCOPE_BOTH && here->broker->cluster;
 }
 
-const struct broker_topic *broker_topic_after(struct core *core, struct slice name)
+const struct broker_topic *broker_topic_find(struct core *core, enum broker_scope scope,
+                                             struct slice name)
 {
-    return broker_topic_view_after(&broker_core(core)->topics, name);
+    struct broker_core *here = broker_core(core);
+    const struct broker_topic *topic = broker_topic_view_find(view_first(here, scope), name);
+    if (!topic && has_second_view(here, scope))
+        topic = broker_topic_view_find(&here->topics, name);
+    return topic;
+}
+
+const struct broker_topic *broker_topic_find_id(struct core *core, enum broker_scope scope,
+                                                const struct uuid *id)
+{
+    struct broker_core *here = broker_core(core);
+    const struct broker_topic *topic = broker_topic_view_find_id(view_first(here, scope), id);
+    if (!topic && has_second_view(here, scope))
+        topic = broker_topic_view_find_id(&here->topics, id);
+    return topic;
+}
+
+const struct broker_topic *broker_topic_after(struct core *core, enum broker_scope scope,
+                                              struct slice name)
+{
+    struct broker_core *here = broker_core(core);
+    const struct broker_topic *topic = broker_topic_view_after(view_first(here, scope), name);
+    const struct broker_topic *local =
+        has_second_view(here, scope) ? broker_topic_view_after(&here->topics, name) : NULL;
+    return local && (!topic || slice_compare(local->name, topic->name) < 0) ? local : topic;
+}
+
+bool broker_topic_is_in_cluster(struct core *core, const struct broker_topic *topic)
+{
+    struct broker_core *here = broker_core(core);
+    return here->broker->cluster && broker_topic_view_find_id(&here->cluster, &topic->id);
 }
 
 size_t broker_topic_count(struct core *core)

@@ -177,7 +177,7 @@ enum err broker_topic_put(struct core *core, const struct topic_put *put)
 enum err broker_topic_lock(struct core *core, const struct uuid *id, struct broker_call *call,
                            const struct broker_topic **out)
 {
-    *out = broker_topic_find_id(core, id);
+    *out = broker_topic_find_id(core, BROKER_SCOPE_LOCAL, id);
     return *out ? broker_owner_lock(core, (*out)->name, call) : ERR_NOT_FOUND;
 }
 
@@ -225,7 +225,7 @@ static void delete_serve(struct core *core, struct broker_call *call)
         return;
     const struct broker_topic_delete *ask = CONTAINER_OF(call, struct broker_topic_delete, call);
     if (broker_settings_now(core)->delete_topic_enable ||
-        is_left_over(broker_topic_find_id(core, &ask->id))) {
+        is_left_over(broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &ask->id))) {
         delete_begin(core, call);
         return;
     }

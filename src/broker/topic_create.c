@@ -260,7 +260,7 @@ static enum err create_locked(struct core *core, struct broker_topic_create *cre
                               struct topic_settings *settings, bool *out_begun)
 {
     struct owner *owner = broker_owner_of(core);
-    if (broker_topic_find(core, create->name))
+    if (broker_topic_find(core, BROKER_SCOPE_LOCAL, create->name))
         return ERR_EXISTS;
     if (!create->internal && !budget_admits(reactor_budget(core_reactor(core))))
         return ERR_NO_MEMORY;
@@ -292,7 +292,7 @@ static void create_serve(struct core *core, struct broker_call *call)
     if (!broker_owner_begin(core, call))
         return;
     enum err err = create_check_name(create);
-    if (!err && broker_topic_find(core, create->name))
+    if (!err && broker_topic_find(core, BROKER_SCOPE_LOCAL, create->name))
         err = ERR_EXISTS;
     if (!err)
         err = create_check_counts(core, create);

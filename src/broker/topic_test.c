@@ -216,7 +216,8 @@ static void walk_fn(struct core *core, void *arg)
     struct walk *walk = arg;
     const struct broker_topic *topic = NULL;
     size_t at = 0;
-    while ((topic = broker_topic_after(core, topic ? topic->name : SLICE_NULL))) {
+    while (
+        (topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic ? topic->name : SLICE_NULL))) {
         CHECK(at + topic->name.size + 2 < sizeof(walk->names));
         memcpy(walk->names + at, topic->name.data, topic->name.size);
         at += topic->name.size;

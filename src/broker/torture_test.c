@@ -145,7 +145,7 @@ static void topics_create(struct life *life)
 static const struct broker_topic *topic_of(struct life *life, enum topic topic)
 {
     const struct broker_topic *found =
-        broker_topic_find(life->core, slice_text(topics[topic].name));
+        broker_topic_find(life->core, BROKER_SCOPE_LOCAL, slice_text(topics[topic].name));
     assert_non_null(found);
     return found;
 }

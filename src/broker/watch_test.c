@@ -20,7 +20,7 @@ static void watching_done(struct broker_call *call)
 
 static struct broker_partition *partition_of(struct core *core)
 {
-    return broker_partition_at(broker_topic_find(core, SLICE_LITERAL("t")), 0);
+    return broker_partition_at(broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t")), 0);
 }
 
 static void arm_fn(struct core *core, void *arg)

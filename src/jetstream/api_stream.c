@@ -198,7 +198,8 @@ static void adoption_checked(void *arg, const struct jetstream_api_error *api_er
     struct change *change = arg;
     struct jetstream_request *request = change->request;
     struct jetstream *js = request->js;
-    const struct broker_topic *topic = broker_topic_find_id(js->core, &change->alter.topic_id);
+    const struct broker_topic *topic =
+        broker_topic_find_id(js->core, BROKER_SCOPE_LOCAL, &change->alter.topic_id);
     if (!api_error && topic && !jetstream_stream_find(request->account, change->config->name)) {
         topic_alter(change, topic);
     } else {
@@ -270,8 +271,9 @@ static bool subjects_overlap(const struct jetstream_account *account,
                                       stream->config->subjects, stream->config->subject_count))
             return true;
     const struct broker_topic *topic =
-        account == account->js->global ? broker_topic_after(core, SLICE_NULL) : NULL;
-    for (; topic; topic = broker_topic_after(core, topic->name))
+        account == account->js->global ? broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL)
+                                       : NULL;
+    for (; topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         if (topic->binding && !slice_equal(topic->name, config->name) &&
             jetstream_overlap_between(config->subjects, config->subject_count,
                                       topic->binding->filters, topic->binding->count))
@@ -287,7 +289,7 @@ static const struct broker_topic *topic_of(const struct jetstream_account *accou
     text_init(&name);
     const struct broker_topic *topic =
         jetstream_account_topic(account, stream, &name) && !name.failed
-            ? broker_topic_find(account->js->core, text_slice(&name))
+            ? broker_topic_find(account->js->core, BROKER_SCOPE_LOCAL, text_slice(&name))
             : NULL;
     text_deinit(&name);
     return topic;
@@ -403,7 +405,7 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
     }
     struct change *change = change_new(request, config);
     const struct broker_topic *topic =
-        change ? broker_topic_find(js->core, text_slice(&change->topic)) : NULL;
+        change ? broker_topic_find(js->core, BROKER_SCOPE_LOCAL, text_slice(&change->topic)) : NULL;
     if (change && topic)
         topic_adopt(change, topic);
     else if (change)

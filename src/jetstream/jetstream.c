@@ -122,7 +122,7 @@ static void delete_leftovers(struct jetstream *js)
 static void delete_legacy_topic(struct jetstream *js)
 {
     struct slice name = SLICE_LITERAL(JETSTREAM_CHECKPOINT_LEGACY_TOPIC);
-    const struct broker_topic *topic = broker_topic_find(js->core, name);
+    const struct broker_topic *topic = broker_topic_find(js->core, BROKER_SCOPE_LOCAL, name);
     if (topic)
         delete_topic(js, topic);
 }
@@ -199,8 +199,8 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     js->topics.changed = topic_changed;
     broker_topic_listen(core, &js->topics);
     enum err err = jetstream_account_open(js);
-    const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
-    for (; topic && !err; topic = broker_topic_after(core, topic->name))
+    const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
+    for (; topic && !err; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         if (topic->stream_config)
             jetstream_stream_start(js, topic);
     if (err) {

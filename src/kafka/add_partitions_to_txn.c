@@ -52,7 +52,8 @@ static bool add_topic(struct add_part *part,
                       const struct kafka_add_partitions_to_txn_response_topic *out)
 {
     bool ok = true;
-    const struct broker_topic *topic = broker_cluster_topic(part->request->core, out->name);
+    const struct broker_topic *topic =
+        broker_topic_find(part->request->core, BROKER_SCOPE_CLUSTER, out->name);
     for (size_t i = 0; i < out->results_by_partition_count; i++) {
         int32_t index = out->results_by_partition[i].partition_index;
         int16_t code = add_validate(part, topic, out->name, index);

@@ -146,7 +146,8 @@ static void produce_requests_overlap_and_keep_their_order(void **state)
 /* How many records partition 0 of t has, durable or not. */
 static int64_t end_of(struct peer *p)
 {
-    const struct broker_topic *topic = broker_topic_find(p->core, SLICE_LITERAL("t"));
+    const struct broker_topic *topic =
+        broker_topic_find(p->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t"));
     return topic->partitions[0]->log->end;
 }
 

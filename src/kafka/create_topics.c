@@ -55,7 +55,8 @@ static void config_add(void *arg, const struct config_entry *entry)
 static void made_each(const struct topics_create *made, config_entry_fn fn, void *arg)
 {
     struct core *core = made->request->core;
-    const struct broker_topic *topic = broker_topic_find_id(core, &made->create.out_id);
+    const struct broker_topic *topic =
+        broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &made->create.out_id);
     if (made->create.out_settings)
         broker_topic_config_each_of(core, made->create.out_settings, fn, arg);
     else if (topic)

@@ -102,9 +102,10 @@ static bool dirs_fill(struct kafka_request *request)
     if (!state->topics)
         return false;
     bool ok = true;
-    const struct broker_topic *topic = all ? broker_topic_after(request->core, SLICE_NULL) : NULL;
+    const struct broker_topic *topic =
+        all ? broker_topic_after(request->core, BROKER_SCOPE_LOCAL, SLICE_NULL) : NULL;
     for (; topic && ok && state->topic_count < count;
-         topic = broker_topic_after(request->core, topic->name))
+         topic = broker_topic_after(request->core, BROKER_SCOPE_LOCAL, topic->name))
         ok = !kafka_account_has(request, SECURITY_ACL_TOPIC, topic->name) ||
              dirs_topic_add(request, topic, NULL);
     for (size_t i = 0; !all && ok && i < count; i++) {

@@ -127,11 +127,12 @@ static void fill_all(struct page *page, bool *out_rejected)
 {
     struct core *core = page->request->core;
     struct slice from = page->asked.cursor ? page->asked.cursor->topic_name : SLICE_NULL;
-    const struct broker_topic *topic = from.data ? broker_topic_find(core, from) : NULL;
+    const struct broker_topic *topic =
+        from.data ? broker_topic_find(core, BROKER_SCOPE_LOCAL, from) : NULL;
     if (!topic)
-        topic = broker_topic_after(core, from);
+        topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, from);
     for (; topic && page->response.topics_count < page->capacity;
-         topic = broker_topic_after(core, topic->name))
+         topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         if (!kafka_authorizer_topic(page->request, SECURITY_ACL_DESCRIBE, topic->name) &&
             !topic_fill(page, topic, out_rejected))
             return;
@@ -149,7 +150,7 @@ static void fill_requested(struct page *page, bool *out_rejected)
         if (again ||
             (page->asked.cursor && slice_compare(name, page->asked.cursor->topic_name) < 0))
             continue;
-        const struct broker_topic *topic = broker_topic_find(core, name);
+        const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_LOCAL, name);
         int16_t refused = kafka_authorizer_topic(page->request, SECURITY_ACL_DESCRIBE, name);
         if (refused)
             topic = NULL;

@@ -87,7 +87,7 @@ static void ids_name_topics_from_version_13_on(void **state)
     peer_create(p, "t", 1);
     produce(p, "t", 0, 10);
     ask_make(&ask, "t", 1);
-    ask.topic.topic_id = broker_topic_find(p->core, SLICE_LITERAL("t"))->id;
+    ask.topic.topic_id = broker_topic_find(p->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t"))->id;
     assert_int_equal(fetch_one(p, &ask, 18, &response)->error_code, KAFKA_NONE);
     assert_true(response.responses[0].partitions[0].records.bytes.size > 0);
     struct kafka_produce_request *request = peer_produce(p, "", -1, peer_batch(p, 10));
@@ -407,7 +407,7 @@ static void topics_are_deleted_by_name_or_id(void **state)
     peer_create(p, "b", 2);
     struct kafka_delete_topics_request_topic topics[] = {
         {.name = SLICE_LITERAL("a")},
-        {.topic_id = broker_topic_find(p->core, SLICE_LITERAL("b"))->id},
+        {.topic_id = broker_topic_find(p->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("b"))->id},
         {.name = SLICE_LITERAL("c")},
         {.name = SLICE_NULL},
         {.name = SLICE_LITERAL("a")},

@@ -50,7 +50,8 @@ static void add_all(const struct kafka_request *request, struct resources *state
     struct slice name;
     switch (type) {
     case KAFKA_RESOURCE_TOPIC:
-        while ((topic = broker_topic_after(core, topic ? topic->name : SLICE_NULL)))
+        while ((topic =
+                    broker_topic_after(core, BROKER_SCOPE_LOCAL, topic ? topic->name : SLICE_NULL)))
             if (kafka_account_has(request, SECURITY_ACL_TOPIC, topic->name))
                 add(state, type, topic->name);
         break;

@@ -119,9 +119,10 @@ static bool fill_all(struct kafka_request *request, struct kafka_metadata_respon
     response->topics = kafka_request_alloc(request, count, sizeof(*response->topics));
     if (!response->topics)
         return false;
-    const struct broker_topic *topic = broker_topic_after(request->core, SLICE_NULL);
+    const struct broker_topic *topic =
+        broker_topic_after(request->core, BROKER_SCOPE_LOCAL, SLICE_NULL);
     for (; topic && response->topics_count < count;
-         topic = broker_topic_after(request->core, topic->name)) {
+         topic = broker_topic_after(request->core, BROKER_SCOPE_LOCAL, topic->name)) {
         if (kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE, topic->name))
             continue; /* hidden */
         struct kafka_metadata_response_topic *out = &response->topics[response->topics_count++];

@@ -129,7 +129,8 @@ static bool part_is_refused(const struct share_state *state, struct share_call_p
 {
     const struct kafka_request *request = state->request;
     const struct broker_topic *topic = kafka_topic_find_id(request, &part->topic_id);
-    bool is_foreign = !topic && broker_topic_find_id(request->core, &part->topic_id);
+    bool is_foreign =
+        !topic && broker_topic_find_id(request->core, BROKER_SCOPE_LOCAL, &part->topic_id);
     if (!is_foreign && !kafka_authorizer_topic_by_id(request, SECURITY_ACL_READ, topic))
         return false;
     part->err = is_foreign ? ERR_NOT_FOUND : ERR_ACCESS;

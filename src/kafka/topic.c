@@ -41,7 +41,7 @@ static bool is_hidden(const struct core *core)
 
 const struct broker_topic *kafka_topic_named(struct core *core, struct slice name)
 {
-    return is_hidden(core) ? NULL : broker_cluster_topic(core, name);
+    return is_hidden(core) ? NULL : broker_topic_find(core, BROKER_SCOPE_CLUSTER, name);
 }
 
 bool kafka_topic_has(const struct broker_topic *topic, int32_t index)
@@ -68,8 +68,9 @@ const struct broker_topic *kafka_topic_find(const struct kafka_request *request,
 const struct broker_topic *kafka_topic_find_id(const struct kafka_request *request,
                                                const struct uuid *id)
 {
-    return is_hidden(request->core) ? NULL
-                                    : own(request, broker_cluster_topic_with_id(request->core, id));
+    return is_hidden(request->core)
+               ? NULL
+               : own(request, broker_topic_find_id(request->core, BROKER_SCOPE_CLUSTER, id));
 }
 
 struct broker_partition *kafka_topic_partition(const struct kafka_request *request,

@@ -83,8 +83,9 @@ enum err nats_bound_open(struct nats_core *home)
     if (!home->bound_interest)
         return ERR_NO_MEMORY;
     enum err err = ERR_OK;
-    const struct broker_topic *topic = broker_topic_after(home->core, SLICE_NULL);
-    for (; topic && !err; topic = broker_topic_after(home->core, topic->name))
+    const struct broker_topic *topic =
+        broker_topic_after(home->core, BROKER_SCOPE_LOCAL, SLICE_NULL);
+    for (; topic && !err; topic = broker_topic_after(home->core, BROKER_SCOPE_LOCAL, topic->name))
         if (topic->binding)
             err = bound_add(home, topic);
     home->bound_listener.changed = changed;

@@ -59,7 +59,8 @@ static struct crowd crowd;
 
 static void partition_hop(struct core *core)
 {
-    const struct broker_topic *topic = broker_topic_find(core, SLICE_LITERAL("v"));
+    const struct broker_topic *topic =
+        broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("v"));
     struct broker_partition *partition = topic ? broker_partition_at(topic, 0) : NULL;
     unsigned to = (unsigned)(core_random(core) % CORES);
     if (partition && to != core_id(core) && broker_partition_home(partition) == core_id(core) &&

@@ -160,10 +160,11 @@ static void streams_clear(struct nats_streams *streams)
 static void streams_load(struct nats_streams *streams)
 {
     struct core *core = streams->home->core;
-    const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
+    const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
     streams_clear(streams);
     streams->is_incomplete = false;
-    for (; topic && !streams->is_incomplete; topic = broker_topic_after(core, topic->name))
+    for (; topic && !streams->is_incomplete;
+         topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         streams->is_incomplete =
             topic->stream_config && stream_add(streams, topic) == ERR_NO_MEMORY;
 }

@@ -244,10 +244,11 @@ static bool walk_wants_all(struct nats_live *live, const struct want *want,
 static const struct broker_topic *walk_topic_after(struct core *core, struct want *want,
                                                    struct slice name)
 {
-    const struct broker_topic *topic = want->is_in_cluster ? NULL : broker_topic_after(core, name);
+    const struct broker_topic *topic =
+        want->is_in_cluster ? NULL : broker_topic_after(core, BROKER_SCOPE_LOCAL, name);
     if (topic || !broker_cluster_is_on(core))
         return topic;
-    topic = broker_cluster_topic_after(core, want->is_in_cluster ? name : SLICE_NULL);
+    topic = broker_topic_after(core, BROKER_SCOPE_CLUSTER, want->is_in_cluster ? name : SLICE_NULL);
     want->is_in_cluster = true;
     return topic;
 }
@@ -256,10 +257,8 @@ static const struct broker_topic *walk_topic(struct core *core, struct want *wan
 {
     struct slice name = slice_make(want->topic, want->topic_size);
     bool is_there = want->partition > 0 || want->is_one;
-    const struct broker_topic *topic = NULL;
-    if (is_there)
-        topic =
-            want->is_in_cluster ? broker_cluster_topic(core, name) : broker_topic_find(core, name);
+    enum broker_scope scope = want->is_in_cluster ? BROKER_SCOPE_CLUSTER : BROKER_SCOPE_LOCAL;
+    const struct broker_topic *topic = is_there ? broker_topic_find(core, scope, name) : NULL;
     if (topic && want->partition < topic->partition_count && !want->is_over)
         return topic;
     if (want->is_one)
@@ -365,7 +364,7 @@ static bool want_one(struct nats_live *live, struct want *want)
         broker_subject_parse(live->home->nats->view_prefix, filter, memory, &name, &partition) !=
             BROKER_SUBJECT_PARTITION)
         return true;
-    const struct broker_topic *topic = broker_routed_topic(live->home->core, name);
+    const struct broker_topic *topic = broker_topic_find(live->home->core, BROKER_SCOPE_BOTH, name);
     if (topic && (uint32_t)partition < topic->partition_count && nats_view_shows(topic))
         want->is_refused = !want_partition(live, topic, partition, -1);
     return false;
@@ -440,7 +439,8 @@ static void cluster_changed(struct broker_topic_listener *listener,
 {
     struct nats_live *live = CONTAINER_OF(listener, struct nats_live, cluster_listener);
     struct core *core = live->home->core;
-    bool is_old = broker_cluster_is_new(core) || (topic && broker_topic_find(core, topic->name));
+    bool is_old = broker_cluster_is_new(core) ||
+                  (topic && broker_topic_find(core, BROKER_SCOPE_LOCAL, topic->name));
     partitions_changed(live, before, topic, is_old ? -1 : 0);
 }
 

@@ -33,11 +33,11 @@ static void a_topic_that_becomes_bound_takes_turns(void **state)
     peer_expect(p, "PONG");
     struct broker_setting_change change = {.name = SLICE_LITERAL("nats.subjects"),
                                            .value = SLICE_LITERAL("x.*")};
-    struct broker_settings_alter alter = {.call.done = peer_done,
-                                          .topic_id =
-                                              broker_topic_find(p->core, SLICE_LITERAL("t"))->id,
-                                          .changes = &change,
-                                          .change_count = 1};
+    struct broker_settings_alter alter = {
+        .call.done = peer_done,
+        .topic_id = broker_topic_find(p->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t"))->id,
+        .changes = &change,
+        .change_count = 1};
     broker_settings_alter(p->core, &alter);
     until_readers(p, PARTITIONS);
     PEER_UNTIL(p, !alter.call.done);

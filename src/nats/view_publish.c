@@ -451,7 +451,8 @@ static void created(struct broker_call *call)
     struct creation *creation = CONTAINER_OF(call, struct creation, create.call);
     struct nats_conn *conn = creation->conn;
     enum err err = call->err;
-    const struct broker_topic *topic = broker_routed_topic(conn->home->core, creation->create.name);
+    const struct broker_topic *topic =
+        broker_topic_find(conn->home->core, BROKER_SCOPE_BOTH, creation->create.name);
     if (topic) {
         append_message(conn, &creation->request, topic, false);
         nats_view_publish_flush(conn);
@@ -508,7 +509,7 @@ void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_req
                "records must be published to the subject of their topic");
         return;
     }
-    const struct broker_topic *topic = broker_routed_topic(core, name);
+    const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_BOTH, name);
     if (topic)
         append_message(conn, request, topic, false);
     else if (!broker_cluster_is_known(core))

@@ -124,7 +124,7 @@ static void unknown_topics_follow_the_setting(void **state)
     come_in(p);
     publish(p, "kafka.new r", "", "x");
     assert_answer(p, "\"code\":404,");
-    assert_null(broker_topic_find(p->core, SLICE_LITERAL("new")));
+    assert_null(broker_topic_find(p->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("new")));
     peer_free(p);
 }
 
@@ -132,7 +132,8 @@ static void unknown_topics_follow_the_setting(void **state)
 static uint16_t newest_attributes(struct peer *p, const char *topic)
 {
     struct batch_header header;
-    const struct broker_topic *found = broker_topic_find(p->core, slice_text(topic));
+    const struct broker_topic *found =
+        broker_topic_find(p->core, BROKER_SCOPE_LOCAL, slice_text(topic));
     assert_non_null(found);
     struct store_log *log = broker_partition_at(found, 0)->log;
     assert_true(log && log->count > 0);

@@ -270,14 +270,15 @@ static void reader_watch(struct nats_core *home, struct nats_reader *reader)
 /* The newest version of its topic: others may be bound to it. */
 static void reader_renew(struct nats_core *home, struct nats_reader *reader)
 {
-    const struct broker_topic *now = broker_routed_topic_with_id(home->core, &reader->topic->id);
+    const struct broker_topic *now =
+        broker_topic_find_id(home->core, BROKER_SCOPE_BOTH, &reader->topic->id);
     if (!now) {
         reader->is_gone = reader->is_ending = true;
     } else if (now != reader->topic) {
         broker_topic_unref(reader->topic);
         reader->topic = broker_topic_ref(now);
     }
-    if (broker_routed_topic(home->core, reader->topic->name) != reader->topic)
+    if (broker_topic_find(home->core, BROKER_SCOPE_BOTH, reader->topic->name) != reader->topic)
         reader->subject_size = 0; /* the cluster has a topic of that name now */
 }
 

@@ -91,7 +91,8 @@ static void what_is_gone_is_told(void **state)
     append(p, 1);
     append(p, 2);
     struct broker_trim trim = {.call.done = peer_done, .offset = 2};
-    const struct broker_topic *topic = broker_topic_find(p->core, SLICE_LITERAL("t"));
+    const struct broker_topic *topic =
+        broker_topic_find(p->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t"));
     broker_trim(p->core, broker_partition_at(topic, 0), &trim);
     PEER_UNTIL(p, !trim.call.done);
     assert_int_equal(trim.call.err, ERR_OK);
@@ -107,8 +108,9 @@ static void a_reader_ends_with_its_topic_and_the_next_of_the_name_has_another(vo
     append(p, 0);
     expect_record(p, 0);
     assert_false(list_empty(&p->nats->cores[0].readers));
-    struct broker_topic_delete ask = {.call.done = peer_done,
-                                      .id = broker_topic_find(p->core, SLICE_LITERAL("t"))->id};
+    struct broker_topic_delete ask = {
+        .call.done = peer_done,
+        .id = broker_topic_find(p->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t"))->id};
     broker_topic_delete(p->core, &ask);
     PEER_UNTIL(p, !ask.call.done);
     assert_int_equal(ask.call.err, ERR_OK);
@@ -140,7 +142,8 @@ static void turn_homes(struct peer *p, unsigned count)
 
 static struct broker_partition *partition_of(struct peer *p)
 {
-    return broker_partition_at(broker_topic_find(p->core, SLICE_LITERAL("t")), 0);
+    return broker_partition_at(broker_topic_find(p->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("t")),
+                               0);
 }
 
 static void move_to(struct peer *p, unsigned to)

@@ -6,7 +6,8 @@
 struct slice nats_view_subject(struct core *core, struct slice prefix,
                                const struct broker_topic *topic, int32_t partition, uint8_t *memory)
 {
-    const struct broker_topic *seen = prefix.data ? broker_routed_topic(core, topic->name) : NULL;
+    const struct broker_topic *seen =
+        prefix.data ? broker_topic_find(core, BROKER_SCOPE_BOTH, topic->name) : NULL;
     if (!prefix.data || (seen && !uuid_equal(&seen->id, &topic->id)))
         return SLICE_NULL;
     return broker_subject_view(prefix, topic->name, partition, memory);

@@ -81,7 +81,7 @@ static enum err topic_take(struct statelog *log)
     struct slice name = slice_text(log->ops->topic);
     bool is_shared = statelog_is_shared(log);
     const struct broker_topic *topic =
-        is_shared ? broker_cluster_topic(log->core, name) : broker_topic_find(log->core, name);
+        broker_topic_find(log->core, is_shared ? BROKER_SCOPE_CLUSTER : BROKER_SCOPE_LOCAL, name);
     if (!topic)
         return ERR_NOT_FOUND;
     if (log->partitions)

@@ -32,7 +32,8 @@ void jetstream_checkpoint_open(struct jetstream *js)
     text_init(&cleaning.path);
     text_init(&cleaning.gone);
     bool is_known = true;
-    bool is_earlier = broker_topic_find(js->core, SLICE_LITERAL(JETSTREAM_CHECKPOINT_LEGACY_TOPIC));
+    bool is_earlier = broker_topic_find(js->core, BROKER_SCOPE_LOCAL,
+                                        SLICE_LITERAL(JETSTREAM_CHECKPOINT_LEGACY_TOPIC));
     struct jetstream_account *account = is_earlier ? NULL : jetstream_account_after(js, NULL);
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);

@@ -331,7 +331,8 @@ static void offset_next(struct report *report)
         const struct group_offset *offset = &report->offsets[report->offset];
         struct labels labels = {report->list.groups[report->group].group_id, offset->topic,
                                 offset->partition};
-        const struct broker_topic *topic = broker_routed_topic(report->core, offset->topic);
+        const struct broker_topic *topic =
+            broker_topic_find(report->core, BROKER_SCOPE_BOTH, offset->topic);
         struct broker_partition *partition =
             topic ? broker_partition_at(topic, offset->partition) : NULL;
         if (!slice_equal(offset->topic, report->summed_topic))
@@ -470,7 +471,7 @@ static int64_t replica_count(struct core *core, const struct broker_topic *topic
     struct broker_routed_nodes nodes;
     struct arena arena;
     arena_init(&arena, 0);
-    bool is_known = broker_routed_is_cluster_topic(core, topic) &&
+    bool is_known = broker_topic_is_in_cluster(core, topic) &&
                     broker_routed_nodes(core, topic, 0, &arena, &nodes);
     arena_deinit(&arena);
     return is_known ? (int64_t)nodes.replica_count : 1;
@@ -505,7 +506,7 @@ static void partition_is_known(struct broker_call *call)
         add_line(report, FAMILY_SIZE, &labels, (int64_t)state->size_bytes);
         add_line(report, FAMILY_OFFLINE, &labels, state->offline);
     }
-    if (!call->err && broker_routed_is_cluster_topic(report->core, report->topic)) {
+    if (!call->err && broker_topic_is_in_cluster(report->core, report->topic)) {
         add_line(report, FAMILY_DAMAGED, &labels,
                  broker_routed_is_replica_damaged(report->core, report->topic, labels.partition));
         add_replicas(report, &labels);
@@ -594,7 +595,7 @@ static void topic_next(struct report *report)
         if (old)
             topic_finish(report);
         const struct broker_topic *topic =
-            broker_routed_topic_after(report->core, old ? old->name : SLICE_NULL);
+            broker_topic_after(report->core, BROKER_SCOPE_BOTH, old ? old->name : SLICE_NULL);
         report->topic = NULL;
         if (topic)
             topic_begin(report, topic);

@@ -36,7 +36,7 @@ static int32_t leader_of(struct console_group_state *info, const struct broker_t
 
 static struct topic *topic_add(struct console_group_state *info, struct slice name)
 {
-    const struct broker_topic *found = broker_routed_topic(info->core, name);
+    const struct broker_topic *found = broker_topic_find(info->core, BROKER_SCOPE_BOTH, name);
     struct topic *topic = arena_alloc_array(&info->arena, 1, sizeof(*topic));
     if (!topic)
         return NULL;
@@ -84,7 +84,8 @@ static void add_assignment(void *arg, struct slice name, int32_t partition)
 
 static void take_part(struct console_group_state *info, const struct group_part *part)
 {
-    const struct broker_topic *topic = broker_routed_topic_with_id(info->core, &part->topic);
+    const struct broker_topic *topic =
+        broker_topic_find_id(info->core, BROKER_SCOPE_BOTH, &part->topic);
     if (topic)
         add_assignment(info, topic->name, part->index);
 }
@@ -336,7 +337,8 @@ static void on_share_starts(struct broker_call *call)
     struct share_start_call *starts = &info->offsets.starts;
     for (size_t i = 0; !call->err && i < starts->part_count; i++) {
         const struct share_start *part = &starts->parts[i];
-        const struct broker_topic *topic = broker_routed_topic_with_id(info->core, &part->topic_id);
+        const struct broker_topic *topic =
+            broker_topic_find_id(info->core, BROKER_SCOPE_BOTH, &part->topic_id);
         if (topic && !part->err)
             take_committed(info, topic->name, part->index, part->start, part->lag);
     }
@@ -365,7 +367,7 @@ static void offsets_fetch(struct console_group_state *info)
 static const struct broker_topic *topic_find(const struct console_group_state *info)
 {
     const struct group_why_partition *p = &info->why.partitions[info->next];
-    return broker_routed_topic(info->core, p->topic);
+    return broker_topic_find(info->core, BROKER_SCOPE_BOTH, p->topic);
 }
 
 static void partition_end(struct console_group_state *info)

@@ -76,8 +76,8 @@ static void request_done(struct console_request *request, enum err err)
 static const struct broker_topic *find_bound(const struct console *console, struct slice subject)
 {
     struct core *core = reactor_core(console->options.reactor, 0);
-    const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
-    for (; topic; topic = broker_topic_after(core, topic->name)) {
+    const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
+    for (; topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name)) {
         const struct broker_subject_place place = {
             .prefix = console->options.view_prefix,
             .bound = topic->binding ? topic->binding->filters : NULL,

@@ -135,7 +135,7 @@ static bool is_allowed(struct core *core, const struct commit *commit)
 
 static void start(struct core *core, struct commit *commit)
 {
-    const struct broker_topic *topic = broker_routed_topic(core, commit->topic);
+    const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_BOTH, commit->topic);
     bool may = is_allowed(core, commit);
     commit->core = core;
     enum err err = may && topic ? read_offsets(commit, topic) : ERR_OK;

@@ -285,7 +285,8 @@ static void start(struct console *console, const struct params *params, struct a
     arena_init(&arena, 0);
     console_caller(call, &caller);
     struct slice name = broker_tenant_topic(caller.principal, params->topic, &arena);
-    const struct broker_topic *topic = name.data ? broker_routed_topic(core, name) : NULL;
+    const struct broker_topic *topic =
+        name.data ? broker_topic_find(core, BROKER_SCOPE_BOTH, name) : NULL;
     const char *error = topic ? validate(params, topic) : NULL;
     if (!broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_WRITE, name))
         admin_refuse(call, 403, "You are not authorized to write to this topic.");

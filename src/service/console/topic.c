@@ -100,8 +100,9 @@ static const char *validate_for_cluster(struct core *core, const struct change *
         return NULL;
     if (broker_tenant_is(change->caller.principal))
         return "Topics of accounts cannot be created in a cluster.";
-    return broker_routed_topic(core, change->stored) ? "A topic with this name already exists."
-                                                     : NULL;
+    return broker_topic_find(core, BROKER_SCOPE_BOTH, change->stored)
+               ? "A topic with this name already exists."
+               : NULL;
 }
 
 void console_topic_create(void *arg, struct slice query, struct admin_call *call)
@@ -144,7 +145,7 @@ void console_topic_delete(void *arg, struct slice query, struct admin_call *call
     struct change *change = change_new(console, query, call, SECURITY_ACL_DELETE);
     if (!change)
         return;
-    const struct broker_topic *topic = broker_routed_topic(core, change->stored);
+    const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_BOTH, change->stored);
     if (!topic || !broker_tenant_has_topic(admin_principal(call), change->stored)) {
         admin_refuse(call, 404, "The topic does not exist.");
         change_free(change);

@@ -96,7 +96,7 @@ static struct slice name_of(struct slice query, uint8_t *memory)
 static const struct broker_topic *find_topic(const struct join *join, struct slice name,
                                              struct admin_call *call)
 {
-    const struct broker_topic *topic = broker_topic_find(join->core, name);
+    const struct broker_topic *topic = broker_topic_find(join->core, BROKER_SCOPE_LOCAL, name);
     if (!topic || topic->internal) {
         admin_refuse(call, 404, "The node has no local topic with this name.");
         return NULL;
@@ -215,7 +215,8 @@ enum err join_open(const struct join_options *options, struct join **out)
     list_for_each (node, &join->joining->all) {
         const struct cluster_joining_topic *joiner =
             LIST_ENTRY(node, struct cluster_joining_topic, node);
-        const struct broker_topic *topic = broker_topic_find_id(join->core, &joiner->from);
+        const struct broker_topic *topic =
+            broker_topic_find_id(join->core, BROKER_SCOPE_LOCAL, &joiner->from);
         if (topic && joiner->has_moved)
             broker_topic_seal(topic, true);
         else if (topic)

@@ -151,7 +151,7 @@ static void read_next(struct join_offsets *offsets)
 void join_offsets_start(struct join_offsets *offsets)
 {
     const struct broker_topic *topic =
-        broker_topic_find(offsets->core, SLICE_LITERAL("__consumer_offsets"));
+        broker_topic_find(offsets->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("__consumer_offsets"));
     map_init(&offsets->found, core_random(offsets->core));
     offsets->partition = 0;
     offsets->read.offset = 0;

@@ -153,9 +153,9 @@ static void topic_next(struct plan *plan)
     struct join *join = plan->join;
     const struct broker_topic *before = plan->topic;
     const struct broker_topic *next =
-        broker_topic_after(join->core, before ? before->name : SLICE_NULL);
+        broker_topic_after(join->core, BROKER_SCOPE_LOCAL, before ? before->name : SLICE_NULL);
     while (next && next->internal)
-        next = broker_topic_after(join->core, next->name);
+        next = broker_topic_after(join->core, BROKER_SCOPE_LOCAL, next->name);
     if (next && before)
         text_add_text(&plan->text, ",");
     plan->topic = next ? broker_topic_ref(next) : NULL;

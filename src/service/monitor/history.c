@@ -535,8 +535,9 @@ enum err monitor_history_open(const struct monitor_history_options *options,
     map_init(&history->entries, core_random(core));
     map_init(&history->totals, core_random(core));
     /* The records of existing topics were written before the start. */
-    for (const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL); topic;
-         topic = broker_topic_after(core, topic->name))
+    for (const struct broker_topic *topic =
+             broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
+         topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         (void)total_add(history, topic->name);
     core_timer_init(&history->timer, step_begin);
     core_timer_set(core, &history->timer, history->stepped_ns + NS_PER_S);

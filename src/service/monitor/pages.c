@@ -276,8 +276,8 @@ static const char *complaint(const struct monitor_pages *pages)
         return "the server is starting: creating the topics of the configuration";
     if (store_lacks_space(pages->options.store))
         return "the disk is full, so writes are refused";
-    const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
-    for (; topic; topic = broker_topic_after(core, topic->name))
+    const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
+    for (; topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         for (uint32_t i = 0; i < topic->partition_count; i++)
             if (broker_partition_is_offline(topic->partitions[i]))
                 return "partitions are offline after a failed disk write";
@@ -307,8 +307,8 @@ static void add_warning(const struct monitor_pages *pages, struct text *out)
     struct core *core = reactor_core(pages->options.reactor, 0);
     struct damages damages = {.count = 0};
     text_init(&damages.words);
-    const struct broker_topic *topic = broker_topic_after(core, SLICE_NULL);
-    for (; topic; topic = broker_topic_after(core, topic->name))
+    const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
+    for (; topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         for (uint32_t i = 0; i < topic->partition_count; i++) {
             struct broker_span damage = broker_damage_of(topic->partitions[i]);
             damage_name(&damages, topic->name, i, damage.first, damage.next);

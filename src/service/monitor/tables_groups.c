@@ -287,7 +287,8 @@ static void place_next(struct walk *walk)
     looks->count = 0;
     for (; walk->place < walk->place_count && looks->count < STEP_PLACES; walk->place++) {
         const struct place *place = &walk->places[walk->place];
-        const struct broker_topic *topic = broker_routed_topic(walk->core, place->topic);
+        const struct broker_topic *topic =
+            broker_topic_find(walk->core, BROKER_SCOPE_BOTH, place->topic);
         if (!topic || (uint32_t)place->partition >= topic->partition_count ||
             !may_describe(walk, SECURITY_ACL_TOPIC, place->topic))
             continue;
@@ -322,7 +323,7 @@ static void subscribe_named(void *arg, struct slice name, int32_t partition)
 {
     struct walk *walk = arg;
     if (name.data && broker_account_is_shared(walk->name, name))
-        subscribe(walk, broker_routed_topic(walk->core, name));
+        subscribe(walk, broker_topic_find(walk->core, BROKER_SCOPE_BOTH, name));
 }
 
 /* Allocates count places, plus one for each partition of the subscribed topics. */
@@ -386,7 +387,8 @@ static void on_share_starts(struct broker_call *call)
     places_alloc(walk, count);
     for (size_t i = 0; i < count && walk->places; i++) {
         const struct share_start *part = &starts->parts[i];
-        const struct broker_topic *topic = broker_routed_topic_with_id(walk->core, &part->topic_id);
+        const struct broker_topic *topic =
+            broker_topic_find_id(walk->core, BROKER_SCOPE_BOTH, &part->topic_id);
         if (topic && !part->err)
             place_add(walk, topic->name, part->index, part->start);
     }
@@ -433,9 +435,10 @@ static void consumers_are_described(struct broker_call *call)
     for (int64_t i = 0; i < walk->members; i++) {
         const struct group_beat_member *member = &walk->describe.consumer.members[i];
         for (size_t t = 0; t < member->topic_count; t++)
-            subscribe(walk, broker_routed_topic(walk->core, member->topics[t]));
+            subscribe(walk, broker_topic_find(walk->core, BROKER_SCOPE_BOTH, member->topics[t]));
         for (size_t p = 0; p < member->assignment_count; p++)
-            subscribe(walk, broker_routed_topic_with_id(walk->core, &member->assignment[p].topic));
+            subscribe(walk, broker_topic_find_id(walk->core, BROKER_SCOPE_BOTH,
+                                                 &member->assignment[p].topic));
     }
     arena_deinit(&walk->describe.consumer.arena);
     fetch_offsets(walk);
@@ -457,9 +460,10 @@ static void streams_are_described(struct broker_call *call)
     for (size_t i = 0; walk->members > 0 && i < topology->count; i++) {
         const struct streams_subtopology *part = &topology->items[i];
         for (size_t t = 0; t < part->source_count; t++)
-            subscribe(walk, broker_routed_topic(walk->core, part->sources[t]));
+            subscribe(walk, broker_topic_find(walk->core, BROKER_SCOPE_BOTH, part->sources[t]));
         for (size_t t = 0; t < part->repartition_count; t++)
-            subscribe(walk, broker_routed_topic(walk->core, part->repartitions[t].name));
+            subscribe(walk,
+                      broker_topic_find(walk->core, BROKER_SCOPE_BOTH, part->repartitions[t].name));
     }
     arena_deinit(&walk->describe.streams.arena);
     fetch_offsets(walk);

@@ -47,11 +47,12 @@ static bool differs_in_case(struct slice a, struct slice b)
 static const struct broker_topic *find(struct core *core, const struct query_source *source,
                                        struct slice name)
 {
-    const struct broker_topic *found = broker_routed_topic(core, name);
+    const struct broker_topic *found = broker_topic_find(core, BROKER_SCOPE_BOTH, name);
     const struct broker_topic *topic = NULL;
     if (found)
         return found;
-    while ((topic = broker_routed_topic_after(core, topic ? topic->name : SLICE_NULL))) {
+    while (
+        (topic = broker_topic_after(core, BROKER_SCOPE_BOTH, topic ? topic->name : SLICE_NULL))) {
         if (!differs_in_case(topic->name, name) || !may_read(core, source, topic->name))
             continue;
         if (found)
@@ -318,7 +319,8 @@ static void suggest_run(struct core *core, struct query_core_call *core_call)
     struct arena arena;
     arena_init(&arena, 0);
     nearest_init(&nearest, suggest->name);
-    while ((topic = broker_routed_topic_after(core, topic ? topic->name : SLICE_NULL))) {
+    while (
+        (topic = broker_topic_after(core, BROKER_SCOPE_BOTH, topic ? topic->name : SLICE_NULL))) {
         if (!may_read(core, suggest->source, topic->name))
             continue;
         struct slice name = broker_tenant_plain(principal, topic->name, memory);

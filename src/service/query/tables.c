@@ -91,7 +91,7 @@ static void add_topic(const struct walk *walk, const struct broker_topic *topic)
     query_rows_add_integer(rows, topic->internal);
     query_rows_add_text(rows, topic->binding ? slice_text(topic->binding->text) : SLICE_NULL);
     add_number(rows, walk->written, walk->has_unknown);
-    query_rows_add_integer(rows, broker_routed_is_cluster_topic(walk->core, topic));
+    query_rows_add_integer(rows, broker_topic_is_in_cluster(walk->core, topic));
 }
 
 static void add_look(struct walk *walk, const struct broker_routed_call *look)
@@ -133,12 +133,12 @@ static const struct broker_topic *walk_topic(struct walk *walk)
 {
     struct slice name = walk->name_size > 0 ? slice_make(walk->name, walk->name_size) : SLICE_NULL;
     const struct broker_topic *topic =
-        walk->partition > 0 ? broker_routed_topic(walk->core, name) : NULL;
+        walk->partition > 0 ? broker_topic_find(walk->core, BROKER_SCOPE_BOTH, name) : NULL;
     if (topic && walk->partition < topic->partition_count)
         return topic;
     walk->partition = 0;
     do {
-        topic = broker_routed_topic_after(walk->core, name);
+        topic = broker_topic_after(walk->core, BROKER_SCOPE_BOTH, name);
         name = topic ? topic->name : SLICE_NULL;
     } while (topic && !may_describe(walk->core, walk->rows, name, SECURITY_ACL_DESCRIBE));
     if (topic) {
@@ -214,7 +214,8 @@ static void add_setting(void *arg, const struct config_entry *entry)
 static void fill_settings(void *arg, struct core *core, struct query_rows *rows)
 {
     struct setting_rows to = {.rows = rows};
-    while ((to.topic = broker_routed_topic_after(core, to.topic ? to.topic->name : SLICE_NULL)))
+    while ((to.topic = broker_topic_after(core, BROKER_SCOPE_BOTH,
+                                          to.topic ? to.topic->name : SLICE_NULL)))
         if (may_describe(core, rows, to.topic->name, SECURITY_ACL_DESCRIBE_CONFIGS))
             broker_topic_config_each(core, to.topic, add_setting, &to);
     query_rows_end(rows);

@@ -178,7 +178,8 @@ static void remote_poll(struct core *core, struct core_timer *timer)
 static void partition_watch(struct core *core, struct query_tail *tail,
                             const struct query_source *source, uint32_t index)
 {
-    const struct broker_topic *now = broker_routed_topic_with_id(core, &source->topic->id);
+    const struct broker_topic *now =
+        broker_topic_find_id(core, BROKER_SCOPE_BOTH, &source->topic->id);
     struct broker_partition *partition =
         broker_partition_at(now ? now : source->topic, (int32_t)index);
     int64_t high = source->spans[index].high;

@@ -207,7 +207,8 @@ static void records_append(struct schemas *schemas)
 static void topic_created(struct broker_call *call)
 {
     struct schemas *schemas = CONTAINER_OF(call, struct schemas, create.call);
-    const struct broker_topic *topic = broker_topic_find(schemas->core, schemas->name);
+    const struct broker_topic *topic =
+        broker_topic_find(schemas->core, BROKER_SCOPE_LOCAL, schemas->name);
     if (!topic) {
         fail(schemas, 50001, call->diag.text[0] ? call->diag.text : err_text(call->err));
         return;
@@ -323,7 +324,8 @@ static void read_done(struct broker_call *call)
 /* Looks up the topic, which may have been deleted and recreated. */
 static void topic_refresh(struct schemas *schemas)
 {
-    const struct broker_topic *topic = broker_topic_find(schemas->core, schemas->name);
+    const struct broker_topic *topic =
+        broker_topic_find(schemas->core, BROKER_SCOPE_LOCAL, schemas->name);
     if (schemas->topic && (!topic || !uuid_equal(&topic->id, &schemas->topic->id))) {
         uint64_t seed = schemas->state.seed;
         schemas_state_deinit(&schemas->state);
@@ -385,7 +387,7 @@ void schemas_load(struct schemas *schemas)
 {
     schemas->load = (struct schemas_job){
         .request = {.method = SLICE_LITERAL("GET"), .path = SLICE_LITERAL("/")}, .done = loaded};
-    if (broker_topic_find(schemas->core, schemas->name))
+    if (broker_topic_find(schemas->core, BROKER_SCOPE_LOCAL, schemas->name))
         schemas_serve(schemas, &schemas->load);
 }
 

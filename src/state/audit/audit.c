@@ -203,7 +203,8 @@ static void write_next(struct audit *audit)
     struct core *core = audit->core;
     if (audit->is_busy || list_empty(&audit->queue))
         return;
-    const struct broker_topic *topic = broker_topic_find(core, SLICE_LITERAL(AUDIT_TOPIC));
+    const struct broker_topic *topic =
+        broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL(AUDIT_TOPIC));
     audit->is_busy = true;
     broker_hold(core);
     if (!topic) {

@@ -36,18 +36,20 @@ static bool topic_describe(const struct broker_topic *topic, struct consumer_top
 
 static bool env_topic_named(struct consumer_env *env, struct slice name, struct consumer_topic *out)
 {
-    return topic_describe(broker_cluster_topic(groups_of(env)->core, name), out);
+    return topic_describe(broker_topic_find(groups_of(env)->core, BROKER_SCOPE_CLUSTER, name), out);
 }
 
 static bool env_topic_with_id(struct consumer_env *env, const struct uuid *id,
                               struct consumer_topic *out)
 {
-    return topic_describe(broker_cluster_topic_with_id(groups_of(env)->core, id), out);
+    return topic_describe(broker_topic_find_id(groups_of(env)->core, BROKER_SCOPE_CLUSTER, id),
+                          out);
 }
 
 static bool env_topic_after(struct consumer_env *env, struct slice name, struct consumer_topic *out)
 {
-    return topic_describe(broker_cluster_topic_after(groups_of(env)->core, name), out);
+    return topic_describe(broker_topic_after(groups_of(env)->core, BROKER_SCOPE_CLUSTER, name),
+                          out);
 }
 
 _Static_assert(CONSUMER_WORD_SIZE_MAX >= BROKER_TOPIC_NAME_SIZE_MAX, "room for every topic");

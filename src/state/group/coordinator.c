@@ -139,7 +139,8 @@ enum statelog_entry_result group_coordinator_enter(struct core *core, struct bro
 
 uint32_t group_partition(struct core *core, struct slice group_id)
 {
-    const struct broker_topic *topic = broker_cluster_topic(core, SLICE_LITERAL(GROUP_TOPIC));
+    const struct broker_topic *topic =
+        broker_topic_find(core, BROKER_SCOPE_CLUSTER, SLICE_LITERAL(GROUP_TOPIC));
     int32_t count = topic ? (int32_t)topic->partition_count
                           : broker_settings_now(core)->offsets_topic_num_partitions;
     return statelog_partition_of(group_id, (uint32_t)count);

@@ -282,7 +282,8 @@ static void commit_done(void *arg, enum err err)
 static enum err offset_check(const struct group_offset_commit *commit,
                              const struct group_entry *entry, const struct group_offset *offset)
 {
-    const struct broker_topic *topic = broker_cluster_topic(commit->private, offset->topic);
+    const struct broker_topic *topic =
+        broker_topic_find(commit->private, BROKER_SCOPE_CLUSTER, offset->topic);
     struct group_part part = {.index = offset->partition};
     if (entry->streams) {
         int32_t index = offset->partition;

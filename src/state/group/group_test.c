@@ -366,7 +366,8 @@ static void crowd_fn(struct core *core, void *arg)
 static size_t batch_count(struct fixture *f)
 {
     struct core *core = reactor_core(f->reactor, 0);
-    const struct broker_topic *topic = broker_topic_find(core, SLICE_LITERAL("__consumer_offsets"));
+    const struct broker_topic *topic =
+        broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("__consumer_offsets"));
     return topic->partitions[0]->log->count;
 }
 

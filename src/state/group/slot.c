@@ -131,8 +131,8 @@ bool group_slot_is_void(const struct group_entry *entry, const struct group_slot
 {
     if (!slot->value || uuid_is_zero(&slot->value->value.topic_id))
         return false;
-    const struct broker_topic *topic =
-        broker_cluster_topic(entry->partition->groups->core, group_slot_topic(slot));
+    const struct broker_topic *topic = broker_topic_find(
+        entry->partition->groups->core, BROKER_SCOPE_CLUSTER, group_slot_topic(slot));
     return !topic || !uuid_equal(&topic->id, &slot->value->value.topic_id);
 }
 

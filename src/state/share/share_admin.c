@@ -131,7 +131,8 @@ static void start_summed(struct share_state_request *ask)
     const struct cluster_share share = ask->share;
     struct core *core = ask->shares->core;
     struct share_start *part = admin_ask_free(ask);
-    const struct broker_topic *topic = broker_cluster_topic_with_id(core, &part->topic_id);
+    const struct broker_topic *topic =
+        broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &part->topic_id);
     struct broker_partition *led = topic ? broker_partition_at(topic, part->index) : NULL;
     part->err = share.err;
     part->start = share.err ? -1 : share.start;
@@ -157,7 +158,8 @@ static void start_sum(struct core *core, struct share_start_call *call, struct s
                                         .topic_id = part->topic_id,
                                         .partition = part->index,
                                         .leader_epoch = -1};
-    const struct broker_topic *topic = broker_cluster_topic_with_id(core, &part->topic_id);
+    const struct broker_topic *topic =
+        broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &part->topic_id);
     part->call = call;
     part->start = part->lag = -1;
     part->err = ERR_OK;
@@ -175,7 +177,8 @@ static void start_describe(struct core *core, struct share_start_call *call,
 {
     const struct share_group *group =
         share_coordinator_group(share_coordinator_get(core), call->group_id, false);
-    const struct broker_topic *topic = broker_topic_find_id(core, &part->topic_id);
+    const struct broker_topic *topic =
+        broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &part->topic_id);
     const struct share_cursor *cursor =
         group ? share_cursor_find(group, &part->topic_id, part->index) : NULL;
     part->call = call;

@@ -76,8 +76,9 @@ static void meeting_beat(struct broker_call *call)
 static void meeting_set_fn(struct core *core, void *arg)
 {
     struct meeting *m = arg;
-    m->part = (struct share_start){.topic_id = broker_topic_find(core, SLICE_LITERAL("orders"))->id,
-                                   .start = 0};
+    m->part = (struct share_start){
+        .topic_id = broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL("orders"))->id,
+        .start = 0};
     m->topic.id = m->part.topic_id;
     m->set = (struct share_start_call){.call.done = meeting_set,
                                        .group_id = SLICE_LITERAL("g"),

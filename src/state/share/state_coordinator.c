@@ -334,7 +334,8 @@ static void call_serve(struct core *core, struct broker_call *call)
     if (statelog_enter(&share_coordinator_get(core)->state_log, call, key, false, &base) ==
         STATELOG_WAIT)
         return;
-    const struct broker_topic *topic = broker_cluster_topic_with_id(core, &share->topic_id);
+    const struct broker_topic *topic =
+        broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &share->topic_id);
     bool is_there =
         topic && share->partition >= 0 && (uint32_t)share->partition < topic->partition_count;
     if (!base || (!is_there && share->verb != CLUSTER_SHARE_DELETE)) {

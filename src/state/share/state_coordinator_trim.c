@@ -79,7 +79,7 @@ static enum err batch_fill(struct share_state_partition *partition, struct state
     while (!err && build_size(&batch->builder->build) < BATCH_SIZE_GOAL &&
            (node = list_first(&partition->trim.todo))) {
         struct state_entry *state = LIST_ENTRY(node, struct state_entry, node);
-        if (!broker_cluster_topic_with_id(core, &state->of.topic_id)) {
+        if (!broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &state->of.topic_id)) {
             share_state_coordinator_free(partition, state);
             continue;
         }

@@ -59,7 +59,7 @@ static void on_retry_timer(struct core *core, struct core_timer *timer)
 static bool is_local(struct share_state_request *request)
 {
     const struct broker_topic *topic =
-        broker_cluster_topic(request->shares->core, SLICE_LITERAL(SHARE_TOPIC));
+        broker_topic_find(request->shares->core, BROKER_SCOPE_CLUSTER, SLICE_LITERAL(SHARE_TOPIC));
     const struct cluster_share *share = &request->share;
     if (!topic)
         return false;

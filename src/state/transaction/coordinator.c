@@ -82,7 +82,8 @@ static enum err part_open(struct core *core)
     core_timer_init(&transactions->start_again, start_timer);
     core_slot_set(core, CORE_SLOT_TRANSACTION, transactions);
     group_coordinator_above(core)->check = transaction_check;
-    transactions->is_starting = broker_topic_find(core, SLICE_LITERAL(TRANSACTION_TOPIC)) != NULL;
+    transactions->is_starting =
+        broker_topic_find(core, BROKER_SCOPE_LOCAL, SLICE_LITERAL(TRANSACTION_TOPIC)) != NULL;
     if (transactions->is_starting)
         core_task_post(core, &transactions->start);
     return ERR_OK;
