@@ -154,6 +154,7 @@ static enum err add_next(struct snapshot *snapshot)
         snapshot->has_end = true;
         return add(snapshot, &(struct jetstream_backup_item){.kind = JETSTREAM_BACKUP_END});
     }
+    list_remove(&snapshot->wait.node); /* an ack resumes the backup during a read, too */
     enum err err = jetstream_read_get(stream, seq, true, &snapshot->wait, &found);
     if (err == ERR_AGAIN)
         return err;
