@@ -17,9 +17,10 @@
 
 /* State of a request with several responses. Allocated in the request's arena. */
 struct jetstream_direct {
-    const struct jetstream_stream *stream;
+    const struct jetstream_stream *stream; /* not a reference; only compared */
+    int64_t created_ns;                    /* detects a recreated stream at the same address */
     struct jetstream_request_get params;
-    struct jetstream_filter *filter; /* for a batch */
+    struct jetstream_filter *filter; /* for a batch; freed before a wait: the stream may close */
     uint64_t *lasts;                 /* sequences for multi_last, ascending */
     size_t last_count;
     size_t at;
@@ -164,17 +165,24 @@ static const char *begin_lasts(struct jetstream_request *request, struct jetstre
     return status;
 }
 
+/* Returns false if out of memory. */
+static bool filter_open(struct jetstream_stream *stream, struct jetstream_direct *direct)
+{
+    struct slice name = direct->params.next_by_subject;
+    if (name.size == 0)
+        name = SLICE_LITERAL(">");
+    direct->filter = jetstream_filter_new(stream->index, &name, 1);
+    return direct->filter;
+}
+
 static const char *begin_batch(struct jetstream_stream *stream, struct jetstream_direct *direct)
 {
     const struct jetstream_request_get *params = &direct->params;
-    struct slice all = SLICE_LITERAL(">");
-    struct slice name = params->next_by_subject.size > 0 ? params->next_by_subject : all;
     uint64_t from = params->seq;
     if (params->has_start_time)
         from =
             jetstream_index_at_time(stream->index, jetstream_time_start_ms(params->start_time_ns));
-    direct->filter = jetstream_filter_new(stream->index, &name, 1);
-    if (!direct->filter)
+    if (!filter_open(stream, direct))
         return "500 insufficient resources";
     bool is_past_end = params->has_start_time && from == 0;
     direct->seq = is_past_end ? 0 : jetstream_filter_next(direct->filter, MAX(from, UINT64_C(1)));
@@ -227,6 +235,8 @@ static void get_many(struct jetstream_request *request, struct jetstream_stream 
         enum err err = wait ? jetstream_read_get(stream, direct->seq, !direct->lasts, wait, &found)
                             : ERR_NO_MEMORY;
         if (err == ERR_AGAIN) {
+            jetstream_filter_free(direct->filter);
+            direct->filter = NULL;
             request->js->bus->ops->flush(request->js->bus);
             return;
         }
@@ -273,18 +283,26 @@ static struct jetstream_stream *direct_stream(struct jetstream_request *request,
     return jetstream_stream_enter(stream, request) ? stream : NULL;
 }
 
+/* Continues after a wait. If the stream was reopened or replaced, the client must retry. */
+static void resume_many(struct jetstream_request *request, struct jetstream_stream *stream)
+{
+    struct jetstream_direct *direct = request->direct;
+    if (direct->stream != stream || direct->created_ns != stream->created_ns)
+        jetstream_api_no_responders(request);
+    else if (direct->lasts || filter_open(stream, direct))
+        get_many(request, stream);
+    else
+        direct_end(request, "500 insufficient resources");
+}
+
 void jetstream_api_direct_get(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = direct_stream(request, &rest);
     struct jetstream_request_get params;
     if (!stream)
         return;
-    if (request->direct && request->direct->stream == stream) {
-        get_many(request, stream);
-        return;
-    }
-    if (request->direct) { /* a different mirror serves the stream now; the client must retry */
-        jetstream_api_no_responders(request);
+    if (request->direct) {
+        resume_many(request, stream);
         return;
     }
     const char *status =
@@ -307,6 +325,7 @@ void jetstream_api_direct_get(struct jetstream_request *request, struct slice re
     }
     direct->params = params;
     direct->stream = stream;
+    direct->created_ns = stream->created_ns;
     request->direct = direct;
     status = params.multi_last_count > 0 ? begin_lasts(request, stream, direct)
                                          : begin_batch(stream, direct);

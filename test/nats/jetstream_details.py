@@ -259,6 +259,50 @@ class Domain(jetstream.StreamCase):
                       client.flush())
 
 
+@unittest.skipIf(jetstream.IS_ORIGINAL, "requests do not wait for reads in nats-server")
+class WaitingForReads(jetstream.StreamCase):
+    COUNT = 200
+    BATCH = json.dumps({"seq": 1, "batch": COUNT})
+
+    def filled(self, name):
+        """Creates a stream that takes many reads, and more than the read cache holds."""
+        client = self.client()
+        client.must(f"STREAM.CREATE.{name}", {"name": name, "allow_direct": True})
+        for _ in range(self.COUNT):
+            client.request(name, os.urandom(150_000))
+        return client
+
+    def test_the_stream_is_deleted_during_a_batched_get(self):
+        client = self.filled("GONE")
+        for _ in range(50):  # no subscriber slows these down
+            client.publish("$JS.API.DIRECT.GET.GONE", self.BATCH, reply="nobody")
+        sid = client.ask("$JS.API.DIRECT.GET.GONE", self.BATCH)
+        client.must("STREAM.DELETE.GONE")
+        while not (status := client.next(sid).status):
+            pass
+        self.assertIn(status, ("503", "204 EOB"))
+        self.assertNotIn("GONE", client.must("STREAM.NAMES")["streams"] or [])
+
+    def test_backups_wait_for_the_same_reads(self):
+        client = self.filled("SHARED")
+        running = {client.subscribe(f"backup.{number}") for number in range(4)}
+        for number in range(4):
+            client.publish("$JS.API.STREAM.SNAPSHOT.SHARED", json.dumps(
+                {"deliver_subject": f"backup.{number}", "chunk_size": 32768}))
+        get, sequences = client.ask("$JS.API.DIRECT.GET.SHARED", self.BATCH), []
+        running.add(get)
+        while running:
+            message = client.read()
+            if message.sid == get and message.data:
+                sequences.append(int(message.header("Nats-Sequence")))
+            if message.reply:
+                client.publish(message.reply)
+            if message.status:
+                self.assertEqual(message.status[:3], "204")
+                running.remove(message.sid)
+        self.assertEqual(sequences, list(range(1, self.COUNT + 1)))
+
+
 @unittest.skipIf(jetstream.IS_ORIGINAL, "nats-server has no memory budget")
 class FullMemory(jetstream.StreamCase):
     memory = "32mib"
