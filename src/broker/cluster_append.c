@@ -212,17 +212,29 @@ static const char *message_of(enum err err, const char *error_text)
     return "";
 }
 
+/* Ends a batch whose outcome is unknown. The next batch gets a new producer id. */
+static void batch_abandon(struct broker_sender *sender)
+{
+    sender->producer_id = -1;
+    batch_end(sender, ERR_TIMEOUT, 0,
+              "the partition's leader did not acknowledge the message; it may have been written");
+}
+
 /* A batch that may have been written is retried until a leader gives a definite result or the
- * deadline passes. */
+ * deadline passes. The rejection of a retry says nothing about the earlier attempts, so the records
+ * are not rebatched, and the batch's sequence numbers are not reused. */
 static void batch_result(struct broker_sender *sender, enum err err, int64_t base_offset,
                          const char *error_text)
 {
     bool is_refused = is_permanent(err) || err == ERR_OFFLINE || err == ERR_LIMIT ||
                       err == ERR_DISK_FULL || err == ERR_NO_MEMORY;
+    bool is_in_doubt = sender->may_be_written && (err == ERR_SEQUENCE || is_permanent(err));
     if (err == ERR_OK) {
         sender->sequence =
             (int32_t)(((uint32_t)sender->sequence + sender->record_count) & (uint32_t)INT32_MAX);
         batch_end(sender, ERR_OK, base_offset, "");
+    } else if (is_in_doubt) {
+        batch_abandon(sender);
     } else if (err == ERR_SEQUENCE && !is_overdue(sender)) {
         sender->producer_id = -1; /* the leader has lost this producer's state: get a new id */
         batch_return(sender);
@@ -233,10 +245,7 @@ static void batch_result(struct broker_sender *sender, enum err err, int64_t bas
     } else if (is_permanent(err) || (is_refused && !sender->may_be_written)) {
         batch_end(sender, err, 0, message_of(err, error_text));
     } else if (is_overdue(sender)) {
-        sender->producer_id = -1;
-        batch_end(
-            sender, ERR_TIMEOUT, 0,
-            "the partition's leader did not acknowledge the message; it may have been written");
+        batch_abandon(sender);
     } else {
         sender->may_be_written |= !is_refused;
         core_timer_set(core_of(sender), &sender->timer, core_now_ns(core_of(sender)) + RETRY_NS);

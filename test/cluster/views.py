@@ -14,6 +14,7 @@ from lib import nats
 
 READ, WRITE = 3, 4  # ACL operations
 NOT_LEADER, NOT_ENOUGH_REPLICAS, TIMED_OUT, TOO_LARGE = 6, 19, 7, 10
+NOT_AUTHORIZED, OUT_OF_ORDER, UNKNOWN_PRODUCER = 29, 45, 59
 
 
 class ViewsTest(unittest.TestCase):
@@ -90,6 +91,25 @@ class ViewsTest(unittest.TestCase):
         self.assertEqual(self.publish(b"a", b"b"), [0, 1])
         self.assertEqual(self.take(reader, 2), [(0, b"a"), (1, b"b")])
         self.assertEqual(len(self.leader.batches), 2)
+
+    def test_a_rejected_retry_neither_duplicates_nor_loses_a_record(self):
+        self.controller.assign(1, 2)
+        self.start()
+        for code in (UNKNOWN_PRODUCER, OUT_OF_ORDER, NOT_AUTHORIZED, TOO_LARGE):
+            with self.subTest(code):
+                end = self.leader.end
+                self.leader.produce_errors = [(TIMED_OUT, True), (code, False)]
+                first, second = self.publish(b"a", b"b")
+                self.assertEqual((second, self.leader.end), (end + 1, end + 2))
+                self.assertIn("it may have been written", first["error"]["description"])
+
+    def test_an_unknown_producer_gets_a_new_id(self):
+        self.controller.assign(1, 2)
+        self.start()
+        self.assertEqual(self.publish(b"a"), [0])
+        self.leader.produce_errors = [(UNKNOWN_PRODUCER, False)]
+        self.assertEqual(self.publish(b"b"), [1])
+        self.assertEqual(len({key[0] for key in self.leader.sequences}), 2)
 
     def test_refusals(self):
         self.controller.assign(1, 2)
