@@ -121,6 +121,17 @@ class RegistryTest(case.ServerCase):
         self.server.restart(kill=True)
         self.assertEqual(self.registry.ask("GET", "/subjects/kept/versions"), (200, [1]))
 
+    def test_serialized_extensions_name_their_extendee(self):
+        schema = """syntax = "proto2"; message Base { extensions 10 to 20; }
+            extend Base { optional int32 top = 10; }
+            message Outer { optional int32 own = 1; extend Base { optional int32 inner = 11; } }"""
+        number = self.registry.register("extended", schema, schemaType="PROTOBUF")[1]["id"]
+        found = self.registry.ask("GET", f"/schemas/ids/{number}?format=serialized")[1]
+        descriptor = base64.b64decode(found["schema"])
+        for field in (b"top\x12\x05.Base\x18\x0a", b"inner\x12\x05.Base\x18\x0b",
+                      b"own\x18\x01"):
+            self.assertIn(field, descriptor)  # name, extendee, number
+
     def test_http_port_serves_it_too(self):
         status, registered = self.registry.register("both", INT)
         self.assertEqual(status, 200)

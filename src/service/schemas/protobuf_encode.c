@@ -159,7 +159,7 @@ static void put_field(struct text *out, unsigned number, const struct schemas_pr
     struct text inner;
     text_init(&inner);
     put_bytes(&inner, 1, field->name);
-    if (number == 7) /* an extension names its extendee */ {
+    if (number != 2) { /* an extension (6 in a message, 7 in a file) names its extendee */
         struct text name;
         text_init(&name);
         text_add_text(&name, ".");
