@@ -162,7 +162,9 @@ void join_topic_move(struct join *join, const struct broker_topic *from, struct 
     join_topic_close(join); /* the previous move has ended */
     struct cluster_joining_topic *joiner = cluster_joining_find(join->joining, &from->id);
     struct join_topic *topic = joiner ? topic_new(join, from, joiner) : NULL;
-    *out = (struct join_progress){.state = JOIN_WAITS, .error_text = "it has not been announced"};
+    *out = (struct join_progress){.state = JOIN_WAITS,
+                                  .error_text = joiner ? err_text(ERR_NO_MEMORY)
+                                                       : "it has not been announced"};
     if (!topic)
         return;
     out->error_text = replicas_take(topic);
