@@ -382,7 +382,7 @@ enum err query_cursor_start(struct query_cursor *cursor, const struct query_plan
     cursor->partition = (uint32_t)MAX(plan->partitions.low, (int64_t)0);
     uint32_t end = partition_end(cursor);
     if (plan->is_empty || plan->partitions.low >= end)
-        return ERR_OK;
+        return ERR_NOT_FOUND;
     enum err err = key_fill(cursor);
     if (err || lookup_start(cursor, &err))
         return err;
