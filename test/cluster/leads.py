@@ -108,6 +108,13 @@ class LeadsTest(unittest.TestCase):
         self.assertEqual(follower.fetch(3, 0, epoch=BROKER_EPOCH - 1)["error_code"], 6)
         self.assertEqual(follower.fetch(3, 0, leader_epoch=1)["error_code"], 75)
 
+    def test_a_broker_without_a_replica_cannot_fetch(self):
+        client, follower = self.client(), self.client(Follower)
+        self.controller.assign(7, 3)
+        self.wait_led(client)
+        part = follower.fetch(0)  # UNKNOWN_LEADER_EPOCH: the leader's metadata may be behind
+        self.assertEqual((part["error_code"], part["records"] or b""), (75, b""))
+
     def test_a_follower_that_falls_silent(self):
         client, follower = self.client(), self.client(Follower)
         self.controller.assign(7, 1, isr=[7, 1])
