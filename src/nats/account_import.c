@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "lib/base/base62.h"
 #include "lib/base/subject.h"
 #include "lib/wire/nats_headers.h"
 #include "nats/account_interest.h"
@@ -25,19 +26,16 @@
 #include "nats/reply.h"
 #include "nats/trace.h"
 
-#define REPLY_PREFIX  "_R_."
-#define REPLY_SIZE    17 /* "_R_.xxxxxx.yyyyyy" */
-#define REPLY_RANDOM  10
-#define LETTERS_COUNT 62
-#define REQUESTS_MAX  65536 /* pending requests per core */
-#define NS_PER_MS     1000000ull
-#define INFO_HEADER   "Nats-Request-Info:"
-#define TRACE_HEADER  "Nats-Trace-Dest:"
-#define FAST_SUFFIX   ".$FI"
+#define REPLY_PREFIX "_R_."
+#define REPLY_SIZE   17 /* "_R_.xxxxxx.yyyyyy" */
+#define REPLY_RANDOM 10
+#define REQUESTS_MAX 65536 /* pending requests per core */
+#define NS_PER_MS    1000000ull
+#define INFO_HEADER  "Nats-Request-Info:"
+#define TRACE_HEADER "Nats-Trace-Dest:"
+#define FAST_SUFFIX  ".$FI"
 
-static const char letters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-
-_Static_assert(INTEREST_CORES_MAX <= LETTERS_COUNT * LETTERS_COUNT,
+_Static_assert(INTEREST_CORES_MAX <= BASE62_COUNT * BASE62_COUNT,
                "two characters encode a core id");
 
 /* A pending cross-account request. */
@@ -210,9 +208,9 @@ static void make_key(struct nats_core *home, unsigned core, uint8_t key[REPLY_SI
     struct os *os = core_os(home->core);
     os->ops->random(os, random, sizeof(random));
     for (size_t i = 0; i < REPLY_RANDOM; i++)
-        text[i] = (uint8_t)letters[random[i] % LETTERS_COUNT];
-    text[REPLY_RANDOM] = (uint8_t)letters[core / LETTERS_COUNT];
-    text[REPLY_RANDOM + 1] = (uint8_t)letters[core % LETTERS_COUNT];
+        text[i] = (uint8_t)base62_digit(random[i]);
+    text[REPLY_RANDOM] = (uint8_t)base62_digit(core / BASE62_COUNT);
+    text[REPLY_RANDOM + 1] = (uint8_t)base62_digit(core);
     memcpy(key, REPLY_PREFIX, 4);
     memcpy(key + 4, text, 6);
     key[10] = '.';
@@ -221,8 +219,9 @@ static void make_key(struct nats_core *home, unsigned core, uint8_t key[REPLY_SI
 
 static unsigned letter_value(uint8_t letter)
 {
+    const char *letters = BASE62_DIGITS;
     const char *at = letter ? strchr(letters, letter) : NULL;
-    return at ? (unsigned)(at - letters) : LETTERS_COUNT * LETTERS_COUNT;
+    return at ? (unsigned)(at - letters) : BASE62_COUNT * BASE62_COUNT;
 }
 
 static bool is_fast(struct slice reply)
@@ -236,8 +235,8 @@ static unsigned core_of(struct slice subject)
 {
     if (subject.size < REPLY_SIZE || memcmp(subject.data, REPLY_PREFIX, 4) != 0 ||
         (subject.size > REPLY_SIZE && !(subject.data[REPLY_SIZE] == '.' && is_fast(subject))))
-        return LETTERS_COUNT * LETTERS_COUNT;
-    return letter_value(subject.data[REPLY_SIZE - 2]) * LETTERS_COUNT +
+        return BASE62_COUNT * BASE62_COUNT;
+    return letter_value(subject.data[REPLY_SIZE - 2]) * BASE62_COUNT +
            letter_value(subject.data[REPLY_SIZE - 1]);
 }
 

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "lib/base/base62.h"
 #include "nats/account_interest.h"
 #include "nats/account_state.h"
 #include "nats/account_stats.h"
@@ -63,15 +64,9 @@ static void publish(struct nats_core *home, struct slice subject, const struct t
 
 static void add_head(struct nats_core *home, const char *type, struct text *out)
 {
-    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     char id[ID_SIZE + 1] = {0};
-    uint64_t random = 0;
-    for (size_t i = 0; i < ID_SIZE; i++) {
-        if (i % 10 == 0)
-            random = core_random(home->core);
-        id[i] = digits[random % (sizeof(digits) - 1)];
-        random /= sizeof(digits) - 1;
-    }
+    for (size_t i = 0; i < ID_SIZE; i += BASE62_RANDOM_MAX)
+        base62_put(id + i, MIN(ID_SIZE - i, (size_t)BASE62_RANDOM_MAX), core_random(home->core));
     text_add_format(out, "{\"type\":\"" TYPES "%s\",\"id\":\"%s\",", type, id);
     nats_report_time(out, "timestamp", core_wall_ms(home->core));
     nats_sys_requests_add_server(home, out);

@@ -4,8 +4,8 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
 
+#include "lib/base/date.h"
 #include "lib/base/exposition.h"
 #include "lib/base/subject.h"
 #include "nats/account_state.h"
@@ -51,12 +51,8 @@ static struct totals totals_of(const struct nats *nats)
 
 void nats_report_time(struct text *out, const char *key, int64_t time_ms)
 {
-    time_t seconds = (time_t)(time_ms / 1000);
-    struct tm date;
-    char when[32];
-    gmtime_r(&seconds, &date);
-    strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%S", &date);
-    text_add_format(out, "\"%s\":\"%s.%03uZ\",", key, when, (unsigned)(time_ms % 1000));
+    char when[DATE_TEXT_SIZE];
+    text_add_format(out, "\"%s\":\"%s\",", key, date_format_ms(time_ms, when));
 }
 
 /* As Go writes it: 1d2h3m4s. */

@@ -3,8 +3,8 @@
 #include "nats/sys_requests.h"
 
 #include <stdlib.h>
-#include <time.h>
 
+#include "lib/base/date.h"
 #include "lib/json/json.h"
 #include "nats/account_stats.h"
 #include "nats/reply.h"
@@ -33,12 +33,7 @@ void nats_sys_requests_add_server(const struct nats_core *home, struct text *out
     const struct nats *nats = home->nats;
     const struct nats_config *config = home->config;
     struct slice id = slice_make(nats->id, NATS_ID_SIZE);
-    int64_t now_ms = core_wall_ms(home->core);
-    time_t seconds = (time_t)(now_ms / 1000);
-    struct tm date;
-    char when[32];
-    gmtime_r(&seconds, &date);
-    strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%S", &date);
+    char when[DATE_TEXT_SIZE];
     text_add_text(out, "\"server\":{\"name\":");
     text_add_json(out, config->server_name.data ? config->server_name : id);
     if (nats->options.domain.data) {
@@ -47,11 +42,11 @@ void nats_sys_requests_add_server(const struct nats_core *home, struct text *out
     }
     text_add_format(out,
                     ",\"host\":\"%s\",\"id\":\"%s\",\"ver\":\"" NATS_VERSION
-                    "\",\"jetstream\":%s,\"flags\":%d,\"seq\":%llu,\"time\":\"%s.%03dZ\"}",
+                    "\",\"jetstream\":%s,\"flags\":%d,\"seq\":%llu,\"time\":\"%s\"}",
                     nats->host, nats->id, config->has_jetstream ? "true" : "false",
                     config->has_jetstream ? FLAGS_JETSTREAM : 0,
                     (unsigned long long)(atomic_fetch_add(&home->nats->response_count, 1) + 1),
-                    when, (int)(now_ms % 1000));
+                    date_format_ms(core_wall_ms(home->core), when));
 }
 
 /* Opens the response; the caller appends the data. */

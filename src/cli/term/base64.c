@@ -4,18 +4,6 @@
 
 #include "lib/base/base64.h"
 
-#define PIECE 48 /* bytes; a multiple of 3 */
-
-void cli_base64_add(struct text *out, struct slice bytes, bool padded)
-{
-    uint8_t letters[PIECE / 3 * 4];
-    enum base64_form form = padded ? BASE64_PADDED : BASE64_BARE;
-    for (size_t i = 0; i < bytes.size; i += PIECE) {
-        struct slice piece = slice_make(bytes.data + i, MIN(bytes.size - i, (size_t)PIECE));
-        text_add(out, slice_make(letters, base64_write(piece, form, letters)));
-    }
-}
-
 void cli_base64_add_hex(struct text *out, struct slice bytes)
 {
     for (size_t i = 0; i < bytes.size; i++)

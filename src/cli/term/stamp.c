@@ -4,15 +4,12 @@
 
 #include <inttypes.h>
 
+#include "lib/base/date.h"
+
 #define DAY_MS   INT64_C(86400000)
 #define YEAR_MAX 9999
 /* Smaller numbers are no seconds since 1970, but a slip: an hour, an offset, a year. */
 #define SECONDS_MIN 100000000
-
-struct civil {
-    int64_t year;
-    int month, day, hour, minute, second, ms, day_of_year;
-};
 
 /* Days since 1970-01-01 of a date of the proleptic Gregorian calendar: years begin in March, so
  * that the leap day is their last. */
@@ -26,47 +23,22 @@ static int64_t days_of(int64_t year, int month, int day)
     return era * 146097 + day_of_era - 719468;
 }
 
-static struct civil civil_of(int64_t time_ms)
-{
-    int64_t days = time_ms / DAY_MS - (time_ms % DAY_MS < 0);
-    int64_t rest = time_ms - days * DAY_MS;
-    struct civil c = {.ms = (int)(rest % 1000), .second = (int)(rest / 1000 % 60)};
-    c.minute = (int)(rest / 60000 % 60);
-    c.hour = (int)(rest / 3600000);
-    int64_t shifted = days + 719468;
-    int64_t era = (shifted >= 0 ? shifted : shifted - 146096) / 146097;
-    int64_t day_of_era = shifted - era * 146097;
-    int64_t year_of_era =
-        (day_of_era - day_of_era / 1460 + day_of_era / 36524 - day_of_era / 146096) / 365;
-    int64_t day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    int64_t month = (5 * day_of_year + 2) / 153;
-    c.day = (int)(day_of_year - (153 * month + 2) / 5 + 1);
-    c.month = (int)(month < 10 ? month + 3 : month - 9);
-    c.year = year_of_era + era * 400 + (c.month <= 2);
-    c.day_of_year = (int)(days - days_of(c.year, 1, 1)) + 1;
-    return c;
-}
-
 void cli_stamp_add_time(struct text *out, int64_t time_ms)
 {
-    if (time_ms < 0) {
-        text_add_text(out, "-");
-        return;
-    }
-    struct civil c = civil_of(time_ms);
-    text_add_format(out, "%04" PRId64 "-%02d-%02dT%02d:%02d:%02d.%03dZ", c.year, c.month, c.day,
-                    c.hour, c.minute, c.second, c.ms);
+    char text[DATE_TEXT_SIZE];
+    text_add_text(out, time_ms < 0 ? "-" : date_format_ms(time_ms, text));
 }
 
-static bool add_part(struct text *out, char letter, const struct civil *c, int64_t time_ms)
+static bool add_part(struct text *out, char letter, const struct date *c, int64_t time_ms)
 {
+    int64_t day_of_year = days_of(c->year, c->month, c->day) - days_of(c->year, 1, 1) + 1;
     const struct {
         char letter;
         int width;
         int64_t value;
     } numbers[] = {{'Y', 4, c->year},       {'y', 2, c->year % 100}, {'m', 2, c->month},
                    {'d', 2, c->day},        {'H', 2, c->hour},       {'M', 2, c->minute},
-                   {'S', 2, c->second},     {'f', 3, c->ms},         {'j', 3, c->day_of_year},
+                   {'S', 2, c->second},     {'f', 3, c->ms},         {'j', 3, day_of_year},
                    {'s', 1, time_ms / 1000}};
     for (size_t i = 0; i < COUNT_OF(numbers); i++) {
         if (numbers[i].letter == letter) {
@@ -87,7 +59,7 @@ static bool add_part(struct text *out, char letter, const struct civil *c, int64
 
 bool cli_stamp_add_strftime(struct text *out, struct slice format, int64_t time_ms)
 {
-    struct civil c = civil_of(time_ms);
+    struct date c = date_of(time_ms);
     for (size_t i = 0; i < format.size; i++) {
         if (format.data[i] != '%') {
             text_add(out, slice_make(format.data + i, 1));
@@ -234,7 +206,7 @@ static bool parse_date(struct slice text, int64_t *out_ms)
     if (year < 1970 || year > YEAR_MAX || month < 1 || month > 12 || day < 1 || day > 31)
         return false;
     int64_t days = days_of(year, (int)month, (int)day);
-    if (civil_of(days * DAY_MS).day != day)
+    if (date_of(days * DAY_MS).day != day)
         return false; /* the 30th of February */
     if (rest.size > 0 && !take_char(&rest, 'T') && !take_char(&rest, ' '))
         return false;

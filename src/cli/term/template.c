@@ -6,6 +6,7 @@
 
 #include "cli/term/base64.h"
 #include "cli/term/stamp.h"
+#include "lib/base/base64.h"
 #include "lib/base/endian.h"
 
 struct parsing {
@@ -288,7 +289,7 @@ static void render_bytes(const struct cli_template_piece *piece, struct slice by
     if (piece->as == CLI_TEMPLATE_HEX)
         cli_base64_add_hex(out, bytes);
     else if (piece->as == CLI_TEMPLATE_BASE64 || piece->as == CLI_TEMPLATE_BASE64_RAW)
-        cli_base64_add(out, bytes, piece->as == CLI_TEMPLATE_BASE64);
+        base64_add(out, bytes, piece->as == CLI_TEMPLATE_BASE64 ? BASE64_PADDED : BASE64_BARE);
     else if (piece->as == CLI_TEMPLATE_JSON && !bytes.data)
         text_add_text(out, "null");
     else if (piece->as == CLI_TEMPLATE_JSON)
@@ -377,7 +378,7 @@ static void render_json_bytes(struct text *out, const char *name, struct slice b
         text_add_json(out, bytes);
     } else {
         text_add_text(out, "\"");
-        cli_base64_add(out, bytes, true);
+        base64_add(out, bytes, BASE64_PADDED);
         text_add_text(out, "\"");
     }
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "jetstream/config/consumer_config_draft.h"
+#include "lib/base/base62.h"
 
 #define GENERATED_NAME_SIZE 8
 #define WHOLE_SIZE_MAX      1024 /* larger requests are not retained verbatim */
@@ -207,13 +208,9 @@ static bool finish(struct jetstream_consumer_draft *draft)
 /* Copies or generates the name, which must outlive the request. */
 static bool set_name(struct jetstream_consumer_config *config, uint64_t random)
 {
-    static const char letters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     char generated[GENERATED_NAME_SIZE];
     config->has_name = config->name.size > 0;
-    for (size_t i = 0; i < sizeof(generated); i++) {
-        generated[i] = letters[random % (sizeof(letters) - 1)];
-        random /= sizeof(letters) - 1;
-    }
+    base62_put(generated, sizeof(generated), random);
     config->name = arena_copy(
         &config->arena, config->has_name ? config->name : slice_make(generated, sizeof(generated)));
     return config->name.data;

@@ -8,6 +8,7 @@
 #include "jetstream/consumer/consumer_state.h"
 #include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/time.h"
+#include "lib/base/base62.h"
 #include "lib/base/digits.h"
 
 #define MILLISECOND_NS INT64_C(1000000)
@@ -26,9 +27,8 @@ uint64_t jetstream_consumer_random(struct jetstream_consumer *consumer)
 
 void jetstream_consumer_random_text(struct jetstream_consumer *consumer, char *out, size_t size)
 {
-    static const char letters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     for (size_t i = 0; i + 1 < size; i++)
-        out[i] = letters[jetstream_consumer_random(consumer) % (sizeof(letters) - 1)];
+        out[i] = base62_digit(jetstream_consumer_random(consumer));
     out[size - 1] = '\0';
 }
 

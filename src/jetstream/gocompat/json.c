@@ -3,9 +3,8 @@
 #include "jetstream/gocompat/json.h"
 
 #include <stdio.h>
-#include <time.h>
 
-#define NS_PER_S INT64_C(1000000000)
+#include "lib/base/date.h"
 
 #define ESCAPE_SIZE 6 /* \u003c */
 
@@ -51,44 +50,15 @@ void jetstream_json_text(struct text *out, struct slice text)
     }
 }
 
-/* Zero-pads a number. Ten times as fast as printf, and every message read back has a time. */
-static void add_number(struct text *out, unsigned number, size_t digits, const char *behind)
-{
-    char text[10];
-    for (size_t i = digits; i > 0; i--, number /= 10)
-        text[i - 1] = (char)('0' + number % 10);
-    text_add(out, slice_make(text, digits));
-    text_add_text(out, behind);
-}
-
 void jetstream_json_time(struct text *out, int64_t time_ns)
 {
     if (time_ns == 0) {
         text_add_text(out, "\"0001-01-01T00:00:00Z\"");
         return;
     }
-    int64_t seconds = time_ns / NS_PER_S;
-    int64_t rest = time_ns % NS_PER_S;
-    if (rest < 0) {
-        seconds--;
-        rest += NS_PER_S;
-    }
-    time_t when = (time_t)seconds;
-    struct tm date;
-    gmtime_r(&when, &date);
     text_add(out, SLICE_LITERAL("\""));
-    add_number(out, (unsigned)(date.tm_year + 1900), 4, "-");
-    add_number(out, (unsigned)date.tm_mon + 1, 2, "-");
-    add_number(out, (unsigned)date.tm_mday, 2, "T");
-    add_number(out, (unsigned)date.tm_hour, 2, ":");
-    add_number(out, (unsigned)date.tm_min, 2, ":");
-    add_number(out, (unsigned)date.tm_sec, 2, rest > 0 ? "." : "Z\"");
-    if (rest > 0) {
-        size_t digits = 9;
-        for (; rest % 10 == 0; rest /= 10)
-            digits--;
-        add_number(out, (unsigned)rest, digits, "Z\"");
-    }
+    date_add_ns(out, time_ns);
+    text_add(out, SLICE_LITERAL("\""));
 }
 
 #define QUOTE_SIZE_MAX 160 /* bytes of input */

@@ -10,6 +10,8 @@
 
 #include <stdlib.h>
 
+#include "lib/base/date.h"
+
 #define HEADER_SIZE  44
 #define KIND_SIZE    6
 #define S_PER_DAY    86400
@@ -298,16 +300,5 @@ int64_t jetstream_zone_midnight(const struct jetstream_zone *zone, int year, int
 
 void jetstream_zone_write(const struct jetstream_zone *zone, int64_t time_s, struct text *out)
 {
-    struct tm date;
-    char text[32];
-    int64_t offset = jetstream_zone_offset(zone, time_s);
-    int64_t minutes = (offset < 0 ? -offset : offset) / 60;
-    jetstream_zone_date(zone, time_s, &date);
-    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &date);
-    text_add_text(out, text);
-    if (offset == 0)
-        text_add_text(out, "Z");
-    else
-        text_add_format(out, "%c%02d:%02d", offset < 0 ? '-' : '+', (int)(minutes / 60),
-                        (int)(minutes % 60));
+    date_add_local(out, time_s, jetstream_zone_offset(zone, time_s));
 }

@@ -4,20 +4,15 @@
 
 #include "jetstream/gocompat/json.h"
 #include "jetstream/stream/info.h"
+#include "lib/base/base62.h"
 
 #define ID_SIZE 22
 
 static void add_id(struct core *core, struct text *out)
 {
-    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     char id[ID_SIZE + 1] = {0};
-    uint64_t random = 0;
-    for (size_t i = 0; i < ID_SIZE; i++) {
-        if (i % 10 == 0)
-            random = core_random(core);
-        id[i] = digits[random % (sizeof(digits) - 1)];
-        random /= sizeof(digits) - 1;
-    }
+    for (size_t i = 0; i < ID_SIZE; i += BASE62_RANDOM_MAX)
+        base62_put(id + i, MIN(ID_SIZE - i, (size_t)BASE62_RANDOM_MAX), core_random(core));
     text_add_text(out, id);
 }
 

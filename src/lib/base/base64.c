@@ -24,6 +24,16 @@ size_t base64_write(struct slice bytes, enum base64_form form, uint8_t *out)
     return (size_t)(at - out);
 }
 
+void base64_add(struct text *out, struct slice bytes, enum base64_form form)
+{
+    uint8_t encoded[1024];
+    const size_t step = sizeof(encoded) / 4 * 3;
+    for (size_t at = 0; at < bytes.size; at += step) {
+        struct slice chunk = slice_make(bytes.data + at, MIN(bytes.size - at, step));
+        text_add(out, slice_make(encoded, base64_write(chunk, form, encoded)));
+    }
+}
+
 static int digit(uint8_t byte, enum base64_form form)
 {
     if (byte >= 'A' && byte <= 'Z')

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "lib/base/slice.h"
+#include "lib/base/text.h"
 
 enum base64_form {
     BASE64_PADDED, /* read strictly: accepts only the output of base64_write */
@@ -18,6 +18,8 @@ static inline size_t base64_size(size_t size)
 
 /* Returns the number of bytes written to out, without a NUL. */
 size_t base64_write(struct slice bytes, enum base64_form form, uint8_t *out);
+/* Appends the encoded bytes to out. */
+void base64_add(struct text *out, struct slice bytes, enum base64_form form);
 /* Decodes text into out, which needs text.size / 4 * 3 + 2 bytes and may overlap text. Returns
  * false if the input is invalid. */
 NODISCARD bool base64_read(struct slice text, enum base64_form form, uint8_t *out,

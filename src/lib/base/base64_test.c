@@ -51,11 +51,29 @@ static void test_wrong(void **state)
     assert_true(base64_read(SLICE_LITERAL("Zh"), BASE64_URL, out, &size));
 }
 
+static void test_add_matches_write(void **state)
+{
+    uint8_t bytes[1600], expected[2200];
+    struct text text;
+    (void)state;
+    text_init(&text);
+    for (size_t size = 0; size < sizeof(bytes); size++) {
+        bytes[size] = (uint8_t)(size * 7);
+        struct slice input = slice_make(bytes, size + 1);
+        text_clear(&text);
+        base64_add(&text, input, BASE64_PADDED);
+        assert_int_equal(text.size, base64_write(input, BASE64_PADDED, expected));
+        assert_memory_equal(text.data, expected, text.size);
+    }
+    text_deinit(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_forms),
         cmocka_unit_test(test_wrong),
+        cmocka_unit_test(test_add_matches_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,8 +4,6 @@
 #include "lib/base/digits.h"
 #include "lib/json/json.h"
 
-#define BASE64_CHUNK_SIZE 768 /* a multiple of 3, so that only the last chunk is padded */
-
 /* Like text_add(), but inline while the text has capacity, because most pieces are a few bytes. */
 static inline void add(struct text *out, struct slice bytes)
 {
@@ -228,12 +226,8 @@ void json_null(struct json_writer *w, const char *key)
 
 void json_base64(struct json_writer *w, const char *key, struct slice bytes)
 {
-    uint8_t encoded[BASE64_CHUNK_SIZE / 3 * 4];
     json_raw(w, key, SLICE_LITERAL("\""));
-    for (size_t at = 0; at < bytes.size; at += BASE64_CHUNK_SIZE) {
-        struct slice chunk = slice_make(bytes.data + at, MIN(bytes.size - at, BASE64_CHUNK_SIZE));
-        text_add(w->out, slice_make(encoded, base64_write(chunk, BASE64_PADDED, encoded)));
-    }
+    base64_add(w->out, bytes, BASE64_PADDED);
     add(w->out, SLICE_LITERAL("\""));
 }
 

@@ -165,28 +165,19 @@ const char *security_jwt_decode(struct slice token, enum security_jwt_type type,
     return NULL;
 }
 
-static void add_part(struct text *out, struct slice bytes)
-{
-    uint8_t *letters = malloc(base64_size(bytes.size) + 1);
-    if (letters)
-        text_add(out, slice_make(letters, base64_write(bytes, BASE64_URL, letters)));
-    out->failed |= !letters;
-    free(letters);
-}
-
 bool security_jwt_sign(struct slice claims, const uint8_t secret[SECURITY_NKEY_BYTES],
                        struct text *out)
 {
     uint8_t signature[SECURITY_NKEY_SIGNATURE_BYTES];
     size_t start = out->size;
-    add_part(out, SLICE_LITERAL("{\"typ\":\"JWT\",\"alg\":\"ed25519-nkey\"}"));
+    base64_add(out, SLICE_LITERAL("{\"typ\":\"JWT\",\"alg\":\"ed25519-nkey\"}"), BASE64_URL);
     text_add_text(out, ".");
-    add_part(out, claims);
+    base64_add(out, claims, BASE64_URL);
     if (out->failed ||
         !security_nkey_sign(secret, slice_make(out->data + start, out->size - start), signature))
         return false;
     text_add_text(out, ".");
-    add_part(out, slice_make(signature, sizeof(signature)));
+    base64_add(out, slice_make(signature, sizeof(signature)), BASE64_URL);
     return !out->failed;
 }
 

@@ -129,15 +129,6 @@ static void add_real(struct text *out, double number)
         text_add_text(out, ".0");
 }
 
-static void add_base64(struct text *out, struct slice bytes)
-{
-    uint8_t *text = malloc(base64_size(bytes.size) + 1);
-    out->failed |= !text;
-    if (text)
-        text_add(out, slice_make(text, base64_write(bytes, BASE64_PADDED, text)));
-    free(text);
-}
-
 static struct slice text_of(sqlite3_stmt *statement, int column)
 {
     const void *data = sqlite3_column_type(statement, column) == SQLITE_BLOB
@@ -165,7 +156,7 @@ static void add_json(struct text *out, sqlite3_stmt *statement, int column)
         break;
     case SQLITE_BLOB:
         text_add_text(out, "{\"base64\":\"");
-        add_base64(out, text_of(statement, column));
+        base64_add(out, text_of(statement, column), BASE64_PADDED);
         text_add_text(out, "\"}");
         break;
     default:
@@ -186,7 +177,7 @@ static void add_csv(struct text *out, sqlite3_stmt *statement, int column)
         add_csv_text(out, text_of(statement, column));
         break;
     case SQLITE_BLOB:
-        add_base64(out, text_of(statement, column));
+        base64_add(out, text_of(statement, column), BASE64_PADDED);
         break;
     default:
         break;

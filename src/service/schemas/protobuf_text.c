@@ -340,16 +340,13 @@ static void imports_put(struct writer *writer, struct schemas_protobuf_import *i
     }
 }
 
-static void descriptor_write(const struct schemas_protobuf *file, struct arena *arena,
-                             struct text *out)
+static void descriptor_write(const struct schemas_protobuf *file, struct text *out)
 {
     struct text bytes;
     text_init(&bytes);
     schemas_protobuf_encode(file, SLICE_LITERAL("default"), &bytes);
-    uint8_t *base64 = arena_alloc(arena, base64_size(bytes.size));
-    out->failed |= bytes.failed || !base64;
-    if (base64)
-        text_add(out, slice_make(base64, base64_write(text_slice(&bytes), BASE64_PADDED, base64)));
+    out->failed |= bytes.failed;
+    base64_add(out, text_slice(&bytes), BASE64_PADDED);
     text_deinit(&bytes);
 }
 
@@ -357,7 +354,7 @@ void schemas_protobuf_write(const struct schemas_protobuf *file, enum schemas_fo
                             struct arena *arena, struct text *out)
 {
     if (form == SCHEMAS_FORM_DESCRIPTOR) {
-        descriptor_write(file, arena, out);
+        descriptor_write(file, out);
         return;
     }
     struct writer writer = {
