@@ -20,7 +20,7 @@ struct parser {
     bool is_imported;
 };
 
-static enum err type_parse(struct parser *parser, struct schemas_json *json,
+static enum err type_parse(struct parser *parser, struct json_node *json,
                            struct schemas_avro_type **out);
 
 static const char *const PRIMITIVES[] = {"null",  "boolean", "int",   "long",
@@ -108,16 +108,16 @@ static bool name_build(struct parser *parser, struct slice text, struct slice sp
 
 static enum err aliases_parse(struct parser *parser, struct schemas_avro_type *type)
 {
-    const struct schemas_json *aliases = schemas_json_get(type->json, "aliases");
+    const struct json_node *aliases = json_get(type->json, "aliases");
     if (!aliases)
         return ERR_OK;
-    if (aliases->kind != SCHEMAS_JSON_ARRAY)
+    if (aliases->kind != JSON_ARRAY)
         return refuse(parser, "aliases of % must be an array", type->name.full);
     type->aliases = arena_alloc_array(parser->arena, aliases->count, sizeof(*type->aliases));
     if (!type->aliases)
         return ERR_NO_MEMORY;
-    for (const struct schemas_json *alias = aliases->first; alias; alias = alias->next) {
-        if (alias->kind != SCHEMAS_JSON_STRING)
+    for (const struct json_node *alias = aliases->first; alias; alias = alias->next) {
+        if (alias->kind != JSON_STRING)
             return refuse(parser, "aliases of % must be names", type->name.full);
         if (!name_build(parser, alias->text, type->name.space, &type->aliases[type->alias_count++]))
             return ERR_NO_MEMORY;
@@ -128,8 +128,8 @@ static enum err aliases_parse(struct parser *parser, struct schemas_avro_type *t
 /* Parses the name of a record, enum or fixed, and registers the type. */
 static enum err name_parse(struct parser *parser, struct schemas_avro_type *type)
 {
-    struct slice name = schemas_json_get_text(type->json, "name");
-    struct slice space = schemas_json_get_text(type->json, "namespace");
+    struct slice name = json_get_string(type->json, "name");
+    struct slice space = json_get_string(type->json, "namespace");
     if (!name.data)
         return refuse(parser, "a record, enum or fixed has no name", SLICE_NULL);
     if (!name_build(parser, name, space.data ? space : parser->space, &type->name))
@@ -158,27 +158,27 @@ static enum err name_find(struct parser *parser, struct slice text, struct schem
 
 /* --- default values --------------------------------------------------------------------------- */
 
-static bool is_whole_number(const struct schemas_json *value, double min, double max)
+static bool is_whole_number(const struct json_node *value, double min, double max)
 {
-    double number = schemas_json_read_double(value);
+    double number = json_to_double(value);
     return number >= min && number <= max && number == floor(number) &&
            !memchr(value->text.data, '.', value->text.size);
 }
 
 /* Avro for Java accepts quoted numbers, since JSON has no other form for NaN and infinities. */
-static bool is_number_text(const struct schemas_json *value)
+static bool is_number_text(const struct json_node *value)
 {
     static const char *const words[] = {"NaN", "Infinity", "+Infinity", "-Infinity"};
     double number;
-    return value->kind == SCHEMAS_JSON_STRING && (is_one_of(value->text, words, COUNT_OF(words)) ||
-                                                  text_parse_double(value->text, &number));
+    return value->kind == JSON_STRING && (is_one_of(value->text, words, COUNT_OF(words)) ||
+                                          text_parse_double(value->text, &number));
 }
 
 static bool default_fits(struct parser *parser, const struct schemas_avro_type *type,
-                         const struct schemas_json *value);
+                         const struct json_node *value);
 
 static bool default_fits_inside(struct parser *parser, const struct schemas_avro_type *type,
-                                const struct schemas_json *value)
+                                const struct json_node *value)
 {
     if (type->kind == SCHEMAS_AVRO_UNION) {
         for (size_t i = 0; i < type->count; i++)
@@ -186,17 +186,16 @@ static bool default_fits_inside(struct parser *parser, const struct schemas_avro
                 return true;
         return false;
     }
-    if (value->kind !=
-        (type->kind == SCHEMAS_AVRO_ARRAY ? SCHEMAS_JSON_ARRAY : SCHEMAS_JSON_OBJECT))
+    if (value->kind != (type->kind == SCHEMAS_AVRO_ARRAY ? JSON_ARRAY : JSON_OBJECT))
         return false;
     if (type->kind != SCHEMAS_AVRO_RECORD) {
-        for (const struct schemas_json *child = value->first; child; child = child->next)
+        for (const struct json_node *child = value->first; child; child = child->next)
             if (!default_fits(parser, type->branches[0], child))
                 return false;
         return true;
     }
     for (size_t i = 0; i < type->count; i++) {
-        const struct schemas_json *member = value->first;
+        const struct json_node *member = value->first;
         while (member && !slice_equal(member->key, type->fields[i].name) && ++parser->steps)
             member = member->next;
         if (!member && type->fields[i].default_value)
@@ -208,27 +207,27 @@ static bool default_fits_inside(struct parser *parser, const struct schemas_avro
 }
 
 static bool default_fits(struct parser *parser, const struct schemas_avro_type *type,
-                         const struct schemas_json *value)
+                         const struct json_node *value)
 {
     if (++parser->steps > DEFAULT_STEPS_MAX)
         return false;
     switch (type->kind) {
     case SCHEMAS_AVRO_NULL:
-        return value->kind == SCHEMAS_JSON_NULL;
+        return value->kind == JSON_NULL;
     case SCHEMAS_AVRO_BOOLEAN:
-        return value->kind == SCHEMAS_JSON_TRUE || value->kind == SCHEMAS_JSON_FALSE;
+        return value->kind == JSON_TRUE || value->kind == JSON_FALSE;
     case SCHEMAS_AVRO_INT:
         return is_whole_number(value, INT32_MIN, INT32_MAX);
     case SCHEMAS_AVRO_LONG:
         return is_whole_number(value, -0x1p63, 0x1p63);
     case SCHEMAS_AVRO_FLOAT:
     case SCHEMAS_AVRO_DOUBLE:
-        return value->kind == SCHEMAS_JSON_NUMBER || is_number_text(value);
+        return value->kind == JSON_NUMBER || is_number_text(value);
     case SCHEMAS_AVRO_STRING:
     case SCHEMAS_AVRO_BYTES:
     case SCHEMAS_AVRO_ENUM:
     case SCHEMAS_AVRO_FIXED:
-        return value->kind == SCHEMAS_JSON_STRING;
+        return value->kind == JSON_STRING;
     default:
         return default_fits_inside(parser, type, value);
     }
@@ -237,13 +236,13 @@ static bool default_fits(struct parser *parser, const struct schemas_avro_type *
 /* --- types ------------------------------------------------------------------------------------ */
 
 static enum err field_parse(struct parser *parser, struct schemas_avro_type *record,
-                            struct schemas_json *json)
+                            struct json_node *json)
 {
     struct schemas_avro_field *field = &record->fields[record->count];
-    struct schemas_json *type = (struct schemas_json *)schemas_json_get(json, "type");
+    struct json_node *type = (struct json_node *)json_get(json, "type");
     field->json = json;
-    field->name = schemas_json_get_text(json, "name");
-    field->default_value = schemas_json_get(json, "default");
+    field->name = json_get_string(json, "name");
+    field->default_value = json_get(json, "default");
     if (!field->name.data)
         return refuse(parser, "a field of % has no name", record->name.full);
     if (!parser->is_lenient && !is_name(field->name))
@@ -262,15 +261,15 @@ static enum err field_parse(struct parser *parser, struct schemas_avro_type *rec
 
 static enum err record_parse(struct parser *parser, struct schemas_avro_type *type)
 {
-    const struct schemas_json *fields = schemas_json_get(type->json, "fields");
-    if (!schemas_json_is(fields, SCHEMAS_JSON_ARRAY))
+    const struct json_node *fields = json_get(type->json, "fields");
+    if (!json_is(fields, JSON_ARRAY))
         return refuse(parser, "record % has no fields", type->name.full);
     type->fields = arena_alloc_array(parser->arena, fields->count, sizeof(*type->fields));
     if (!type->fields || !schemas_names_init(&type->names, parser->arena, fields->count))
         return ERR_NO_MEMORY;
     struct slice space = parser->space;
     parser->space = type->name.space;
-    for (struct schemas_json *field = fields->first; field; field = field->next) {
+    for (struct json_node *field = fields->first; field; field = field->next) {
         enum err err = field_parse(parser, type, field);
         if (err)
             return err;
@@ -285,13 +284,13 @@ static enum err record_parse(struct parser *parser, struct schemas_avro_type *ty
 
 static enum err enum_parse(struct parser *parser, struct schemas_avro_type *type)
 {
-    const struct schemas_json *symbols = schemas_json_get(type->json, "symbols");
-    if (!schemas_json_is(symbols, SCHEMAS_JSON_ARRAY))
+    const struct json_node *symbols = json_get(type->json, "symbols");
+    if (!json_is(symbols, JSON_ARRAY))
         return refuse(parser, "enum % has no symbols", type->name.full);
     if (!schemas_names_init(&type->names, parser->arena, symbols->count))
         return ERR_NO_MEMORY;
-    for (struct schemas_json *symbol = symbols->first; symbol; symbol = symbol->next) {
-        if (symbol->kind != SCHEMAS_JSON_STRING || (!parser->is_lenient && !is_name(symbol->text)))
+    for (struct json_node *symbol = symbols->first; symbol; symbol = symbol->next) {
+        if (symbol->kind != JSON_STRING || (!parser->is_lenient && !is_name(symbol->text)))
             return refuse(parser, "'%' is not a valid symbol", slice_or_empty(symbol->text));
         schemas_names_add(&type->names, symbol->text, symbol);
     }
@@ -299,7 +298,7 @@ static enum err enum_parse(struct parser *parser, struct schemas_avro_type *type
     struct slice duplicate = schemas_names_duplicate(&type->names);
     if (duplicate.data)
         return refuse(parser, "symbol % occurs twice", duplicate);
-    type->default_value = schemas_json_get_text(type->json, "default");
+    type->default_value = json_get_string(type->json, "default");
     if (type->default_value.data && !schemas_names_find(&type->names, type->default_value))
         return refuse(parser, "the default % is not a symbol of its enum", type->default_value);
     return ERR_OK;
@@ -307,7 +306,7 @@ static enum err enum_parse(struct parser *parser, struct schemas_avro_type *type
 
 static enum err fixed_parse(struct parser *parser, struct schemas_avro_type *type)
 {
-    if (!schemas_json_read_i64(schemas_json_get(type->json, "size"), &type->size) || type->size < 0)
+    if (!json_to_int(json_get(type->json, "size"), &type->size) || type->size < 0)
         return refuse(parser, "fixed % has no valid size", type->name.full);
     return ERR_OK;
 }
@@ -322,7 +321,7 @@ static struct slice name_of(const struct schemas_avro_type *type)
     return slice_text(type->kind == SCHEMAS_AVRO_ARRAY ? "array" : "map");
 }
 
-static enum err union_parse(struct parser *parser, struct schemas_json *json,
+static enum err union_parse(struct parser *parser, struct json_node *json,
                             struct schemas_avro_type *type)
 {
     type->kind = SCHEMAS_AVRO_UNION;
@@ -330,7 +329,7 @@ static enum err union_parse(struct parser *parser, struct schemas_json *json,
         arena_alloc_array(parser->arena, json->count, sizeof(struct schemas_avro_type *));
     if (!type->branches || !schemas_names_init(&type->names, parser->arena, json->count))
         return ERR_NO_MEMORY;
-    for (struct schemas_json *branch = json->first; branch; branch = branch->next) {
+    for (struct json_node *branch = json->first; branch; branch = branch->next) {
         enum err err = type_parse(parser, branch, &type->branches[type->count]);
         if (err)
             return err;
@@ -369,7 +368,7 @@ static bool kind_find(struct slice word, enum schemas_avro_kind *out)
 static enum err container_parse(struct parser *parser, struct schemas_avro_type *type)
 {
     const char *name = type->kind == SCHEMAS_AVRO_ARRAY ? "items" : "values";
-    struct schemas_json *inner = (struct schemas_json *)schemas_json_get(type->json, name);
+    struct json_node *inner = (struct json_node *)json_get(type->json, name);
     if (!inner)
         return refuse(parser, "an array has no items, or a map has no values", SLICE_NULL);
     type->branches = arena_alloc_array(parser->arena, 1, sizeof(struct schemas_avro_type *));
@@ -399,9 +398,9 @@ static enum err definition_parse(struct parser *parser, struct schemas_avro_type
 
 static bool scale_read(struct schemas_avro_type *type)
 {
-    const struct schemas_json *member = schemas_json_get(type->json, "scale");
+    const struct json_node *member = json_get(type->json, "scale");
     int64_t scale = 0;
-    if ((member && !schemas_json_read_i64(member, &scale)) || scale != (int32_t)scale)
+    if ((member && !json_to_int(member, &scale)) || scale != (int32_t)scale)
         return false;
     type->scale = (int32_t)scale;
     return true;
@@ -421,7 +420,7 @@ static bool is_timestamp(struct slice name)
 /* Avro's specification ignores a logical type that is unknown or does not suit the type. */
 static enum schemas_avro_logical logical_find(struct schemas_avro_type *type)
 {
-    struct slice name = slice_or_empty(schemas_json_get_text(type->json, "logicalType"));
+    struct slice name = slice_or_empty(json_get_string(type->json, "logicalType"));
     bool is_bytes = type->kind == SCHEMAS_AVRO_BYTES;
     bool is_fixed = type->kind == SCHEMAS_AVRO_FIXED;
     if ((is_bytes || is_fixed) && slice_equal_text(name, "decimal") && scale_read(type))
@@ -443,19 +442,18 @@ static enum schemas_avro_logical logical_find(struct schemas_avro_type *type)
     return SCHEMAS_AVRO_PLAIN;
 }
 
-static enum err type_parse(struct parser *parser, struct schemas_json *json,
+static enum err type_parse(struct parser *parser, struct json_node *json,
                            struct schemas_avro_type **out)
 {
-    struct slice word =
-        json->kind == SCHEMAS_JSON_STRING ? json->text : schemas_json_get_text(json, "type");
+    struct slice word = json->kind == JSON_STRING ? json->text : json_get_string(json, "type");
     enum schemas_avro_kind kind = SCHEMAS_AVRO_UNION;
-    if (json->kind != SCHEMAS_JSON_ARRAY && !word.data)
+    if (json->kind != JSON_ARRAY && !word.data)
         return refuse(parser,
                       "a type must be a name, an object with a type name, or an array of types",
                       SLICE_NULL);
-    if (json->kind != SCHEMAS_JSON_ARRAY && !kind_find(word, &kind))
+    if (json->kind != JSON_ARRAY && !kind_find(word, &kind))
         return name_find(parser, word, out);
-    if (json->kind == SCHEMAS_JSON_STRING && kind >= SCHEMAS_AVRO_ARRAY)
+    if (json->kind == JSON_STRING && kind >= SCHEMAS_AVRO_ARRAY)
         return refuse(parser, "% needs a definition", word);
     struct schemas_avro_type *type = arena_alloc_array(parser->arena, 1, sizeof(*type));
     if (!type)
@@ -464,9 +462,9 @@ static enum err type_parse(struct parser *parser, struct schemas_json *json,
     type->kind = kind;
     type->is_imported = parser->is_imported;
     *out = type;
-    if (json->kind == SCHEMAS_JSON_ARRAY)
+    if (json->kind == JSON_ARRAY)
         return union_parse(parser, json, type);
-    type->json = json->kind == SCHEMAS_JSON_OBJECT ? json : NULL;
+    type->json = json->kind == JSON_OBJECT ? json : NULL;
     enum err err = definition_parse(parser, type);
     if (!err)
         type->logical = logical_find(type);
@@ -516,9 +514,10 @@ static struct slice without_comments(struct arena *arena, struct slice text)
 
 static enum err text_parse(struct parser *parser, struct slice text, struct schemas_avro_type **out)
 {
-    struct schemas_json *json;
+    struct json_node *json;
     text = without_comments(parser->arena, schemas_parsed_without_bom(text));
-    enum err err = text.data ? schemas_json_parse(text, parser->arena, &json) : ERR_NO_MEMORY;
+    enum err err =
+        text.data ? json_parse(text, JSON_TREE_UNIQUE, parser->arena, &json) : ERR_NO_MEMORY;
     if (err == ERR_INVALID)
         return refuse(parser, "the schema is not valid JSON, or is nested too deeply", SLICE_NULL);
     parser->space = SLICE_NULL;

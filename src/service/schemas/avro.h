@@ -45,8 +45,8 @@ struct schemas_avro_type;
 struct schemas_avro_field {
     struct slice name;
     struct schemas_avro_type *type;
-    const struct schemas_json *json; /* doc, default, order, aliases and other attributes */
-    const struct schemas_json *default_value; /* its default value, or NULL */
+    const struct json_node *json;          /* doc, default, order, aliases and other attributes */
+    const struct json_node *default_value; /* its default value, or NULL */
 };
 
 struct schemas_avro_type {
@@ -57,7 +57,7 @@ struct schemas_avro_type {
     struct schemas_avro_name name; /* for named types */
     struct schemas_avro_name *aliases;
     size_t alias_count;
-    struct schemas_json *json; /* the definition; NULL for a bare primitive type name */
+    struct json_node *json; /* the definition; NULL for a bare primitive type name */
     struct schemas_avro_field *fields;
     struct schemas_names names;          /* field names or symbols */
     struct schemas_avro_type **branches; /* union branches, or the single item or value type */

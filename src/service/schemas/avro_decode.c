@@ -64,7 +64,7 @@ static bool blocks_read(struct reader *reader, const struct schemas_avro_type *t
             if (is_map && !bytes_read(reader, &key))
                 return false;
             if (is_map) {
-                text_add_json(reader->out, key);
+                json_quote(reader->out, key, JSON_PLAIN);
                 text_add_text(reader->out, ":");
             }
             if (!type_read(reader, type->branches[0]))
@@ -80,7 +80,7 @@ static bool record_read(struct reader *reader, const struct schemas_avro_type *t
     text_add_text(reader->out, "{");
     for (size_t i = 0; i < type->count; i++) {
         text_add_text(reader->out, i > 0 ? "," : "");
-        text_add_json(reader->out, type->fields[i].name);
+        json_quote(reader->out, type->fields[i].name, JSON_PLAIN);
         text_add_text(reader->out, ":");
         if (!type_read(reader, type->fields[i].type))
             return false;
@@ -91,13 +91,13 @@ static bool record_read(struct reader *reader, const struct schemas_avro_type *t
 
 static bool enum_read(struct reader *reader, const struct schemas_avro_type *type)
 {
-    const struct schemas_json *symbol = schemas_json_get(type->json, "symbols")->first;
+    const struct json_node *symbol = json_get(type->json, "symbols")->first;
     int64_t place;
     if (!long_read(reader, &place) || place < 0 || (uint64_t)place >= type->names.count)
         return false;
     while (place-- > 0)
         symbol = symbol->next;
-    text_add_json(reader->out, symbol->text);
+    json_quote(reader->out, symbol->text, JSON_PLAIN);
     return true;
 }
 
@@ -185,7 +185,7 @@ static bool scalar_read(struct reader *reader, const struct schemas_avro_type *t
         if (!long_read(reader, &number))
             return false;
         if (reader->names_times && type->logical == SCHEMAS_AVRO_TIME)
-            text_add_json(reader->out, schemas_json_get_text(type->json, "logicalType"));
+            json_quote(reader->out, json_get_string(type->json, "logicalType"), JSON_PLAIN);
         else
             text_add_format(reader->out, "%lld", (long long)number);
         return true;

@@ -73,10 +73,10 @@ static const struct schemas_avro_field *field_of_writer(const struct schemas_avr
                                                         const struct schemas_avro_field *field)
 {
     const struct schemas_avro_field *found = schemas_names_find(&writer->names, field->name);
-    const struct schemas_json *aliases = found ? NULL : schemas_json_get(field->json, "aliases");
-    if (!schemas_json_is(aliases, SCHEMAS_JSON_ARRAY))
+    const struct json_node *aliases = found ? NULL : json_get(field->json, "aliases");
+    if (!json_is(aliases, JSON_ARRAY))
         return found;
-    for (const struct schemas_json *alias = aliases->first; alias && !found; alias = alias->next)
+    for (const struct json_node *alias = aliases->first; alias && !found; alias = alias->next)
         found = schemas_names_find(&writer->names, alias->text);
     return found;
 }

@@ -6,7 +6,7 @@
 #define INLINE_DEPTH_MAX 200
 
 struct writer {
-    struct text *out;
+    struct json_writer *json;
     struct arena *arena;
     enum schemas_form form;
     struct slice space; /* the enclosing namespace */
@@ -17,35 +17,27 @@ static void type_write(struct writer *writer, struct schemas_avro_type *type);
 
 /* --- custom attributes ------------------------------------------------------------------------ */
 
-static void attribute_write(struct writer *writer, const struct schemas_json *attribute)
-{
-    schemas_json_write_text(writer->out, attribute->key);
-    text_add_text(writer->out, ":");
-    schemas_json_write(writer->out, attribute, SCHEMAS_JSON_AS_DOUBLE);
-}
-
 /* `type` is NULL for the attributes of a field. */
-static void attributes_write(struct writer *writer, const struct schemas_json *json,
+static void attributes_write(struct writer *writer, const struct json_node *json,
                              const struct schemas_avro_type *type)
 {
     bool is_sorted = writer->form == SCHEMAS_FORM_EQUAL || writer->form == SCHEMAS_FORM_NORMALIZED;
     struct schemas_names names;
     if (!json || !schemas_names_init(&names, writer->arena, json->count)) {
-        writer->out->failed |= json != NULL;
+        writer->json->out->failed |= json != NULL;
         return;
     }
-    for (struct schemas_json *member = json->first; member; member = member->next)
+    for (struct json_node *member = json->first; member; member = member->next)
         if (type ? !schemas_avro_is_builtin(member->key, type)
                  : !schemas_avro_is_field_builtin(member->key))
             schemas_names_add(&names, member->key, member);
     if (is_sorted)
         schemas_names_sort(&names);
     for (size_t i = 0; i < names.count; i++) {
-        struct schemas_json *attribute = names.list[i].value;
-        if (is_sorted && !schemas_json_sort(attribute, writer->arena))
-            writer->out->failed = true;
-        text_add_text(writer->out, ",");
-        attribute_write(writer, attribute);
+        struct json_node *attribute = names.list[i].value;
+        if (is_sorted && !json_sort(attribute, writer->arena))
+            writer->json->out->failed = true;
+        schemas_json_write_member(writer->json, attribute, SCHEMAS_JSON_AS_DOUBLE);
     }
 }
 
@@ -53,7 +45,7 @@ static bool has_attributes(const struct schemas_avro_type *type)
 {
     if (!type->json)
         return false;
-    for (const struct schemas_json *member = type->json->first; member; member = member->next)
+    for (const struct json_node *member = type->json->first; member; member = member->next)
         if (!schemas_avro_is_builtin(member->key, type))
             return true;
     return false;
@@ -63,9 +55,9 @@ static bool has_attributes(const struct schemas_avro_type *type)
 
 static void name_write(struct writer *writer, const struct schemas_avro_name *name)
 {
-    schemas_json_write_member(writer->out, "name", name->simple);
+    json_string(writer->json, "name", name->simple);
     if (!slice_equal(name->space, writer->space))
-        schemas_json_write_member(writer->out, "namespace", name->space);
+        json_string(writer->json, "namespace", name->space);
 }
 
 static struct slice relative(const struct schemas_avro_name *name, struct slice space)
@@ -77,20 +69,15 @@ static void aliases_write(struct writer *writer, const struct schemas_avro_type 
 {
     if (type->alias_count == 0)
         return;
-    schemas_json_write_key(writer->out, "aliases");
-    text_add_text(writer->out, "[");
-    for (size_t i = 0; i < type->alias_count; i++) {
-        text_add_text(writer->out, i > 0 ? "," : "");
-        schemas_json_write_text(writer->out, relative(&type->aliases[i], type->name.space));
-    }
-    text_add_text(writer->out, "]");
+    json_array(writer->json, "aliases");
+    for (size_t i = 0; i < type->alias_count; i++)
+        json_string(writer->json, NULL, relative(&type->aliases[i], type->name.space));
+    json_end(writer->json);
 }
 
-static void doc_write(struct writer *writer, const struct schemas_json *json)
+static void doc_write(struct writer *writer, const struct json_node *json)
 {
-    struct slice doc = schemas_json_get_text(json, "doc");
-    if (doc.data)
-        schemas_json_write_member(writer->out, "doc", doc);
+    json_string_nonnull(writer->json, "doc", json_get_string(json, "doc"));
 }
 
 static void default_write(struct writer *writer, const struct schemas_avro_field *field)
@@ -100,30 +87,27 @@ static void default_write(struct writer *writer, const struct schemas_avro_field
         type = type->branches[0];
     bool is_double = writer->form == SCHEMAS_FORM_NORMALIZED &&
                      (type->kind == SCHEMAS_AVRO_FLOAT || type->kind == SCHEMAS_AVRO_DOUBLE);
-    schemas_json_write_key(writer->out, "default");
-    schemas_json_write(writer->out, field->default_value,
+    schemas_json_write(writer->json, "default", field->default_value,
                        is_double ? SCHEMAS_JSON_ALL_DOUBLE : SCHEMAS_JSON_AS_DOUBLE);
 }
 
 static void field_write(struct writer *writer, const struct schemas_avro_field *field)
 {
-    text_add_text(writer->out, "{");
-    schemas_json_write_member(writer->out, "name", field->name);
-    schemas_json_write_key(writer->out, "type");
+    json_object(writer->json, NULL);
+    json_string(writer->json, "name", field->name);
+    json_key(writer->json, "type");
     type_write(writer, field->type);
     doc_write(writer, field->json);
     if (field->default_value)
         default_write(writer, field);
-    struct slice order = schemas_json_get_text(field->json, "order");
+    struct slice order = json_get_string(field->json, "order");
     if (order.data && !slice_equal_text(order, "ascending"))
-        schemas_json_write_member(writer->out, "order", order);
-    const struct schemas_json *aliases = schemas_json_get(field->json, "aliases");
-    if (aliases && aliases->count > 0) {
-        schemas_json_write_key(writer->out, "aliases");
-        schemas_json_write(writer->out, aliases, SCHEMAS_JSON_AS_DECIMAL);
-    }
+        json_string(writer->json, "order", order);
+    const struct json_node *aliases = json_get(field->json, "aliases");
+    if (aliases && aliases->count > 0)
+        schemas_json_write(writer->json, "aliases", aliases, SCHEMAS_JSON_AS_DECIMAL);
     attributes_write(writer, field->json, NULL);
-    text_add_text(writer->out, "}");
+    json_end(writer->json);
 }
 
 /* --- types ------------------------------------------------------------------------------------ */
@@ -132,27 +116,22 @@ static void record_write(struct writer *writer, struct schemas_avro_type *type)
 {
     struct slice space = writer->space;
     doc_write(writer, type->json);
-    schemas_json_write_key(writer->out, "fields");
-    text_add_text(writer->out, "[");
+    json_array(writer->json, "fields");
     writer->space = type->name.space;
     writer->depth++;
-    for (size_t i = 0; i < type->count; i++) {
-        text_add_text(writer->out, i > 0 ? "," : "");
+    for (size_t i = 0; i < type->count; i++)
         field_write(writer, &type->fields[i]);
-    }
     writer->depth--;
     writer->space = space;
-    text_add_text(writer->out, "]");
+    json_end(writer->json);
 }
 
 static void enum_write(struct writer *writer, const struct schemas_avro_type *type)
 {
     doc_write(writer, type->json);
-    schemas_json_write_key(writer->out, "symbols");
-    schemas_json_write(writer->out, schemas_json_get(type->json, "symbols"),
+    schemas_json_write(writer->json, "symbols", json_get(type->json, "symbols"),
                        SCHEMAS_JSON_AS_DECIMAL);
-    if (type->default_value.data)
-        schemas_json_write_member(writer->out, "default", type->default_value);
+    json_string_nonnull(writer->json, "default", type->default_value);
 }
 
 static void named_write(struct writer *writer, struct schemas_avro_type *type)
@@ -160,12 +139,16 @@ static void named_write(struct writer *writer, struct schemas_avro_type *type)
     bool is_inline = writer->depth < INLINE_DEPTH_MAX &&
                      (writer->form == SCHEMAS_FORM_RESOLVED || writer->form == SCHEMAS_FORM_EQUAL);
     if (type->is_written || (type->is_imported && !is_inline)) {
-        schemas_json_write_text(writer->out, relative(&type->name, writer->space));
+        json_string(writer->json, NULL, relative(&type->name, writer->space));
         return;
     }
     type->is_written = true;
-    text_add_text(writer->out, "{");
-    schemas_json_write_member(writer->out, "type", schemas_json_get_text(type->json, "type"));
+    /* Inlined references can exceed the depth of one JSON writer, so each type gets its own. */
+    struct json_writer *outer = writer->json;
+    json_key(outer, NULL);
+    writer->json = JSON_WRITER(outer->out, JSON_JAVA);
+    json_object(writer->json, NULL);
+    json_string(writer->json, "type", json_get_string(type->json, "type"));
     name_write(writer, &type->name);
     if (type->kind == SCHEMAS_AVRO_RECORD) {
         record_write(writer, type);
@@ -173,43 +156,43 @@ static void named_write(struct writer *writer, struct schemas_avro_type *type)
         enum_write(writer, type);
     } else {
         doc_write(writer, type->json);
-        schemas_json_write_number(writer->out, "size", type->size);
+        json_int(writer->json, "size", type->size);
     }
     attributes_write(writer, type->json, type);
     aliases_write(writer, type);
-    text_add_text(writer->out, "}");
+    json_end(writer->json);
+    writer->json = outer;
 }
 
 static void container_write(struct writer *writer, struct schemas_avro_type *type)
 {
     bool is_array = type->kind == SCHEMAS_AVRO_ARRAY;
-    text_add_text(writer->out,
-                  is_array ? "{\"type\":\"array\",\"items\":" : "{\"type\":\"map\",\"values\":");
+    json_object(writer->json, NULL);
+    json_text(writer->json, "type", is_array ? "array" : "map");
+    json_key(writer->json, is_array ? "items" : "values");
     type_write(writer, type->branches[0]);
     attributes_write(writer, type->json, type);
-    text_add_text(writer->out, "}");
+    json_end(writer->json);
 }
 
 static void type_write(struct writer *writer, struct schemas_avro_type *type)
 {
-    struct text *out = writer->out;
     if (type->kind >= SCHEMAS_AVRO_RECORD) {
         named_write(writer, type);
     } else if (type->kind == SCHEMAS_AVRO_UNION) {
-        text_add_text(out, "[");
-        for (size_t i = 0; i < type->count; i++) {
-            text_add_text(out, i > 0 ? "," : "");
+        json_array(writer->json, NULL);
+        for (size_t i = 0; i < type->count; i++)
             type_write(writer, type->branches[i]);
-        }
-        text_add_text(out, "]");
+        json_end(writer->json);
     } else if (type->kind >= SCHEMAS_AVRO_ARRAY) {
         container_write(writer, type);
     } else if (has_attributes(type)) {
-        text_add_format(out, "{\"type\":\"%s\"", schemas_avro_primitive(type->kind));
+        json_object(writer->json, NULL);
+        json_text(writer->json, "type", schemas_avro_primitive(type->kind));
         attributes_write(writer, type->json, type);
-        text_add_text(out, "}");
+        json_end(writer->json);
     } else {
-        text_add_format(out, "\"%s\"", schemas_avro_primitive(type->kind));
+        json_text(writer->json, NULL, schemas_avro_primitive(type->kind));
     }
 }
 
@@ -226,7 +209,8 @@ static void forget(struct schemas_avro_type *type)
 void schemas_avro_write(const struct schemas_avro *avro, enum schemas_form form,
                         struct arena *arena, struct text *out)
 {
-    struct writer writer = {.out = out, .arena = arena, .form = form, .space = slice_text("")};
+    struct writer writer = {
+        .json = JSON_WRITER(out, JSON_JAVA), .arena = arena, .form = form, .space = slice_text("")};
     type_write(&writer, avro->root);
     forget(avro->root);
 }

@@ -10,10 +10,7 @@ void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const 
     while (status >= 1000)
         status /= 10;
     (void)schemas_parsed_refuse(&diag, message, name);
-    text_clear(call->out);
-    text_add_format(call->out, "{\"error_code\":%d", (int)code);
-    schemas_json_write_member(call->out, "message", slice_text(diag.text));
-    text_add_text(call->out, "}");
+    schemas_json_write_error(call->out, (int)code, slice_text(diag.text));
     call->response->status = status;
     call->response->records = NULL;
 }
@@ -85,11 +82,11 @@ bool schemas_call_flag(struct schemas_call *call, const char *name)
     return text_parse_bool(schemas_call_query(call, name), &flag) && flag;
 }
 
-const struct schemas_json *schemas_call_body(struct schemas_call *call)
+const struct json_node *schemas_call_body(struct schemas_call *call)
 {
-    struct schemas_json *body;
-    enum err err = schemas_json_parse(call->request->body, call->arena, &body);
-    if (!err && body->kind == SCHEMAS_JSON_OBJECT)
+    struct json_node *body;
+    enum err err = json_parse(call->request->body, JSON_TREE_UNIQUE, call->arena, &body);
+    if (!err && body->kind == JSON_OBJECT)
         return body;
     schemas_call_fail(call,
                       err == ERR_NO_MEMORY ? SCHEMAS_CODE_NO_MEMORY : SCHEMAS_CODE_BAD_REQUEST,
@@ -171,50 +168,51 @@ void schemas_call_write_key(struct schemas_call *call, const char *keytype, stru
                             struct slice value)
 {
     struct text key;
+    struct json_writer *w = JSON_WRITER(&key, JSON_JAVA);
     text_init(&key);
-    text_add_text(&key, "{");
-    schemas_json_write_member(&key, "keytype", slice_text(keytype));
-    if (subject.size > 0)
-        schemas_json_write_member(&key, "subject", subject);
-    text_add_text(&key, ",\"magic\":0}");
+    json_object(w, NULL);
+    json_text(w, "keytype", keytype);
+    json_string_nonempty(w, "subject", subject);
+    json_int(w, "magic", 0);
+    json_end(w);
     schemas_call_write(call, &key, value);
     text_deinit(&key);
 }
 
-static void version_key(struct text *key, struct slice subject, int32_t version)
+void schemas_call_write_context(struct schemas_call *call, struct slice context, struct slice value)
 {
-    text_add_text(key, "{\"keytype\":\"SCHEMA\"");
-    schemas_json_write_member(key, "subject", subject);
-    schemas_json_write_number(key, "version", version);
-    text_add_text(key, ",\"magic\":1}");
-}
-
-static void part_write(struct text *out, const char *name, struct slice json)
-{
-    if (!json.data)
-        return;
-    schemas_json_write_key(out, name);
-    text_add(out, json);
+    struct text key;
+    struct json_writer *w = JSON_WRITER(&key, JSON_JAVA);
+    text_init(&key);
+    json_object(w, NULL);
+    json_text(w, "keytype", "CONTEXT");
+    json_text(w, "tenant", "default");
+    json_string(w, "context", context);
+    json_int(w, "magic", 0);
+    json_end(w);
+    schemas_call_write(call, &key, value);
+    text_deinit(&key);
 }
 
 void schemas_call_write_version(struct schemas_call *call, const struct schemas_entry *entry)
 {
     struct text key;
     struct text value;
+    struct json_writer *w = JSON_WRITER(&value, JSON_JAVA);
     text_init(&key);
     text_init(&value);
-    version_key(&key, entry->subject, entry->version);
-    text_add_text(&value, "{");
-    schemas_json_write_member(&value, "subject", entry->subject);
-    schemas_json_write_number(&value, "version", entry->version);
-    schemas_json_write_number(&value, "id", entry->id);
-    schemas_json_write_member(&value, "schemaType",
-                              slice_text(schemas_parsed_type_name(entry->content.type)));
-    part_write(&value, "references", entry->content.references);
-    part_write(&value, "metadata", entry->content.metadata);
-    part_write(&value, "ruleSet", entry->content.rules);
-    schemas_json_write_member(&value, "schema", entry->content.text);
-    text_add_text(&value, entry->is_deleted ? ",\"deleted\":true}" : ",\"deleted\":false}");
+    schemas_json_write_version_key(&key, entry->subject, entry->version);
+    json_object(w, NULL);
+    json_string(w, "subject", entry->subject);
+    json_int(w, "version", entry->version);
+    json_int(w, "id", entry->id);
+    json_text(w, "schemaType", schemas_parsed_type_name(entry->content.type));
+    json_raw(w, "references", entry->content.references);
+    json_raw(w, "metadata", entry->content.metadata);
+    json_raw(w, "ruleSet", entry->content.rules);
+    json_string(w, "schema", entry->content.text);
+    json_bool(w, "deleted", entry->is_deleted);
+    json_end(w);
     call->out->failed |= value.failed;
     schemas_call_write(call, &key, text_slice(&value));
     text_deinit(&key);
@@ -231,7 +229,7 @@ void schemas_call_tombstone_version(struct schemas_call *call, struct slice subj
         schemas_call_write(call, &key, SLICE_NULL);
         text_clear(&key);
     }
-    version_key(&key, subject, version->number);
+    schemas_json_write_version_key(&key, subject, version->number);
     schemas_call_write(call, &key, SLICE_NULL);
     text_deinit(&key);
 }

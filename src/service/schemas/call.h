@@ -9,11 +9,12 @@ struct schemas_call {
     struct schemas_state *state;
     const struct schemas_request *request;
     struct schemas_response *response;
-    struct arena *arena;  /* the response's arena */
-    struct slice context; /* from a /contexts/NAME prefix; null if absent */
-    struct slice args[3]; /* the path segments that match '*' in the route */
-    struct text *out;     /* the response body */
-    bool has_descriptor;  /* the request has a Protobuf descriptor; respond in the same form */
+    struct arena *arena;      /* the response's arena */
+    struct slice context;     /* from a /contexts/NAME prefix; null if absent */
+    struct slice args[3];     /* the path segments that match '*' in the route */
+    struct text *out;         /* the response body */
+    struct json_writer *json; /* appends to `out` */
+    bool has_descriptor;      /* the request has a Protobuf descriptor; respond in the same form */
 };
 
 /* Error codes of Confluent's registry; the first three digits are the HTTP status. */
@@ -57,7 +58,7 @@ struct slice schemas_call_decode(struct schemas_call *call, struct slice text);
 /* Returns true if the query parameter is "true", ignoring case. */
 bool schemas_call_flag(struct schemas_call *call, const char *name);
 /* Parses the body as a JSON object. Returns NULL after failing the call. */
-const struct schemas_json *schemas_call_body(struct schemas_call *call);
+const struct json_node *schemas_call_body(struct schemas_call *call);
 
 /* Qualifies a subject with the request's context, unless it names a context itself. */
 struct slice schemas_call_qualify(struct schemas_call *call, struct slice subject);
@@ -71,6 +72,9 @@ void schemas_call_write(struct schemas_call *call, const struct text *key, struc
 /* Queues a record with a key such as {"keytype":"CONFIG","subject":"s","magic":0}. */
 void schemas_call_write_key(struct schemas_call *call, const char *keytype, struct slice subject,
                             struct slice value);
+/* Queues the record of a context. */
+void schemas_call_write_context(struct schemas_call *call, struct slice context,
+                                struct slice value);
 
 struct schemas_entry { /* the contents of a version's record */
     struct slice subject;

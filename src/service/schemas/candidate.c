@@ -16,12 +16,12 @@ struct collection {
 };
 
 static const struct schemas_version *reference_find(const struct collection *collection,
-                                                    const struct schemas_json *reference)
+                                                    const struct json_node *reference)
 {
     int64_t number = -1;
     const struct schemas_subject *subject = schemas_state_subject(
-        collection->state, slice_or_empty(schemas_json_get_text(reference, "subject")));
-    if (!subject || !schemas_json_read_i64(schemas_json_get(reference, "version"), &number))
+        collection->state, slice_or_empty(json_get_string(reference, "subject")));
+    if (!subject || !json_to_int(json_get(reference, "version"), &number))
         return NULL;
     return number == -1 ? schemas_state_latest(subject)
                         : schemas_state_version(subject, (int32_t)number);
@@ -63,15 +63,15 @@ static enum err import_add(struct collection *collection, struct slice name,
 /* Each schema is added after the schemas that it refers to. */
 static enum err collect(struct collection *collection, struct slice references, bool is_direct)
 {
-    struct schemas_json *list;
+    struct json_node *list;
     if (!references.data)
         return ERR_OK;
-    enum err err = schemas_json_parse(references, collection->arena, &list);
-    if (err || list->kind != SCHEMAS_JSON_ARRAY)
+    enum err err = json_parse(references, JSON_TREE_UNIQUE, collection->arena, &list);
+    if (err || list->kind != JSON_ARRAY)
         return err ? err : ERR_INVALID;
-    for (const struct schemas_json *one = list->first; one && !err; one = one->next) {
+    for (const struct json_node *one = list->first; one && !err; one = one->next) {
         const struct schemas_version *version = reference_find(collection, one);
-        struct slice name = slice_or_empty(schemas_json_get_text(one, "name"));
+        struct slice name = slice_or_empty(json_get_string(one, "name"));
         if (version)
             err = import_add(collection, name, version->schema, is_direct);
         else if (collection->missing) {
@@ -101,33 +101,34 @@ enum err schemas_candidate_imports(const struct schemas_state *state, struct sli
 /* Converts references to their stored form: name, subject and version, with "latest" resolved. */
 static bool references_read(struct schemas_call *call, struct schemas_candidate *candidate)
 {
-    const struct schemas_json *list = schemas_json_get(candidate->body, "references");
+    const struct json_node *list = json_get(candidate->body, "references");
     struct text text;
-    if (!schemas_json_is(list, SCHEMAS_JSON_ARRAY) || list->count == 0)
+    struct json_writer *w = JSON_WRITER(&text, JSON_JAVA);
+    if (!json_is(list, JSON_ARRAY) || list->count == 0)
         return true;
     text_init(&text);
-    text_add_text(&text, "[");
-    for (const struct schemas_json *one = list->first; one; one = one->next) {
-        struct slice name = schemas_json_get_text(one, "name");
+    json_array(w, NULL);
+    for (const struct json_node *one = list->first; one; one = one->next) {
+        struct slice name = json_get_string(one, "name");
         struct slice subject =
-            schemas_call_qualify(call, slice_or_empty(schemas_json_get_text(one, "subject")));
+            schemas_call_qualify(call, slice_or_empty(json_get_string(one, "subject")));
         const struct schemas_subject *found = schemas_state_subject(call->state, subject);
         const struct schemas_version *latest = found ? schemas_state_latest(found) : NULL;
         int64_t version = -1;
-        (void)!schemas_json_read_i64(schemas_json_get(one, "version"), &version);
+        (void)!json_to_int(json_get(one, "version"), &version);
         if (!name.data || !latest) {
             schemas_call_fail(call, SCHEMAS_CODE_INVALID_SCHEMA,
                               "The reference to subject '%' does not resolve to a schema", subject);
             text_deinit(&text);
             return false;
         }
-        text_add_text(&text, one == list->first ? "{" : ",{");
-        schemas_json_write_member(&text, "name", name);
-        schemas_json_write_member(&text, "subject", subject);
-        schemas_json_write_number(&text, "version", version == -1 ? latest->number : version);
-        text_add_text(&text, "}");
+        json_object(w, NULL);
+        json_string(w, "name", name);
+        json_string(w, "subject", subject);
+        json_int(w, "version", version == -1 ? latest->number : version);
+        json_end(w);
     }
-    text_add_text(&text, "]");
+    json_end(w);
     candidate->content.references =
         text.failed ? SLICE_NULL : arena_copy(call->arena, text_slice(&text));
     call->out->failed |= !candidate->content.references.data;
@@ -149,15 +150,15 @@ static struct slice form_write(struct schemas_call *call, const struct schemas_p
     return slice_or_empty(out);
 }
 
-static struct slice part_read(struct schemas_call *call, const struct schemas_json *body,
+static struct slice part_read(struct schemas_call *call, const struct json_node *body,
                               const char *name)
 {
-    const struct schemas_json *part = schemas_json_get(body, name);
+    const struct json_node *part = json_get(body, name);
     struct text text;
-    if (!schemas_json_is(part, SCHEMAS_JSON_OBJECT) || part->count == 0)
+    if (!json_is(part, JSON_OBJECT) || part->count == 0)
         return SLICE_NULL;
     text_init(&text);
-    schemas_json_write(&text, part, SCHEMAS_JSON_AS_DECIMAL);
+    schemas_json_write(JSON_WRITER(&text, JSON_JAVA), NULL, part, SCHEMAS_JSON_AS_DECIMAL);
     struct slice out = text.failed ? SLICE_NULL : arena_copy(call->arena, text_slice(&text));
     call->out->failed |= !out.data;
     text_deinit(&text);
@@ -210,9 +211,9 @@ bool schemas_candidate_read(struct schemas_call *call, struct slice subject,
     candidate.body = schemas_call_body(call);
     if (!candidate.body)
         return false;
-    const struct schemas_json *schema = schemas_json_get(candidate.body, "schema");
-    struct slice type = schemas_json_get_text(candidate.body, "schemaType");
-    if (schema && schema->kind != SCHEMAS_JSON_STRING && schema->kind != SCHEMAS_JSON_NULL) {
+    const struct json_node *schema = json_get(candidate.body, "schema");
+    struct slice type = json_get_string(candidate.body, "schemaType");
+    if (schema && schema->kind != JSON_STRING && schema->kind != JSON_NULL) {
         schemas_call_fail(call, SCHEMAS_CODE_BAD_REQUEST, "The schema field must be a string",
                           SLICE_NULL);
         return false;

@@ -9,7 +9,7 @@
 #define SCHEMAS_IMPORTS_DEPTH_MAX 50
 
 struct schemas_candidate {
-    const struct schemas_json *body;
+    const struct json_node *body;
     struct slice subject;
     bool is_normalized;
     struct schemas_source source;

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "lib/base/base64.h"
 #include "service/schemas/json.h"
 
 /* Decimals with a larger scale get an exponent instead of leading zeros. */
@@ -36,17 +35,13 @@ void schemas_decode_uuid_write(struct text *out, const uint8_t uuid[SCHEMAS_DECO
 void schemas_decode_bytes_write(struct text *out, struct slice bytes)
 {
     if (text_is_utf8(bytes)) {
-        text_add_json(out, slice_or_empty(bytes));
+        json_quote(out, slice_or_empty(bytes), JSON_PLAIN);
         return;
     }
-    uint8_t *base64 = malloc(base64_size(bytes.size));
-    out->failed |= !base64;
-    if (!base64)
-        return;
-    text_add_text(out, "{\"base64\":\"");
-    text_add(out, slice_make(base64, base64_write(bytes, BASE64_PADDED, base64)));
-    text_add_text(out, "\"}");
-    free(base64);
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    json_base64(w, "base64", bytes);
+    json_end(w);
 }
 
 void schemas_decode_double_write(struct text *out, double number)

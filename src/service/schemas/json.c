@@ -1,242 +1,10 @@
-// Builds a tree from wire's JSON tokenizer, and writes it in the registry's canonical format.
+// Writes JSON trees and numbers in the registry's canonical format.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/schemas/json.h"
 
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include "lib/wire/nats_json.h"
-#include "service/schemas/names.h"
-
-/* --- parsing ---------------------------------------------------------------------------------- */
-
-static enum schemas_json_kind kind_of(enum wire_nats_json_kind kind)
-{
-    switch (kind) {
-    case WIRE_NATS_JSON_OBJECT:
-        return SCHEMAS_JSON_OBJECT;
-    case WIRE_NATS_JSON_ARRAY:
-        return SCHEMAS_JSON_ARRAY;
-    case WIRE_NATS_JSON_STRING:
-        return SCHEMAS_JSON_STRING;
-    case WIRE_NATS_JSON_NUMBER:
-        return SCHEMAS_JSON_NUMBER;
-    case WIRE_NATS_JSON_TRUE:
-        return SCHEMAS_JSON_TRUE;
-    case WIRE_NATS_JSON_FALSE:
-        return SCHEMAS_JSON_FALSE;
-    default:
-        return SCHEMAS_JSON_NULL;
-    }
-}
-
-struct reader {
-    struct wire_nats_json json;
-    struct arena *arena;
-    struct schemas_json *open[WIRE_NATS_JSON_DEPTH_MAX + 1]; /* the enclosing values */
-    struct schemas_json **end[WIRE_NATS_JSON_DEPTH_MAX + 1]; /* where their next child goes */
-    size_t depth;
-};
-
-/* Removes duplicate members, keeping the last. */
-static bool drop_doubled(struct schemas_json *object, struct arena *arena)
-{
-    struct schemas_names names;
-    bool is_doubled = false;
-    if (!schemas_names_init(&names, arena, object->count))
-        return false;
-    for (struct schemas_json *member = object->first; member; member = member->next)
-        schemas_names_add(&names, member->key, member);
-    schemas_names_sort(&names);
-    for (size_t i = 1; i < names.count; i++)
-        is_doubled |= slice_equal(names.list[i].name, names.list[i - 1].name);
-    if (!is_doubled)
-        return true;
-    for (struct schemas_json **at = &object->first; *at;) {
-        if (schemas_names_find_last(&names, (*at)->key) == *at) {
-            at = &(*at)->next;
-            continue;
-        }
-        *at = (*at)->next;
-        object->count--;
-    }
-    return true;
-}
-
-static enum err value_add(struct reader *reader, const struct wire_nats_json_token *token,
-                          struct slice key)
-{
-    struct schemas_json *value = arena_alloc_array(reader->arena, 1, sizeof(*value));
-    if (!value)
-        return ERR_NO_MEMORY;
-    value->kind = kind_of(token->kind);
-    value->key = key;
-    if (value->kind == SCHEMAS_JSON_NUMBER)
-        value->text = token->raw;
-    enum err err = ERR_OK;
-    if (value->kind == SCHEMAS_JSON_STRING)
-        err = wire_nats_json_unescape(token, reader->arena, &value->text);
-    *reader->end[reader->depth] = value;
-    reader->end[reader->depth] = &value->next;
-    if (reader->depth > 0)
-        reader->open[reader->depth]->count++;
-    if (value->kind == SCHEMAS_JSON_OBJECT || value->kind == SCHEMAS_JSON_ARRAY) {
-        reader->depth++;
-        reader->open[reader->depth] = value;
-        reader->end[reader->depth] = &value->first;
-    }
-    return err;
-}
-
-enum err schemas_json_parse(struct slice input, struct arena *arena, struct schemas_json **out)
-{
-    struct reader reader = {.arena = arena};
-    struct schemas_json *root = NULL;
-    struct slice key = SLICE_NULL;
-    reader.end[0] = &root;
-    wire_nats_json_init(&reader.json, input);
-    for (;;) {
-        struct wire_nats_json_token token;
-        enum err err = wire_nats_json_next(&reader.json, &token);
-        if (!err && token.kind == WIRE_NATS_JSON_DONE)
-            break;
-        if (!err && token.kind == WIRE_NATS_JSON_END) {
-            const struct schemas_json *closed = reader.open[reader.depth];
-            if (closed->kind == SCHEMAS_JSON_OBJECT && closed->count > 1 &&
-                !drop_doubled(reader.open[reader.depth], arena))
-                err = ERR_NO_MEMORY;
-            reader.depth--;
-        } else if (!err && token.is_key) {
-            err = wire_nats_json_unescape(&token, arena, &key);
-        } else if (!err) {
-            err = value_add(&reader, &token, key);
-            key = SLICE_NULL;
-        }
-        if (err)
-            return err;
-    }
-    *out = root;
-    return root ? ERR_OK : ERR_INVALID;
-}
-
-/* --- lookup ----------------------------------------------------------------------------------- */
-
-const struct schemas_json *schemas_json_get(const struct schemas_json *object, const char *name)
-{
-    if (!schemas_json_is(object, SCHEMAS_JSON_OBJECT))
-        return NULL;
-    for (const struct schemas_json *member = object->first; member; member = member->next)
-        if (slice_equal_text(member->key, name))
-            return member;
-    return NULL;
-}
-
-struct slice schemas_json_get_text(const struct schemas_json *object, const char *name)
-{
-    const struct schemas_json *value = schemas_json_get(object, name);
-    return schemas_json_is(value, SCHEMAS_JSON_STRING) ? value->text : SLICE_NULL;
-}
-
-bool schemas_json_read_i64(const struct schemas_json *value, int64_t *out)
-{
-    return schemas_json_is(value, SCHEMAS_JSON_NUMBER) && text_parse_i64(value->text, out);
-}
-
-double schemas_json_read_double(const struct schemas_json *value)
-{
-    double number;
-    if (!schemas_json_is(value, SCHEMAS_JSON_NUMBER) || !text_parse_double(value->text, &number))
-        return NAN;
-    return number;
-}
-
-static bool scalars_equal(const struct schemas_json *a, const struct schemas_json *b)
-{
-    if (slice_equal(a->text, b->text))
-        return true;
-    return a->kind == SCHEMAS_JSON_NUMBER &&
-           schemas_json_read_double(a) == schemas_json_read_double(b);
-}
-
-bool schemas_json_equal(const struct schemas_json *a, const struct schemas_json *b)
-{
-    if (!a || !b || a->kind != b->kind || a->count != b->count)
-        return a == b;
-    if (a->kind != SCHEMAS_JSON_ARRAY && a->kind != SCHEMAS_JSON_OBJECT)
-        return scalars_equal(a, b);
-    const struct schemas_json *two = b->first;
-    for (const struct schemas_json *one = a->first; one; one = one->next, two = two->next)
-        if (!slice_equal(one->key, two->key) || !schemas_json_equal(one, two))
-            return false;
-    return true;
-}
-
-bool schemas_json_sort(struct schemas_json *value, struct arena *arena)
-{
-    for (struct schemas_json *child = value->first; child; child = child->next)
-        if (!schemas_json_sort(child, arena))
-            return false;
-    if (value->kind != SCHEMAS_JSON_OBJECT || value->count < 2)
-        return true;
-    struct schemas_names names;
-    if (!schemas_names_init(&names, arena, value->count))
-        return false;
-    for (struct schemas_json *member = value->first; member; member = member->next)
-        schemas_names_add(&names, member->key, member);
-    schemas_names_sort(&names);
-    struct schemas_json **end = &value->first;
-    for (size_t i = 0; i < names.count; i++) {
-        *end = names.list[i].value;
-        end = &(*end)->next;
-    }
-    *end = NULL;
-    return true;
-}
-
-/* --- writing ---------------------------------------------------------------------------------- */
-
-static const char *escape_of(uint8_t byte)
-{
-    switch (byte) {
-    case '"':
-        return "\\\"";
-    case '\\':
-        return "\\\\";
-    case '\b':
-        return "\\b";
-    case '\t':
-        return "\\t";
-    case '\n':
-        return "\\n";
-    case '\f':
-        return "\\f";
-    case '\r':
-        return "\\r";
-    default:
-        return NULL;
-    }
-}
-
-void schemas_json_write_text(struct text *out, struct slice text)
-{
-    size_t start = 0;
-    text_add_text(out, "\"");
-    for (size_t i = 0; i < text.size; i++) {
-        const char *escape = escape_of(text.data[i]);
-        if (!escape && text.data[i] >= ' ')
-            continue;
-        text_add(out, slice_make(text.data + start, i - start));
-        if (escape)
-            text_add_text(out, escape);
-        else
-            text_add_format(out, "\\u%04X", text.data[i]);
-        start = i + 1;
-    }
-    if (start < text.size)
-        text_add(out, slice_make(text.data + start, text.size - start));
-    text_add_text(out, "\"");
-}
 
 /* Uses the format of Java's Double.toString(). */
 void schemas_json_write_double(struct text *out, double number)
@@ -289,13 +57,13 @@ static void write_decimal(struct text *out, struct slice number)
     text_add(out, slice_make(digits, (size_t)(end - digits)));
 }
 
-static void write_number(struct text *out, const struct schemas_json *value,
+static void write_number(struct text *out, const struct json_node *value,
                          enum schemas_json_numbers numbers)
 {
     bool is_whole = true;
     for (size_t i = 0; i < value->text.size; i++)
         is_whole &= !strchr(".eE", value->text.data[i]);
-    double number = schemas_json_read_double(value);
+    double number = json_to_double(value);
     bool is_double = numbers == SCHEMAS_JSON_ALL_DOUBLE || !is_whole;
     if (numbers != SCHEMAS_JSON_AS_DECIMAL && is_double && !isnan(number))
         schemas_json_write_double(out, number);
@@ -303,55 +71,61 @@ static void write_number(struct text *out, const struct schemas_json *value,
         write_decimal(out, value->text);
 }
 
-void schemas_json_write(struct text *out, const struct schemas_json *value,
+void schemas_json_write(struct json_writer *w, const char *key, const struct json_node *value,
                         enum schemas_json_numbers numbers)
 {
-    static const char *const words[] = {
-        [SCHEMAS_JSON_TRUE] = "true", [SCHEMAS_JSON_FALSE] = "false", [SCHEMAS_JSON_NULL] = "null"};
-    bool is_object = value->kind == SCHEMAS_JSON_OBJECT;
     switch (value->kind) {
-    case SCHEMAS_JSON_STRING:
-        schemas_json_write_text(out, value->text);
-        return;
-    case SCHEMAS_JSON_NUMBER:
-        write_number(out, value, numbers);
-        return;
-    case SCHEMAS_JSON_OBJECT:
-    case SCHEMAS_JSON_ARRAY:
+    case JSON_OBJECT:
+        json_object(w, key);
+        for (const struct json_node *member = value->first; member; member = member->next)
+            schemas_json_write_member(w, member, numbers);
+        json_end(w);
+        break;
+    case JSON_ARRAY:
+        json_array(w, key);
+        for (const struct json_node *element = value->first; element; element = element->next)
+            schemas_json_write(w, NULL, element, numbers);
+        json_end(w);
+        break;
+    case JSON_STRING:
+        json_string(w, key, value->text);
+        break;
+    case JSON_NUMBER:
+        json_key(w, key);
+        write_number(w->out, value, numbers);
+        break;
+    case JSON_NULL:
+        json_null(w, key);
         break;
     default:
-        text_add_text(out, words[value->kind]);
-        return;
+        json_bool(w, key, value->kind == JSON_TRUE);
     }
-    text_add_text(out, is_object ? "{" : "[");
-    for (const struct schemas_json *child = value->first; child; child = child->next) {
-        if (child != value->first)
-            text_add_text(out, ",");
-        if (is_object) {
-            schemas_json_write_text(out, child->key);
-            text_add_text(out, ":");
-        }
-        schemas_json_write(out, child, numbers);
-    }
-    text_add_text(out, is_object ? "}" : "]");
 }
 
-void schemas_json_write_key(struct text *out, const char *name)
+void schemas_json_write_member(struct json_writer *w, const struct json_node *member,
+                               enum schemas_json_numbers numbers)
 {
-    char last = out->size > 0 ? out->data[out->size - 1] : '{';
-    text_add_text(out, last == '{' || last == '[' ? "\"" : ",\"");
-    text_add_text(out, name);
-    text_add_text(out, "\":");
+    json_key_string(w, member->key);
+    schemas_json_write(w, NULL, member, numbers);
 }
 
-void schemas_json_write_member(struct text *out, const char *name, struct slice text)
+void schemas_json_write_error(struct text *out, int code, struct slice message)
 {
-    schemas_json_write_key(out, name);
-    schemas_json_write_text(out, text);
+    struct json_writer *w = JSON_WRITER(out, JSON_JAVA);
+    text_clear(out);
+    json_object(w, NULL);
+    json_int(w, "error_code", code);
+    json_string(w, "message", message);
+    json_end(w);
 }
 
-void schemas_json_write_number(struct text *out, const char *name, int64_t number)
+void schemas_json_write_version_key(struct text *out, struct slice subject, int32_t version)
 {
-    schemas_json_write_key(out, name);
-    text_add_format(out, "%lld", (long long)number);
+    struct json_writer *w = JSON_WRITER(out, JSON_JAVA);
+    json_object(w, NULL);
+    json_text(w, "keytype", "SCHEMA");
+    json_string(w, "subject", subject);
+    json_int(w, "version", version);
+    json_int(w, "magic", 1);
+    json_end(w);
 }

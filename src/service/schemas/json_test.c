@@ -60,15 +60,16 @@ static void numbers_keep_their_digits(void **state)
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct arena arena;
-        struct schemas_json *json;
+        struct json_node *json;
         struct text text;
         arena_init(&arena, 0);
         text_init(&text);
-        assert_int_equal(schemas_json_parse(slice_text(cases[i][0]), &arena, &json), ERR_OK);
-        schemas_json_write(&text, json, SCHEMAS_JSON_AS_DECIMAL);
+        assert_int_equal(json_parse(slice_text(cases[i][0]), JSON_TREE_UNIQUE, &arena, &json),
+                         ERR_OK);
+        schemas_json_write(JSON_WRITER(&text, JSON_JAVA), NULL, json, SCHEMAS_JSON_AS_DECIMAL);
         assert_string_equal(text.data, cases[i][1]);
         text_clear(&text);
-        schemas_json_write(&text, json, SCHEMAS_JSON_AS_DOUBLE);
+        schemas_json_write(JSON_WRITER(&text, JSON_JAVA), NULL, json, SCHEMAS_JSON_AS_DOUBLE);
         assert_string_equal(text.data, cases[i][2]);
         text_deinit(&text);
         arena_deinit(&arena);

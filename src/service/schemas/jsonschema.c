@@ -8,7 +8,7 @@
 
 struct import {
     struct slice name;
-    struct schemas_json *json;
+    struct json_node *json;
 };
 
 /* Limits the work of resolving references. */
@@ -16,8 +16,8 @@ struct import {
 
 /* A reference whose target has no node yet. */
 struct pending {
-    const struct schemas_json *target;
-    struct schemas_json *document;
+    const struct json_node *target;
+    struct json_node *document;
     NODE **out;
     struct pending *next;
 };
@@ -27,7 +27,7 @@ struct parser {
     struct diag *diag;
     struct import *imports;
     size_t import_count;
-    struct schemas_json *document; /* the document that "#" refers to */
+    struct json_node *document; /* the document that "#" refers to */
     struct schemas_jsonschema_ids ids;
     struct pending *pending;
     size_t steps;
@@ -35,7 +35,7 @@ struct parser {
     bool is_lenient;
 };
 
-static enum err node_build(struct parser *parser, const struct schemas_json *json, NODE **out);
+static enum err node_build(struct parser *parser, const struct json_node *json, NODE **out);
 
 /* '%' in the message is replaced by the name. */
 static enum err refuse(struct parser *parser, const char *message, struct slice name)
@@ -44,7 +44,7 @@ static enum err refuse(struct parser *parser, const char *message, struct slice 
 }
 
 static NODE *node_new(struct parser *parser, enum schemas_jsonschema_kind kind,
-                      const struct schemas_json *json)
+                      const struct json_node *json)
 {
     NODE *node = arena_alloc_array(parser->arena, 1, sizeof(*node));
     if (node)
@@ -82,24 +82,23 @@ static struct slice step_decode(struct arena *arena, struct slice step)
     return out ? slice_make(out, size) : SLICE_NULL;
 }
 
-static const struct schemas_json *child_find(struct parser *parser, const struct schemas_json *json,
-                                             struct slice step)
+static const struct json_node *child_find(struct parser *parser, const struct json_node *json,
+                                          struct slice step)
 {
     uint64_t place = 0;
-    if (json->kind == SCHEMAS_JSON_ARRAY && !text_parse_u64(step, &place))
+    if (json->kind == JSON_ARRAY && !text_parse_u64(step, &place))
         return NULL;
-    if (json->kind != SCHEMAS_JSON_ARRAY && json->kind != SCHEMAS_JSON_OBJECT)
+    if (json->kind != JSON_ARRAY && json->kind != JSON_OBJECT)
         return NULL;
-    for (const struct schemas_json *child = json->first; child;
-         child = child->next, parser->steps++)
-        if (json->kind == SCHEMAS_JSON_ARRAY ? place-- == 0 : slice_equal(child->key, step))
+    for (const struct json_node *child = json->first; child; child = child->next, parser->steps++)
+        if (json->kind == JSON_ARRAY ? place-- == 0 : slice_equal(child->key, step))
             return child;
     return NULL;
 }
 
 /* `pointer` is the part after '#'. */
-static const struct schemas_json *
-pointer_follow(struct parser *parser, const struct schemas_json *json, struct slice pointer)
+static const struct json_node *pointer_follow(struct parser *parser, const struct json_node *json,
+                                              struct slice pointer)
 {
     while (json && pointer.size > 0 && pointer.data[0] == '/') {
         pointer = slice_make(pointer.data + 1, pointer.size - 1);
@@ -112,19 +111,19 @@ pointer_follow(struct parser *parser, const struct schemas_json *json, struct sl
 }
 
 /* Finds a subschema with this "$id", "$anchor" or "id", with or without '#'. */
-static const struct schemas_json *named_find(struct parser *parser, const struct schemas_json *json,
-                                             struct slice name)
+static const struct json_node *named_find(struct parser *parser, const struct json_node *json,
+                                          struct slice name)
 {
     static const char *const keys[] = {"$id", "$anchor", "id"};
     struct slice bare =
         name.size > 0 && name.data[0] == '#' ? slice_make(name.data + 1, name.size - 1) : name;
     for (size_t i = 0; i < COUNT_OF(keys); i++) {
-        struct slice id = schemas_json_get_text(json, keys[i]);
+        struct slice id = json_get_string(json, keys[i]);
         if (id.size > 0 && (slice_equal(id, name) || slice_equal(id, bare)))
             return json;
     }
-    for (const struct schemas_json *child = json->first; child; child = child->next) {
-        const struct schemas_json *found =
+    for (const struct json_node *child = json->first; child; child = child->next) {
+        const struct json_node *found =
             ++parser->steps < STEPS_MAX ? named_find(parser, child, name) : NULL;
         if (found)
             return found;
@@ -133,18 +132,18 @@ static const struct schemas_json *named_find(struct parser *parser, const struct
 }
 
 /* Resolves a reference by its literal text, since reference names need not be URIs. */
-static const struct schemas_json *literal_find(struct parser *parser, struct slice text,
-                                               struct schemas_json **out_document)
+static const struct json_node *literal_find(struct parser *parser, struct slice text,
+                                            struct json_node **out_document)
 {
     const uint8_t *hash = text.size > 0 ? memchr(text.data, '#', text.size) : NULL;
     size_t size = hash ? (size_t)(hash - text.data) : text.size;
     struct slice base = slice_make(text.data, size);
     struct slice pointer = hash ? slice_make(hash + 1, text.size - size - 1) : SLICE_NULL;
-    const struct schemas_json *found = NULL;
+    const struct json_node *found = NULL;
     *out_document = parser->document;
     for (size_t i = 0; i < parser->import_count && !found && size > 0; i++) {
         struct import *import = &parser->imports[i];
-        struct slice id = schemas_json_get_text(import->json, "$id");
+        struct slice id = json_get_string(import->json, "$id");
         if (slice_equal(import->name, text))
             pointer = SLICE_NULL;
         else if (!slice_equal(import->name, base) && !slice_equal(id, base))
@@ -152,20 +151,19 @@ static const struct schemas_json *literal_find(struct parser *parser, struct sli
         *out_document = import->json;
         found = pointer_follow(parser, import->json, pointer);
     }
-    if (!found && (size == 0 || slice_equal(schemas_json_get_text(parser->document, "$id"), base)))
+    if (!found && (size == 0 || slice_equal(json_get_string(parser->document, "$id"), base)))
         found = pointer_follow(parser, parser->document, pointer);
     return found ? found : named_find(parser, parser->document, text);
 }
 
-static const struct schemas_json *reference_find(struct parser *parser,
-                                                 const struct schemas_json *json,
-                                                 struct schemas_json **out_document)
+static const struct json_node *reference_find(struct parser *parser, const struct json_node *json,
+                                              struct json_node **out_document)
 {
     struct slice pointer = SLICE_NULL;
-    struct slice text = schemas_json_get_text(json, "$ref");
+    struct slice text = json_get_string(json, "$ref");
     const struct schemas_jsonschema_resource *resource =
         schemas_jsonschema_ids_find(&parser->ids, json, &pointer);
-    const struct schemas_json *found =
+    const struct json_node *found =
         resource ? pointer_follow(parser, resource->json, pointer) : NULL;
     if (!found)
         return literal_find(parser, text, out_document);
@@ -173,16 +171,16 @@ static const struct schemas_json *reference_find(struct parser *parser,
     return found;
 }
 
-static enum err reference_build(struct parser *parser, const struct schemas_json *json, NODE **out)
+static enum err reference_build(struct parser *parser, const struct json_node *json, NODE **out)
 {
-    struct slice text = schemas_json_get_text(json, "$ref");
-    struct schemas_json *document;
+    struct slice text = json_get_string(json, "$ref");
+    struct json_node *document;
     if (!text.data)
         return refuse(parser, "$ref must be a string", SLICE_NULL);
     if (parser->steps + parser->ids.step_count > STEPS_MAX)
         return refuse(parser, "too many references, at %", text);
     NODE *node = node_new(parser, SCHEMAS_JSONSCHEMA_REFERENCE, json);
-    const struct schemas_json *target = reference_find(parser, json, &document);
+    const struct json_node *target = reference_find(parser, json, &document);
     if (!node)
         return ERR_NO_MEMORY;
     *out = node;
@@ -204,14 +202,14 @@ static enum err reference_build(struct parser *parser, const struct schemas_json
 
 /* --- keywords --------------------------------------------------------------------------------- */
 
-static enum err list_build(struct parser *parser, const struct schemas_json *list, NODE *node)
+static enum err list_build(struct parser *parser, const struct json_node *list, NODE *node)
 {
-    if (list->kind != SCHEMAS_JSON_ARRAY)
+    if (list->kind != JSON_ARRAY)
         return refuse(parser, "% must be an array of schemas", list->key);
     node->parts = arena_alloc_array(parser->arena, list->count, sizeof(NODE *));
     if (!node->parts)
         return ERR_NO_MEMORY;
-    for (const struct schemas_json *child = list->first; child; child = child->next) {
+    for (const struct json_node *child = list->first; child; child = child->next) {
         enum err err = node_build(parser, child, &node->parts[node->count]);
         if (err)
             return err;
@@ -221,16 +219,16 @@ static enum err list_build(struct parser *parser, const struct schemas_json *lis
 }
 
 /* Builds a map of schemas by name, as under "properties". */
-static enum err members_build(struct parser *parser, const struct schemas_json *members,
+static enum err members_build(struct parser *parser, const struct json_node *members,
                               struct schemas_names *out)
 {
     if (!members)
         return ERR_OK;
-    if (members->kind != SCHEMAS_JSON_OBJECT)
+    if (members->kind != JSON_OBJECT)
         return refuse(parser, "% must be an object of schemas", members->key);
     if (!schemas_names_init(out, parser->arena, members->count))
         return ERR_NO_MEMORY;
-    for (const struct schemas_json *member = members->first; member; member = member->next) {
+    for (const struct json_node *member = members->first; member; member = member->next) {
         NODE *node = NULL;
         enum err err = node_build(parser, member, &node);
         if (err)
@@ -243,21 +241,19 @@ static enum err members_build(struct parser *parser, const struct schemas_json *
 
 static enum err object_build(struct parser *parser, NODE *node)
 {
-    const struct schemas_json *required = schemas_json_get(node->json, "required");
-    const struct schemas_json *others = schemas_json_get(node->json, "additionalProperties");
-    enum err err =
-        members_build(parser, schemas_json_get(node->json, "properties"), &node->properties);
+    const struct json_node *required = json_get(node->json, "required");
+    const struct json_node *others = json_get(node->json, "additionalProperties");
+    enum err err = members_build(parser, json_get(node->json, "properties"), &node->properties);
     if (!err)
-        err = members_build(parser, schemas_json_get(node->json, "patternProperties"),
-                            &node->patterns);
+        err = members_build(parser, json_get(node->json, "patternProperties"), &node->patterns);
     if (!err && others)
         err = node_build(parser, others, &node->other);
-    if (err || !schemas_json_is(required, SCHEMAS_JSON_ARRAY))
+    if (err || !json_is(required, JSON_ARRAY))
         return err;
     if (!schemas_names_init(&node->required, parser->arena, required->count))
         return ERR_NO_MEMORY;
-    for (struct schemas_json *name = required->first; name; name = name->next)
-        if (name->kind == SCHEMAS_JSON_STRING)
+    for (struct json_node *name = required->first; name; name = name->next)
+        if (name->kind == JSON_STRING)
             schemas_names_add(&node->required, name->text, name);
     schemas_names_sort(&node->required);
     return ERR_OK;
@@ -265,11 +261,11 @@ static enum err object_build(struct parser *parser, NODE *node)
 
 static enum err array_build(struct parser *parser, NODE *node)
 {
-    const struct schemas_json *items = schemas_json_get(node->json, "items");
-    const struct schemas_json *tuple = schemas_json_get(node->json, "prefixItems");
-    if (!tuple && schemas_json_is(items, SCHEMAS_JSON_ARRAY)) {
+    const struct json_node *items = json_get(node->json, "items");
+    const struct json_node *tuple = json_get(node->json, "prefixItems");
+    if (!tuple && json_is(items, JSON_ARRAY)) {
         tuple = items;
-        items = schemas_json_get(node->json, "additionalItems");
+        items = json_get(node->json, "additionalItems");
     }
     node->is_tuple = tuple != NULL;
     enum err err = tuple ? list_build(parser, tuple, node) : ERR_OK;
@@ -277,7 +273,7 @@ static enum err array_build(struct parser *parser, NODE *node)
 }
 
 static enum err part_build(struct parser *parser, enum schemas_jsonschema_kind kind,
-                           const struct schemas_json *json, NODE **out)
+                           const struct json_node *json, NODE **out)
 {
     NODE *node = node_new(parser, kind, json);
     if (!node)
@@ -288,8 +284,8 @@ static enum err part_build(struct parser *parser, enum schemas_jsonschema_kind k
     return kind == SCHEMAS_JSONSCHEMA_ARRAY ? array_build(parser, node) : ERR_OK;
 }
 
-static enum err type_build(struct parser *parser, struct slice name,
-                           const struct schemas_json *json, NODE **out)
+static enum err type_build(struct parser *parser, struct slice name, const struct json_node *json,
+                           NODE **out)
 {
     static const struct {
         const char *name;
@@ -311,17 +307,17 @@ static enum err type_build(struct parser *parser, struct slice name,
     return refuse(parser, "unknown type '%'", slice_or_empty(name));
 }
 
-static enum err types_build(struct parser *parser, const struct schemas_json *type,
-                            const struct schemas_json *json, NODE **out)
+static enum err types_build(struct parser *parser, const struct json_node *type,
+                            const struct json_node *json, NODE **out)
 {
-    if (type->kind != SCHEMAS_JSON_ARRAY)
+    if (type->kind != JSON_ARRAY)
         return type_build(parser, type->text, json, out);
     NODE *node = node_new(parser, SCHEMAS_JSONSCHEMA_ANY, json);
     if (node)
         node->parts = arena_alloc_array(parser->arena, type->count, sizeof(NODE *));
     if (!node || !node->parts)
         return ERR_NO_MEMORY;
-    for (const struct schemas_json *name = type->first; name; name = name->next) {
+    for (const struct json_node *name = type->first; name; name = name->next) {
         enum err err = type_build(parser, name->text, json, &node->parts[node->count]);
         if (err)
             return err;
@@ -332,7 +328,7 @@ static enum err types_build(struct parser *parser, const struct schemas_json *ty
 }
 
 /* Infers the type from the keywords when "type" is absent. */
-static enum schemas_jsonschema_kind type_guess(const struct schemas_json *json)
+static enum schemas_jsonschema_kind type_guess(const struct json_node *json)
 {
     static const struct {
         const char *keyword;
@@ -363,7 +359,7 @@ static enum schemas_jsonschema_kind type_guess(const struct schemas_json *json)
         {"multipleOf", SCHEMAS_JSONSCHEMA_NUMBER},
     };
     for (size_t i = 0; i < COUNT_OF(hints); i++)
-        if (schemas_json_get(json, hints[i].keyword))
+        if (json_get(json, hints[i].keyword))
             return hints[i].kind;
     return SCHEMAS_JSONSCHEMA_EVERYTHING;
 }
@@ -371,7 +367,7 @@ static enum schemas_jsonschema_kind type_guess(const struct schemas_json *json)
 /* --- nodes ------------------------------------------------------------------------------------ */
 
 static enum err keyword_build(struct parser *parser, enum schemas_jsonschema_kind kind,
-                              const struct schemas_json *value, const struct schemas_json *json,
+                              const struct json_node *value, const struct json_node *json,
                               NODE **out)
 {
     NODE *node = node_new(parser, kind, json);
@@ -388,7 +384,7 @@ static enum err keyword_build(struct parser *parser, enum schemas_jsonschema_kin
 }
 
 /* Builds one part for each kind of constraint in the object. */
-static enum err parts_build(struct parser *parser, const struct schemas_json *json, NODE *node)
+static enum err parts_build(struct parser *parser, const struct json_node *json, NODE *node)
 {
     static const struct {
         const char *name;
@@ -399,43 +395,42 @@ static enum err parts_build(struct parser *parser, const struct schemas_json *js
         {"oneOf", SCHEMAS_JSONSCHEMA_ONE},    {"not", SCHEMAS_JSONSCHEMA_NOT},
         {"if", SCHEMAS_JSONSCHEMA_CONDITION},
     };
-    const struct schemas_json *type = schemas_json_get(json, "type");
+    const struct json_node *type = json_get(json, "type");
     enum schemas_jsonschema_kind guess = type_guess(json);
     enum err err = ERR_OK;
     node->parts = arena_alloc_array(parser->arena, COUNT_OF(keywords) + 2, sizeof(NODE *));
     if (!node->parts)
         return ERR_NO_MEMORY;
-    if (schemas_json_get(json, "$ref"))
+    if (json_get(json, "$ref"))
         err = reference_build(parser, json, &node->parts[node->count++]);
     if (!err && type)
         err = types_build(parser, type, json, &node->parts[node->count++]);
     else if (!err && guess != SCHEMAS_JSONSCHEMA_EVERYTHING)
         err = part_build(parser, guess, json, &node->parts[node->count++]);
     for (size_t i = 0; i < COUNT_OF(keywords) && !err; i++) {
-        const struct schemas_json *value = schemas_json_get(json, keywords[i].name);
+        const struct json_node *value = json_get(json, keywords[i].name);
         if (value)
             err = keyword_build(parser, keywords[i].kind, value, json, &node->parts[node->count++]);
     }
     return err;
 }
 
-static enum err node_build(struct parser *parser, const struct schemas_json *json, NODE **out)
+static enum err node_build(struct parser *parser, const struct json_node *json, NODE **out)
 {
-    struct schemas_json *place = (struct schemas_json *)json;
-    if (place->made) { /* may be incomplete: a reference to an enclosing schema */
-        *out = place->made;
+    struct json_node *place = (struct json_node *)json;
+    if (place->user) { /* may be incomplete: a reference to an enclosing schema */
+        *out = place->user;
         return ERR_OK;
     }
-    if (json->kind != SCHEMAS_JSON_OBJECT && json->kind != SCHEMAS_JSON_TRUE &&
-        json->kind != SCHEMAS_JSON_FALSE)
+    if (json->kind != JSON_OBJECT && json->kind != JSON_TRUE && json->kind != JSON_FALSE)
         return refuse(parser, "a schema must be an object, true or false", SLICE_NULL);
     NODE *node = node_new(parser, SCHEMAS_JSONSCHEMA_ALL, json);
     if (!node)
         return ERR_NO_MEMORY;
-    *out = place->made = node;
-    if (json->kind != SCHEMAS_JSON_OBJECT) {
-        node->kind = json->kind == SCHEMAS_JSON_TRUE ? SCHEMAS_JSONSCHEMA_EVERYTHING
-                                                     : SCHEMAS_JSONSCHEMA_NOTHING;
+    *out = place->user = node;
+    if (json->kind != JSON_OBJECT) {
+        node->kind =
+            json->kind == JSON_TRUE ? SCHEMAS_JSONSCHEMA_EVERYTHING : SCHEMAS_JSONSCHEMA_NOTHING;
         return ERR_OK;
     }
     enum err err = parts_build(parser, json, node);
@@ -471,11 +466,12 @@ enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_l
     enum err err = parser.imports ? ERR_OK : ERR_NO_MEMORY;
     for (size_t i = 0; i < source->import_count && !err; i++) {
         parser.imports[i].name = source->imports[i].name;
-        err = schemas_json_parse(source->imports[i].text, arena, &parser.imports[i].json);
+        err = json_parse(source->imports[i].text, JSON_TREE_UNIQUE, arena, &parser.imports[i].json);
         parser.import_count++;
     }
     if (!err)
-        err = schemas_json_parse(schemas_parsed_without_bom(source->text), arena, &parser.document);
+        err = json_parse(schemas_parsed_without_bom(source->text), JSON_TREE_UNIQUE, arena,
+                         &parser.document);
     if (err == ERR_INVALID)
         return refuse(&parser, "the schema is not valid JSON, or is nested too deeply", SLICE_NULL);
     struct schemas_jsonschema schema = {.json = parser.document};
@@ -499,7 +495,7 @@ enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_l
 void schemas_jsonschema_write(const struct schemas_jsonschema *schema, enum schemas_form form,
                               struct arena *arena, struct text *out)
 {
-    if (form == SCHEMAS_FORM_NORMALIZED && !schemas_json_sort(schema->json, arena))
+    if (form == SCHEMAS_FORM_NORMALIZED && !json_sort(schema->json, arena))
         out->failed = true;
-    schemas_json_write(out, schema->json, SCHEMAS_JSON_AS_DECIMAL);
+    schemas_json_write(JSON_WRITER(out, JSON_JAVA), NULL, schema->json, SCHEMAS_JSON_AS_DECIMAL);
 }

@@ -32,7 +32,7 @@ struct schemas_jsonschema_node {
     enum schemas_jsonschema_kind kind;
     uint32_t number;
     bool is_integer;
-    const struct schemas_json *json; /* the object with its keywords */
+    const struct json_node *json; /* the object with its keywords */
     /* The subschemas of a combination, the single child of NOT and REFERENCE, or the tuple items of
      * an ARRAY. */
     struct schemas_jsonschema_node **parts;
@@ -46,7 +46,7 @@ struct schemas_jsonschema_node {
 };
 
 struct schemas_jsonschema {
-    struct schemas_json *json;
+    struct json_node *json;
     struct schemas_jsonschema_node *root;
 };
 

@@ -97,7 +97,7 @@ void schemas_jsonschema_ids_deinit(struct schemas_jsonschema_ids *ids)
 
 /* Registers `json` under ids->uri, unless that URI is taken. *resource supplies the document and is
  * set to the new resource. */
-static enum err resource_add(struct schemas_jsonschema_ids *ids, const struct schemas_json *json,
+static enum err resource_add(struct schemas_jsonschema_ids *ids, const struct json_node *json,
                              struct schemas_jsonschema_resource **resource)
 {
     ids->size += ids->uri.size;
@@ -114,7 +114,7 @@ static enum err resource_add(struct schemas_jsonschema_ids *ids, const struct sc
                : ERR_NO_MEMORY;
 }
 
-static enum err anchor_add(struct schemas_jsonschema_ids *ids, const struct schemas_json *json,
+static enum err anchor_add(struct schemas_jsonschema_ids *ids, const struct json_node *json,
                            struct schemas_jsonschema_resource *owner, struct slice name)
 {
     if (name.size == 0)
@@ -127,10 +127,10 @@ static enum err anchor_add(struct schemas_jsonschema_ids *ids, const struct sche
 }
 
 /* `keyword` is "$id", or "id" in draft 4. */
-static enum err part_add(struct schemas_jsonschema_ids *ids, const struct schemas_json *json,
+static enum err part_add(struct schemas_jsonschema_ids *ids, const struct json_node *json,
                          struct schemas_jsonschema_resource *owner, const char *keyword)
 {
-    struct uri id = uri_split(schemas_json_get_text(json, keyword));
+    struct uri id = uri_split(json_get_string(json, keyword));
     enum err err = ERR_OK;
     if (id.scheme.size + id.authority.size + id.path.size + id.query.size > 0) {
         uri_resolve(&ids->uri, owner->uri, &id);
@@ -142,22 +142,21 @@ static enum err part_add(struct schemas_jsonschema_ids *ids, const struct schema
     if (!err && id.fragment.size > 0)
         err = anchor_add(ids, json, owner, slice_make(id.fragment.data + 1, id.fragment.size - 1));
     if (!err)
-        err = anchor_add(ids, json, owner, schemas_json_get_text(json, "$anchor"));
-    if (!err && schemas_json_get(json, "$ref") &&
-        !map_put_u64(&ids->owners, (uintptr_t)json, owner, NULL))
+        err = anchor_add(ids, json, owner, json_get_string(json, "$anchor"));
+    if (!err && json_get(json, "$ref") && !map_put_u64(&ids->owners, (uintptr_t)json, owner, NULL))
         err = ERR_NO_MEMORY;
-    for (const struct schemas_json *child = json->first; child && !err; child = child->next)
+    for (const struct json_node *child = json->first; child && !err; child = child->next)
         if (child->first)
             err = part_add(ids, child, owner, keyword);
     return err;
 }
 
-enum err schemas_jsonschema_ids_add(struct schemas_jsonschema_ids *ids,
-                                    struct schemas_json *document, struct slice name)
+enum err schemas_jsonschema_ids_add(struct schemas_jsonschema_ids *ids, struct json_node *document,
+                                    struct slice name)
 {
     struct schemas_jsonschema_resource whole = {.document = document};
     struct schemas_jsonschema_resource *resource = &whole;
-    struct slice draft = slice_or_empty(schemas_json_get_text(document, "$schema"));
+    struct slice draft = slice_or_empty(json_get_string(document, "$schema"));
     struct uri uri = uri_split(name);
     uri_resolve(&ids->uri, ids->base, &uri);
     text_add(&ids->uri, uri.fragment); /* a name with a fragment still means the whole document */
@@ -167,11 +166,11 @@ enum err schemas_jsonschema_ids_add(struct schemas_jsonschema_ids *ids,
 }
 
 const struct schemas_jsonschema_resource *
-schemas_jsonschema_ids_find(struct schemas_jsonschema_ids *ids, const struct schemas_json *object,
+schemas_jsonschema_ids_find(struct schemas_jsonschema_ids *ids, const struct json_node *object,
                             struct slice *out_pointer)
 {
     const struct schemas_jsonschema_resource *owner = map_get_u64(&ids->owners, (uintptr_t)object);
-    struct uri uri = uri_split(schemas_json_get_text(object, "$ref"));
+    struct uri uri = uri_split(json_get_string(object, "$ref"));
     bool is_anchor = uri.fragment.size > 1 && uri.fragment.data[1] != '/';
     if (!owner)
         return NULL;

@@ -161,10 +161,10 @@ static bool parts_fit(struct schemas_jsonschema_rules *rules, const NODE *writer
 
 /* --- values ----------------------------------------------------------------------------------- */
 
-static bool has_value(const struct schemas_json *list, const struct schemas_json *value)
+static bool has_value(const struct json_node *list, const struct json_node *value)
 {
-    for (const struct schemas_json *one = list->first; one; one = one->next)
-        if (schemas_json_equal(one, value))
+    for (const struct json_node *one = list->first; one; one = one->next)
+        if (json_equal(one, value))
             return true;
     return false;
 }
@@ -172,9 +172,9 @@ static bool has_value(const struct schemas_json *list, const struct schemas_json
 static bool values_fit(struct schemas_jsonschema_rules *rules, const NODE *writer,
                        const NODE *reader)
 {
-    const struct schemas_json *written = schemas_json_get(writer->json, "enum");
-    const struct schemas_json *read = schemas_json_get(reader->json, "enum");
-    for (const struct schemas_json *value = written->first; value; value = value->next)
+    const struct json_node *written = json_get(writer->json, "enum");
+    const struct json_node *read = json_get(reader->json, "enum");
+    for (const struct json_node *value = written->first; value; value = value->next)
         if (!schemas_diffs_step(rules->diffs, read->count) || !has_value(read, value))
             return schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_ENUM_ARRAY_CHANGED, "/enum");
     return true;
@@ -204,8 +204,7 @@ static bool kinds_fit(struct schemas_jsonschema_rules *rules, const NODE *writer
     case SCHEMAS_JSONSCHEMA_ENUM:
         return values_fit(rules, writer, reader);
     case SCHEMAS_JSONSCHEMA_CONST:
-        return schemas_json_equal(schemas_json_get(writer->json, "const"),
-                                  schemas_json_get(reader->json, "const")) ||
+        return json_equal(json_get(writer->json, "const"), json_get(reader->json, "const")) ||
                schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_ENUM_ARRAY_CHANGED, "/const");
     case SCHEMAS_JSONSCHEMA_NOT: /* the reader may exclude only values that the writer excludes */
         return fits_silently(rules, reader->parts[0], writer->parts[0]) ||
@@ -285,8 +284,7 @@ void schemas_jsonschema_compare(const struct schemas_jsonschema *reader,
 {
     struct schemas_jsonschema_rules rules = {.diffs = diffs,
                                              .allows_properties = allows_properties};
-    if (!schemas_json_sort(reader->json, diffs->arena) ||
-        !schemas_json_sort(writer->json, diffs->arena))
+    if (!json_sort(reader->json, diffs->arena) || !json_sort(writer->json, diffs->arena))
         diffs->failed = true;
     text_init(&rules.path);
     text_add_text(&rules.path, "#");

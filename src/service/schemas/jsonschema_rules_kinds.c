@@ -18,18 +18,17 @@ struct limit {
 };
 
 /* Returns NAN if there is no limit. In old drafts, exclusiveMaximum is a flag on maximum. */
-static double limit_of(const struct schemas_json *json, const char *name)
+static double limit_of(const struct json_node *json, const char *name)
 {
     if (strcmp(name, "maximum") == 0 || strcmp(name, "minimum") == 0) {
         const char *flag = strcmp(name, "maximum") == 0 ? "exclusiveMaximum" : "exclusiveMinimum";
-        if (schemas_json_is(schemas_json_get(json, flag), SCHEMAS_JSON_TRUE))
+        if (json_is(json_get(json, flag), JSON_TRUE))
             return NAN;
     }
-    const struct schemas_json *value = schemas_json_get(json, name);
-    if (schemas_json_is(value, SCHEMAS_JSON_TRUE))
-        value =
-            schemas_json_get(json, strcmp(name, "exclusiveMaximum") == 0 ? "maximum" : "minimum");
-    return schemas_json_read_double(value);
+    const struct json_node *value = json_get(json, name);
+    if (json_is(value, JSON_TRUE))
+        value = json_get(json, strcmp(name, "exclusiveMaximum") == 0 ? "maximum" : "minimum");
+    return json_to_double(value);
 }
 
 static bool limits_fit(RULES *rules, const struct limit *limits, size_t count, const NODE *writer,
@@ -66,8 +65,8 @@ bool schemas_jsonschema_rules_strings_fit(RULES *rules, const NODE *writer, cons
 {
     static const struct limit limits[] = {MAXIMUM("maxLength", MAX_LENGTH),
                                           MINIMUM("minLength", MIN_LENGTH)};
-    struct slice written = schemas_json_get_text(writer->json, "pattern");
-    struct slice read = schemas_json_get_text(reader->json, "pattern");
+    struct slice written = json_get_string(writer->json, "pattern");
+    struct slice read = json_get_string(reader->json, "pattern");
     bool is_fit = limits_fit(rules, limits, COUNT_OF(limits), writer, reader);
     if (read.data && !written.data)
         return schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_PATTERN_ADDED, "/pattern");
@@ -78,8 +77,8 @@ bool schemas_jsonschema_rules_strings_fit(RULES *rules, const NODE *writer, cons
 
 static bool multiples_fit(RULES *rules, const NODE *writer, const NODE *reader)
 {
-    double written = schemas_json_read_double(schemas_json_get(writer->json, "multipleOf"));
-    double read = schemas_json_read_double(schemas_json_get(reader->json, "multipleOf"));
+    double written = json_to_double(json_get(writer->json, "multipleOf"));
+    double read = json_to_double(json_get(reader->json, "multipleOf"));
     if (isnan(read) || read == written || (read != 0 && fmod(written, read) == 0))
         return true;
     enum schemas_diff_kind kind = SCHEMAS_DIFF_MULTIPLE_OF_CHANGED;
@@ -145,7 +144,7 @@ static bool covered(RULES *rules, bool is_fit, enum schemas_diff_kind kind, cons
 
 static bool has_default(const NODE *node)
 {
-    return schemas_json_get(node->json, "default") != NULL;
+    return json_get(node->json, "default") != NULL;
 }
 
 static bool is_required(const NODE *object, struct slice name)
@@ -241,23 +240,23 @@ static bool required_fit(RULES *rules, const NODE *writer, const NODE *reader)
     return is_fit;
 }
 
-static bool has_text(const struct schemas_json *list, struct slice text)
+static bool has_text(const struct json_node *list, struct slice text)
 {
-    for (const struct schemas_json *one = list->first; one; one = one->next)
+    for (const struct json_node *one = list->first; one; one = one->next)
         if (slice_equal(one->text, text))
             return true;
     return false;
 }
 
-static enum schemas_diff_kind dependency_diff(const struct schemas_json *written,
-                                              const struct schemas_json *read)
+static enum schemas_diff_kind dependency_diff(const struct json_node *written,
+                                              const struct json_node *read)
 {
-    bool is_list = read->kind == SCHEMAS_JSON_ARRAY;
+    bool is_list = read->kind == JSON_ARRAY;
     if (!written)
         return is_list ? SCHEMAS_DIFF_DEPENDENCY_ARRAY_ADDED : SCHEMAS_DIFF_DEPENDENCY_SCHEMA_ADDED;
-    if (!is_list || written->kind != SCHEMAS_JSON_ARRAY)
-        return schemas_json_equal(written, read) ? SCHEMAS_DIFF_COUNT : SCHEMAS_DIFF_TYPE_CHANGED;
-    for (const struct schemas_json *name = read->first; name; name = name->next)
+    if (!is_list || written->kind != JSON_ARRAY)
+        return json_equal(written, read) ? SCHEMAS_DIFF_COUNT : SCHEMAS_DIFF_TYPE_CHANGED;
+    for (const struct json_node *name = read->first; name; name = name->next)
         if (!has_text(written, name->text))
             return SCHEMAS_DIFF_DEPENDENCY_ARRAY_EXTENDED;
     return SCHEMAS_DIFF_COUNT;
@@ -266,13 +265,13 @@ static enum schemas_diff_kind dependency_diff(const struct schemas_json *written
 static bool dependencies_fit(RULES *rules, const char *keyword, const NODE *writer,
                              const NODE *reader)
 {
-    const struct schemas_json *written = schemas_json_get(writer->json, keyword);
-    const struct schemas_json *read = schemas_json_get(reader->json, keyword);
+    const struct json_node *written = json_get(writer->json, keyword);
+    const struct json_node *read = json_get(reader->json, keyword);
     bool is_fit = true;
-    if (!schemas_json_is(read, SCHEMAS_JSON_OBJECT))
+    if (!json_is(read, JSON_OBJECT))
         return true;
-    for (const struct schemas_json *one = read->first; one; one = one->next) {
-        const struct schemas_json *other = written ? written->first : NULL;
+    for (const struct json_node *one = read->first; one; one = one->next) {
+        const struct json_node *other = written ? written->first : NULL;
         while (other && !slice_equal(other->key, one->key))
             other = other->next;
         if (!schemas_diffs_step(rules->diffs, 1 + one->count + (written ? written->count : 0)))
@@ -343,8 +342,8 @@ bool schemas_jsonschema_rules_arrays_fit(RULES *rules, const NODE *writer, const
                                              SCHEMAS_DIFF_ADDITIONAL_ITEMS_NARROWED};
     bool is_fit = limits_fit(rules, limits, COUNT_OF(limits), writer, reader);
     bool is_tuple = writer->is_tuple || reader->is_tuple;
-    if (schemas_json_is(schemas_json_get(reader->json, "uniqueItems"), SCHEMAS_JSON_TRUE) &&
-        !schemas_json_is(schemas_json_get(writer->json, "uniqueItems"), SCHEMAS_JSON_TRUE))
+    if (json_is(json_get(reader->json, "uniqueItems"), JSON_TRUE) &&
+        !json_is(json_get(writer->json, "uniqueItems"), JSON_TRUE))
         is_fit =
             schemas_jsonschema_rules_report(rules, SCHEMAS_DIFF_UNIQUE_ITEMS_ADDED, "/uniqueItems");
     for (size_t i = 0; i < writer->count || i < reader->count; i++) {

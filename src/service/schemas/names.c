@@ -32,15 +32,14 @@ void schemas_names_sort(struct schemas_names *names)
         qsort(names->list, names->count, sizeof(*names->list), compare);
 }
 
-/* Returns the index of the first name >= `name`, or > `name` if is_after. */
-static size_t place_of(const struct schemas_names *names, struct slice name, bool is_after)
+/* Returns the index of the first name >= `name`. */
+static size_t place_of(const struct schemas_names *names, struct slice name)
 {
     size_t low = 0;
     size_t high = names->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        int order = slice_compare(names->list[middle].name, name);
-        if (order < 0 || (order == 0 && is_after))
+        if (slice_compare(names->list[middle].name, name) < 0)
             low = middle + 1;
         else
             high = middle;
@@ -50,16 +49,9 @@ static size_t place_of(const struct schemas_names *names, struct slice name, boo
 
 void *schemas_names_find(const struct schemas_names *names, struct slice name)
 {
-    size_t place = place_of(names, name, false);
+    size_t place = place_of(names, name);
     bool is_there = place < names->count && slice_equal(names->list[place].name, name);
     return is_there ? names->list[place].value : NULL;
-}
-
-void *schemas_names_find_last(const struct schemas_names *names, struct slice name)
-{
-    size_t place = place_of(names, name, true);
-    bool is_there = place > 0 && slice_equal(names->list[place - 1].name, name);
-    return is_there ? names->list[place - 1].value : NULL;
 }
 
 struct slice schemas_names_duplicate(const struct schemas_names *names)

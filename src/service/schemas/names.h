@@ -21,8 +21,7 @@ NODISCARD bool schemas_names_init(struct schemas_names *names, struct arena *are
 void schemas_names_add(struct schemas_names *names, struct slice name, void *value);
 /* Call it after the last addition and before the first lookup. */
 void schemas_names_sort(struct schemas_names *names);
-/* Return the first or last value added under the name, or NULL. */
+/* Returns the first value added under the name, or NULL. */
 void *schemas_names_find(const struct schemas_names *names, struct slice name);
-void *schemas_names_find_last(const struct schemas_names *names, struct slice name);
 /* Returns a name that occurs more than once, or a null slice. */
 struct slice schemas_names_duplicate(const struct schemas_names *names);

@@ -178,7 +178,7 @@ static void enum_write(struct reader *reader, const struct schemas_protobuf_type
     if (slice_equal_text(type->full, "google.protobuf.NullValue"))
         text_add_text(reader->out, "null");
     else if (symbol)
-        text_add_json(reader->out, symbol->name);
+        json_quote(reader->out, symbol->name, JSON_PLAIN);
     else
         text_add_format(reader->out, "%d", (int32_t)value);
 }
@@ -333,7 +333,7 @@ static bool fields_write(struct reader *reader, const struct schemas_protobuf_bl
             continue;
         text_add_text(reader->out, is_first ? "" : ",");
         is_first = false;
-        text_add_json(reader->out, field->name);
+        json_quote(reader->out, field->name, JSON_PLAIN);
         text_add_text(reader->out, ":");
         if (!field_write(reader, field, entries))
             return false;
@@ -426,7 +426,7 @@ static bool mask_write(struct reader *reader, const struct schemas_protobuf_bloc
             text_add(&text, slice_make(&c, 1));
         }
     }
-    text_add_json(reader->out, slice_or_empty(text_slice(&text)));
+    json_quote(reader->out, slice_or_empty(text_slice(&text)), JSON_PLAIN);
     reader->out->failed |= text.failed;
     text_deinit(&text);
     return true;
@@ -446,7 +446,7 @@ static bool any_write(struct reader *reader, const struct schemas_protobuf_block
     struct entries fields;
     bool is_read = true;
     text_add_text(reader->out, "{\"@type\":");
-    text_add_json(reader->out, url);
+    json_quote(reader->out, url, JSON_PLAIN);
     if (!inner || inner->is_enum) {
         text_add_text(reader->out, ",\"value\":");
         schemas_decode_bytes_write(reader->out, bytes);

@@ -172,6 +172,7 @@ void schemas_routes_serve(struct schemas_state *state, const struct schemas_requ
         .response = response,
         .arena = &response->arena,
         .out = &response->body,
+        .json = JSON_WRITER(&response->body, JSON_JAVA),
     };
     bool has_path = false;
     const struct route *route = route_find(request, &call.context, call.args, &has_path);

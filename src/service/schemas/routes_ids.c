@@ -30,22 +30,17 @@ void schemas_routes_schema_write(struct schemas_call *call, const struct schemas
     struct text text;
     if (!format.data && call->has_descriptor)
         format = SLICE_LITERAL("serialized");
-    schemas_json_write_key(call->out, "guid");
+    json_key(call->json, "guid");
     text_add_text(call->out, "\"");
     schemas_decode_uuid_write(call->out, schema->guid);
     text_add_text(call->out, "\"");
-    schemas_json_write_member(call->out, "schemaType",
-                              slice_text(schemas_parsed_type_name(schema->type)));
-    const struct slice parts[] = {schema->references, schema->metadata, schema->rules};
-    const char *const names[] = {"references", "metadata", "ruleSet"};
-    for (size_t i = 0; i < COUNT_OF(parts); i++)
-        if (parts[i].data) {
-            schemas_json_write_key(call->out, names[i]);
-            text_add(call->out, parts[i]);
-        }
+    json_text(call->json, "schemaType", schemas_parsed_type_name(schema->type));
+    json_raw(call->json, "references", schema->references);
+    json_raw(call->json, "metadata", schema->metadata);
+    json_raw(call->json, "ruleSet", schema->rules);
     text_init(&text);
     bool is_other = format.data && form_write(call, schema, format, &text);
-    schemas_json_write_member(call->out, "schema", is_other ? text_slice(&text) : schema->text);
+    json_string(call->json, "schema", is_other ? text_slice(&text) : schema->text);
     call->out->failed |= text.failed;
     text_deinit(&text);
 }
@@ -53,13 +48,14 @@ void schemas_routes_schema_write(struct schemas_call *call, const struct schemas
 void schemas_routes_version_write(struct schemas_call *call, const struct schemas_subject *subject,
                                   const struct schemas_version *version)
 {
-    text_add_text(call->out, "{");
-    schemas_json_write_member(call->out, "subject", subject->name);
-    schemas_json_write_number(call->out, "version", version->number);
-    schemas_json_write_number(call->out, "id", version->schema->id);
+    json_object(call->json, NULL);
+    json_string(call->json, "subject", subject->name);
+    json_int(call->json, "version", version->number);
+    json_int(call->json, "id", version->schema->id);
     schemas_routes_schema_write(call, version->schema);
-    schemas_json_write_number(call->out, "ts", version->timestamp_ms);
-    text_add_text(call->out, version->is_deleted ? ",\"deleted\":true}" : ",\"deleted\":false}");
+    json_int(call->json, "ts", version->timestamp_ms);
+    json_bool(call->json, "deleted", version->is_deleted);
+    json_end(call->json);
 }
 
 /* --- ids -------------------------------------------------------------------------------------- */
@@ -92,11 +88,11 @@ void schemas_routes_id(struct schemas_call *call)
     const struct schemas_schema *schema = schema_find(call);
     if (!schema)
         return;
-    text_add_text(call->out, "{");
+    json_object(call->json, NULL);
     if (schemas_call_flag(call, "fetchMaxId"))
-        schemas_json_write_number(call->out, "maxId", schema->context->id_max);
+        json_int(call->json, "maxId", schema->context->id_max);
     schemas_routes_schema_write(call, schema);
-    text_add_text(call->out, "}");
+    json_end(call->json);
 }
 
 void schemas_routes_id_text(struct schemas_call *call)
@@ -112,28 +108,26 @@ static void users_write(struct schemas_call *call, bool with_versions)
     const struct schemas_schema *schema = schema_find(call);
     bool with_deleted = schemas_call_flag(call, "deleted");
     struct schemas_names names;
-    size_t count = 0;
     if (!schema || !schemas_routes_subjects_sort(call, &names))
         return;
-    text_add_text(call->out, "[");
+    json_array(call->json, NULL);
     for (size_t i = 0; i < names.count; i++) {
         const struct schemas_subject *subject = names.list[i].value;
         for (size_t j = 0; j < subject->count; j++) {
             const struct schemas_version *version = &subject->versions[j];
             if (version->schema != schema || (version->is_deleted && !with_deleted))
                 continue;
-            text_add_text(call->out, count++ > 0 ? "," : "");
             if (!with_versions) {
-                schemas_json_write_text(call->out, subject->name);
+                json_string(call->json, NULL, subject->name);
                 break;
             }
-            text_add_text(call->out, "{");
-            schemas_json_write_member(call->out, "subject", subject->name);
-            schemas_json_write_number(call->out, "version", version->number);
-            text_add_text(call->out, "}");
+            json_object(call->json, NULL);
+            json_string(call->json, "subject", subject->name);
+            json_int(call->json, "version", version->number);
+            json_end(call->json);
         }
     }
-    text_add_text(call->out, "]");
+    json_end(call->json);
 }
 
 void schemas_routes_id_subjects(struct schemas_call *call)
@@ -179,10 +173,10 @@ static const struct schemas_schema *guid_find(struct schemas_call *call, bool wi
         if (!schema)
             continue;
         if (with_ids) {
-            text_add_text(call->out, found ? ",{" : "[{");
-            schemas_json_write_member(call->out, "context", context->name);
-            schemas_json_write_number(call->out, "id", schema->id);
-            text_add_text(call->out, "}");
+            json_object(call->json, NULL);
+            json_string(call->json, "context", context->name);
+            json_int(call->json, "id", schema->id);
+            json_end(call->json);
         }
         found = schema;
     }
@@ -196,15 +190,16 @@ void schemas_routes_guid(struct schemas_call *call)
     const struct schemas_schema *schema = guid_find(call, false);
     if (!schema)
         return;
-    text_add_text(call->out, "{");
+    json_object(call->json, NULL);
     schemas_routes_schema_write(call, schema);
-    text_add_text(call->out, "}");
+    json_end(call->json);
 }
 
 void schemas_routes_guid_ids(struct schemas_call *call)
 {
+    json_array(call->json, NULL);
     if (guid_find(call, true))
-        text_add_text(call->out, "]");
+        json_end(call->json);
 }
 
 /* --- lists ------------------------------------------------------------------------------------ */
@@ -227,7 +222,7 @@ void schemas_routes_schemas(struct schemas_call *call)
     (void)!text_parse_u64(schemas_call_query(call, "limit"), &limit);
     if (!schemas_routes_subjects_sort(call, &names))
         return;
-    text_add_text(call->out, "[");
+    json_array(call->json, NULL);
     uint64_t place = 0;
     for (size_t i = 0; i < names.count; i++) {
         const struct schemas_subject *subject = names.list[i].value;
@@ -241,11 +236,10 @@ void schemas_routes_schemas(struct schemas_call *call)
                 continue;
             if (place++ < offset || place - offset > limit)
                 continue;
-            text_add_text(call->out, place - offset > 1 ? "," : "");
             schemas_routes_version_write(call, subject, version);
         }
     }
-    text_add_text(call->out, "]");
+    json_end(call->json);
 }
 
 void schemas_routes_contexts(struct schemas_call *call)
@@ -262,19 +256,17 @@ void schemas_routes_contexts(struct schemas_call *call)
         if (!slice_equal_text(context->name, "."))
             schemas_names_add(&names, context->name, NULL);
     schemas_names_sort(&names);
-    text_add_text(call->out, "[");
+    json_array(call->json, NULL);
     for (size_t i = 0; i < names.count; i++) {
-        text_add_text(call->out, i > 0 ? "," : "");
-        schemas_json_write_text(call->out, names.list[i].name);
+        json_string(call->json, NULL, names.list[i].name);
     }
-    text_add_text(call->out, "]");
+    json_end(call->json);
 }
 
 void schemas_routes_context_delete(struct schemas_call *call)
 {
     const struct schemas_subject *subject;
     size_t position = 0;
-    struct text key;
     while ((subject = map_next(&call->state->subjects, &position)) != NULL)
         if (subject->count > 0 &&
             slice_equal(schemas_state_context_name(subject->name), call->args[0])) {
@@ -282,11 +274,6 @@ void schemas_routes_context_delete(struct schemas_call *call)
                               call->args[0]);
             return;
         }
-    text_init(&key);
-    text_add_text(&key, "{\"keytype\":\"CONTEXT\",\"tenant\":\"default\"");
-    schemas_json_write_member(&key, "context", call->args[0]);
-    text_add_text(&key, ",\"magic\":0}");
-    schemas_call_write(call, &key, SLICE_NULL);
-    text_deinit(&key);
+    schemas_call_write_context(call, call->args[0], SLICE_NULL);
     call->response->status = 204;
 }

@@ -12,14 +12,14 @@ struct verdict {
 
 static struct slice group_of(struct schemas_call *call, struct slice metadata, struct slice name)
 {
-    struct schemas_json *json;
+    struct json_node *json;
     char key[256];
     if (!metadata.data || name.size >= sizeof(key) ||
-        schemas_json_parse(metadata, call->arena, &json) != ERR_OK)
+        json_parse(metadata, JSON_TREE_UNIQUE, call->arena, &json) != ERR_OK)
         return SLICE_NULL;
     memcpy(key, name.data, name.size);
     key[name.size] = 0;
-    return schemas_json_get_text(schemas_json_get(json, "properties"), key);
+    return json_get_string(json_get(json, "properties"), key);
 }
 
 /* Versions in a different compatibilityGroup are ignored. */
@@ -27,10 +27,11 @@ static bool is_of_group(struct schemas_call *call, const struct schemas_config *
                         const struct schemas_candidate *candidate,
                         const struct schemas_schema *schema)
 {
-    struct schemas_json *json;
-    if (!config->json.data || schemas_json_parse(config->json, call->arena, &json) != ERR_OK)
+    struct json_node *json;
+    if (!config->json.data ||
+        json_parse(config->json, JSON_TREE_UNIQUE, call->arena, &json) != ERR_OK)
         return true;
-    struct slice name = schemas_json_get_text(json, "compatibilityGroup");
+    struct slice name = json_get_string(json, "compatibilityGroup");
     return name.size == 0 || slice_equal(group_of(call, candidate->content.metadata, name),
                                          group_of(call, schema->metadata, name));
 }
@@ -84,49 +85,46 @@ static void subject_check(struct schemas_call *call, const struct schemas_candid
 }
 
 /* Writes one string per incompatibility, then the version, its schema and the level. */
-static void verdict_write(struct text *out, const struct verdict *verdict)
+static void verdict_write(struct json_writer *w, const struct verdict *verdict)
 {
     struct text one;
     text_init(&one);
-    text_add_text(out, "[");
+    json_array(w, NULL);
     for (const struct schemas_diff *diff = verdict->diffs.first; diff; diff = diff->next) {
         text_clear(&one);
         text_add_format(&one, "{errorType:'%s', description:'%s at %.*s'}",
                         schemas_diffs_name(diff->kind), schemas_diffs_description(diff->kind),
                         (int)diff->path.size, (const char *)diff->path.data);
-        schemas_json_write_text(out, text_slice(&one));
-        text_add_text(out, ",");
+        json_string(w, NULL, text_slice(&one));
     }
     text_clear(&one);
     text_add_format(&one, "{oldSchemaVersion: %d}", verdict->version->number);
-    schemas_json_write_text(out, text_slice(&one));
+    json_string(w, NULL, text_slice(&one));
     text_clear(&one);
     text_add_text(&one, "{oldSchema: '");
     text_add(&one, verdict->version->schema->text);
     text_add_text(&one, "'}");
-    text_add_text(out, ",");
-    schemas_json_write_text(out, text_slice(&one));
+    json_string(w, NULL, text_slice(&one));
     text_clear(&one);
     text_add_format(&one, "{compatibility: '%s'}", schemas_rules_level_name(verdict->config.level));
-    text_add_text(out, ",");
-    schemas_json_write_text(out, text_slice(&one));
-    text_add_text(out, "]");
-    out->failed |= one.failed;
+    json_string(w, NULL, text_slice(&one));
+    json_end(w);
+    w->out->failed |= one.failed;
     text_deinit(&one);
 }
 
 static void check_respond(struct schemas_call *call, const struct verdict *verdict)
 {
-    text_add_text(call->out,
-                  verdict->version ? "{\"is_compatible\":false" : "{\"is_compatible\":true");
+    json_object(call->json, NULL);
+    json_bool(call->json, "is_compatible", !verdict->version);
     if (schemas_call_flag(call, "verbose")) {
-        schemas_json_write_key(call->out, "messages");
+        json_key(call->json, "messages");
         if (verdict->version)
-            verdict_write(call->out, verdict);
+            verdict_write(call->json, verdict);
         else
             text_add_text(call->out, "[]");
     }
-    text_add_text(call->out, "}");
+    json_end(call->json);
 }
 
 void schemas_routes_check(struct schemas_call *call)
@@ -200,11 +198,11 @@ static void registered_write(struct schemas_call *call, const struct schemas_ent
     };
     struct schemas_schema schema = view;
     schemas_state_digest(&entry->content, schema.guid);
-    text_add_text(call->out, "{");
-    schemas_json_write_number(call->out, "id", entry->id);
-    schemas_json_write_number(call->out, "version", entry->version);
+    json_object(call->json, NULL);
+    json_int(call->json, "id", entry->id);
+    json_int(call->json, "version", entry->version);
     schemas_routes_schema_write(call, &schema);
-    text_add_text(call->out, "}");
+    json_end(call->json);
 }
 
 /* Reads the id and version from the body. Returns false after failing the call. */
@@ -214,8 +212,8 @@ static bool place_read(struct schemas_call *call, const struct schemas_candidate
     int64_t id = -1;
     int64_t version = -1;
     int32_t next = entry->version;
-    (void)!schemas_json_read_i64(schemas_json_get(candidate->body, "id"), &id);
-    (void)!schemas_json_read_i64(schemas_json_get(candidate->body, "version"), &version);
+    (void)!json_to_int(json_get(candidate->body, "id"), &id);
+    (void)!json_to_int(json_get(candidate->body, "version"), &version);
     if (id >= 0 && mode != SCHEMAS_MODE_IMPORT) {
         schemas_call_fail(call, SCHEMAS_CODE_NOT_PERMITTED,
                           "Subject % is not in import mode, so an id cannot be specified",
@@ -266,21 +264,17 @@ static bool id_is_free(struct schemas_call *call, const struct schemas_entry *en
 static void context_write(struct schemas_call *call, struct slice subject)
 {
     struct slice context = schemas_state_context_name(subject);
-    struct text key;
     struct text value;
+    struct json_writer *w = JSON_WRITER(&value, JSON_JAVA);
     if (slice_equal_text(context, ".") || schemas_state_context(call->state, context))
         return;
-    text_init(&key);
     text_init(&value);
-    text_add_text(&key, "{\"keytype\":\"CONTEXT\",\"tenant\":\"default\"");
-    schemas_json_write_member(&key, "context", context);
-    text_add_text(&key, ",\"magic\":0}");
-    text_add_text(&value, "{\"tenant\":\"default\"");
-    schemas_json_write_member(&value, "context", context);
-    text_add_text(&value, "}");
+    json_object(w, NULL);
+    json_text(w, "tenant", "default");
+    json_string(w, "context", context);
+    json_end(w);
     call->out->failed |= value.failed;
-    schemas_call_write(call, &key, text_slice(&value));
-    text_deinit(&key);
+    schemas_call_write_context(call, context, text_slice(&value));
     text_deinit(&value);
 }
 
@@ -302,10 +296,8 @@ static void incompatible_respond(struct schemas_call *call, const struct verdict
                          "subject \"");
     text_add(&text, subject);
     text_add_text(&text, "\", details: ");
-    verdict_write(&text, verdict);
-    text_add_text(call->out, "{\"error_code\":40901");
-    schemas_json_write_member(call->out, "message", text_slice(&text));
-    text_add_text(call->out, "}");
+    verdict_write(JSON_WRITER(&text, JSON_JAVA), verdict);
+    schemas_json_write_error(call->out, SCHEMAS_CODE_INCOMPATIBLE, text_slice(&text));
     call->out->failed |= text.failed;
     call->response->status = 409;
     text_deinit(&text);
@@ -349,12 +341,12 @@ void schemas_routes_register(struct schemas_call *call)
     const struct schemas_version *version =
         subject ? schemas_candidate_find(call, &candidate, subject, false) : NULL;
     enum schemas_mode mode = schemas_state_mode(call->state, name);
-    if (version && (mode != SCHEMAS_MODE_IMPORT || !schemas_json_get(candidate.body, "version"))) {
-        text_add_text(call->out, "{");
-        schemas_json_write_number(call->out, "id", version->schema->id);
-        schemas_json_write_number(call->out, "version", version->number);
+    if (version && (mode != SCHEMAS_MODE_IMPORT || !json_get(candidate.body, "version"))) {
+        json_object(call->json, NULL);
+        json_int(call->json, "id", version->schema->id);
+        json_int(call->json, "version", version->number);
         schemas_routes_schema_write(call, version->schema);
-        text_add_text(call->out, "}");
+        json_end(call->json);
         return;
     }
     if (mode == SCHEMAS_MODE_READONLY || mode == SCHEMAS_MODE_READONLY_OVERRIDE) {

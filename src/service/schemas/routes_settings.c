@@ -32,23 +32,20 @@ static bool may_change(struct schemas_call *call, struct slice name)
 static void config_write(struct schemas_call *call, const struct schemas_config *config,
                          const char *level_name)
 {
-    struct schemas_json *json = NULL;
-    text_add_text(call->out, "{");
-    schemas_json_write_member(call->out, level_name,
-                              slice_text(schemas_rules_level_name(config->level)));
-    if (config->json.data && schemas_json_parse(config->json, call->arena, &json) != ERR_OK)
+    struct json_node *json = NULL;
+    json_object(call->json, NULL);
+    json_text(call->json, level_name, schemas_rules_level_name(config->level));
+    if (config->json.data &&
+        json_parse(config->json, JSON_TREE_UNIQUE, call->arena, &json) != ERR_OK)
         json = NULL;
-    for (const struct schemas_json *member = json ? json->first : NULL; member;
+    for (const struct json_node *member = json ? json->first : NULL; member;
          member = member->next) {
         if (slice_equal_text(member->key, "subject") ||
             slice_equal_text(member->key, "compatibilityLevel"))
             continue;
-        text_add_text(call->out, ",");
-        schemas_json_write_text(call->out, member->key);
-        text_add_text(call->out, ":");
-        schemas_json_write(call->out, member, SCHEMAS_JSON_AS_DECIMAL);
+        schemas_json_write_member(call->json, member, SCHEMAS_JSON_AS_DECIMAL);
     }
-    text_add_text(call->out, "}");
+    json_end(call->json);
 }
 
 void schemas_routes_config(struct schemas_call *call)
@@ -84,48 +81,43 @@ static bool is_listed(struct slice name)
 }
 
 /* Preserves settings that another registry has written and this server does not know. */
-static void others_write(struct text *out, const struct schemas_json *before)
+static void others_write(struct json_writer *w, const struct json_node *before)
 {
-    for (const struct schemas_json *one = before ? before->first : NULL; one; one = one->next) {
-        if (is_listed(one->key))
-            continue;
-        text_add_text(out, out->data[out->size - 1] == '{' ? "" : ",");
-        schemas_json_write_text(out, one->key);
-        text_add_text(out, ":");
-        schemas_json_write(out, one, SCHEMAS_JSON_AS_DECIMAL);
-    }
+    for (const struct json_node *one = before ? before->first : NULL; one; one = one->next)
+        if (!is_listed(one->key))
+            schemas_json_write_member(w, one, SCHEMAS_JSON_AS_DECIMAL);
 }
 
 /* Returns the setting from the request body, or else from the existing record. */
-static const struct schemas_json *setting_find(const struct schemas_json *body,
-                                               const struct schemas_json *before, const char *name)
+static const struct json_node *setting_find(const struct json_node *body,
+                                            const struct json_node *before, const char *name)
 {
     const char *asked = strcmp(name, "compatibilityLevel") == 0 ? "compatibility" : name;
-    const struct schemas_json *value = schemas_json_get(body, asked);
+    const struct json_node *value = json_get(body, asked);
     if (!value)
-        value = schemas_json_get(before, name);
-    return value && value->kind != SCHEMAS_JSON_NULL ? value : NULL;
+        value = json_get(before, name);
+    return value && value->kind != JSON_NULL ? value : NULL;
 }
 
 /* Rejects settings that would have no effect. */
-static bool body_is_valid(struct schemas_call *call, const struct schemas_json *body)
+static bool body_is_valid(struct schemas_call *call, const struct json_node *body)
 {
     static const char *const refused[] = {"alias",           "validateFields",
                                           "defaultMetadata", "overrideMetadata",
                                           "defaultRuleSet",  "overrideRuleSet"};
-    const struct schemas_json *level = schemas_json_get(body, "compatibility");
-    struct slice policy = schemas_json_get_text(body, "compatibilityPolicy");
+    const struct json_node *level = json_get(body, "compatibility");
+    struct slice policy = json_get_string(body, "compatibilityPolicy");
     enum schemas_level ignored;
     for (size_t i = 0; i < COUNT_OF(refused); i++) {
-        const struct schemas_json *value = schemas_json_get(body, refused[i]);
-        if (!value || value->kind == SCHEMAS_JSON_NULL || value->kind == SCHEMAS_JSON_FALSE)
+        const struct json_node *value = json_get(body, refused[i]);
+        if (!value || value->kind == JSON_NULL || value->kind == JSON_FALSE)
             continue;
         schemas_call_fail(call, SCHEMAS_CODE_INVALID_LEVEL, "% is not supported",
                           slice_text(refused[i]));
         return false;
     }
-    if (level && level->kind != SCHEMAS_JSON_NULL &&
-        (level->kind != SCHEMAS_JSON_STRING || !schemas_rules_level_read(level->text, &ignored))) {
+    if (level && level->kind != JSON_NULL &&
+        (level->kind != JSON_STRING || !schemas_rules_level_read(level->text, &ignored))) {
         schemas_call_fail(call, SCHEMAS_CODE_INVALID_LEVEL,
                           "Invalid compatibility level '%'. Valid values are NONE, BACKWARD, "
                           "FORWARD, FULL, and BACKWARD_TRANSITIVE, FORWARD_TRANSITIVE, "
@@ -146,36 +138,35 @@ static bool body_is_valid(struct schemas_call *call, const struct schemas_json *
 void schemas_routes_config_put(struct schemas_call *call)
 {
     struct slice name;
-    const struct schemas_json *body = schemas_call_body(call);
+    const struct json_node *body = schemas_call_body(call);
     if (!body || !body_is_valid(call, body) || !holder_read(call, &name) || !may_change(call, name))
         return;
     const struct schemas_subject *holder = holder_find(call, name);
-    struct schemas_json *before = NULL;
+    struct json_node *before = NULL;
     struct text value;
+    struct json_writer *w = JSON_WRITER(&value, JSON_JAVA);
     if (holder && holder->config.json.data &&
-        schemas_json_parse(holder->config.json, call->arena, &before) != ERR_OK)
+        json_parse(holder->config.json, JSON_TREE_UNIQUE, call->arena, &before) != ERR_OK)
         before = NULL;
     text_init(&value);
-    text_add_text(&value, "{");
-    if (name.size > 0)
-        schemas_json_write_member(&value, "subject", name);
+    json_object(w, NULL);
+    json_string_nonempty(w, "subject", name);
     for (size_t i = 0; i < COUNT_OF(SETTINGS); i++) {
-        const struct schemas_json *setting = setting_find(body, before, SETTINGS[i]);
+        const struct json_node *setting = setting_find(body, before, SETTINGS[i]);
         enum schemas_level level;
         if (!setting)
             continue;
-        schemas_json_write_key(&value, SETTINGS[i]);
         if (schemas_rules_level_read(slice_or_empty(setting->text), &level))
-            text_add_format(&value, "\"%s\"", schemas_rules_level_name(level));
+            json_text(w, SETTINGS[i], schemas_rules_level_name(level));
         else
-            schemas_json_write(&value, setting, SCHEMAS_JSON_AS_DECIMAL);
+            schemas_json_write(w, SETTINGS[i], setting, SCHEMAS_JSON_AS_DECIMAL);
     }
-    others_write(&value, before);
-    text_add_text(&value, "}");
+    others_write(w, before);
+    json_end(w);
     call->out->failed |= value.failed;
     schemas_call_write_key(call, "CONFIG", name, text_slice(&value));
     text_deinit(&value);
-    schemas_json_write(call->out, body, SCHEMAS_JSON_AS_DECIMAL);
+    schemas_json_write(call->json, NULL, body, SCHEMAS_JSON_AS_DECIMAL);
 }
 
 void schemas_routes_config_delete(struct schemas_call *call)
@@ -197,7 +188,9 @@ void schemas_routes_config_delete(struct schemas_call *call)
 
 static void mode_write(struct schemas_call *call, enum schemas_mode mode)
 {
-    text_add_format(call->out, "{\"mode\":\"%s\"}", schemas_state_mode_name(mode));
+    json_object(call->json, NULL);
+    json_text(call->json, "mode", schemas_state_mode_name(mode));
+    json_end(call->json);
 }
 
 void schemas_routes_mode(struct schemas_call *call)
@@ -229,15 +222,31 @@ static bool has_versions(struct schemas_call *call, struct slice name, bool is_d
     return false;
 }
 
+/* Queues a record whose value has the subject and, unless it is NULL, the mode. */
+static void mode_record_write(struct schemas_call *call, const char *keytype, struct slice subject,
+                              const char *mode)
+{
+    struct text value;
+    struct json_writer *w = JSON_WRITER(&value, JSON_JAVA);
+    text_init(&value);
+    json_object(w, NULL);
+    json_string_nonempty(w, "subject", subject);
+    if (mode)
+        json_text(w, "mode", mode);
+    json_end(w);
+    call->out->failed |= value.failed;
+    schemas_call_write_key(call, keytype, subject, text_slice(&value));
+    text_deinit(&value);
+}
+
 void schemas_routes_mode_put(struct schemas_call *call)
 {
     struct slice name;
     enum schemas_mode mode;
-    struct text value;
-    const struct schemas_json *body = schemas_call_body(call);
+    const struct json_node *body = schemas_call_body(call);
     if (!body || !holder_read(call, &name))
         return;
-    struct slice wanted = slice_or_empty(schemas_json_get_text(body, "mode"));
+    struct slice wanted = slice_or_empty(json_get_string(body, "mode"));
     if (!schemas_state_mode_read(wanted, &mode)) {
         schemas_call_fail(call, SCHEMAS_CODE_INVALID_MODE,
                           "Invalid mode '%'. Valid values are READWRITE, READONLY, "
@@ -251,19 +260,9 @@ void schemas_routes_mode_put(struct schemas_call *call)
                           "Cannot import since found existing subjects", SLICE_NULL);
         return;
     }
-    text_init(&value);
-    text_add_text(&value, "{");
-    if (name.size > 0)
-        schemas_json_write_member(&value, "subject", name);
-    text_add_text(&value, "}");
     if (mode == SCHEMAS_MODE_IMPORT && name.size > 0 && has_versions(call, name, true))
-        schemas_call_write_key(call, "CLEAR_SUBJECT", name, text_slice(&value));
-    value.size--;
-    schemas_json_write_member(&value, "mode", slice_text(schemas_state_mode_name(mode)));
-    text_add_text(&value, "}");
-    call->out->failed |= value.failed;
-    schemas_call_write_key(call, "MODE", name, text_slice(&value));
-    text_deinit(&value);
+        mode_record_write(call, "CLEAR_SUBJECT", name, NULL);
+    mode_record_write(call, "MODE", name, schemas_state_mode_name(mode));
     mode_write(call, mode);
 }
 

@@ -20,18 +20,14 @@ static struct window window_read(struct schemas_call *call)
     return window;
 }
 
-/* Applies offset and limit. If the next element is to be written, adds its comma and returns
- * true. */
-static bool window_take(struct window *window, struct text *out)
+/* Applies offset and limit. Returns true if the next element is to be written. */
+static bool window_take(struct window *window)
 {
     if (window->offset > 0) {
         window->offset--;
         return false;
     }
-    if (window->written >= window->limit)
-        return false;
-    text_add_text(out, window->written++ > 0 ? "," : "");
-    return true;
+    return window->written++ < window->limit;
 }
 
 /* Which versions the query selects: live ones, soft-deleted ones too, or only soft-deleted ones. */
@@ -89,14 +85,14 @@ void schemas_routes_subjects(struct schemas_call *call)
     prefix = schemas_call_qualify(call, slice_or_empty(prefix));
     if (!schemas_routes_subjects_sort(call, &names))
         return;
-    text_add_text(call->out, "[");
+    json_array(call->json, NULL);
     for (size_t i = 0; i < names.count; i++) {
         struct slice name = names.list[i].name;
         if ((is_all && !call->context.data) || begins_with(name, prefix))
-            if (has_chosen(&choice, names.list[i].value) && window_take(&window, call->out))
-                schemas_json_write_text(call->out, name);
+            if (has_chosen(&choice, names.list[i].value) && window_take(&window))
+                json_string(call->json, NULL, name);
     }
-    text_add_text(call->out, "]");
+    json_end(call->json);
 }
 
 /* --- one subject ------------------------------------------------------------------------------ */
@@ -127,11 +123,11 @@ void schemas_routes_versions(struct schemas_call *call)
     const struct schemas_subject *subject = schemas_routes_subject_find(call, choice.with_deleted);
     if (!subject)
         return;
-    text_add_text(call->out, "[");
+    json_array(call->json, NULL);
     for (size_t i = 0; i < subject->count; i++)
-        if (is_chosen(&choice, &subject->versions[i]) && window_take(&window, call->out))
-            text_add_format(call->out, "%d", subject->versions[i].number);
-    text_add_text(call->out, "]");
+        if (is_chosen(&choice, &subject->versions[i]) && window_take(&window))
+            json_int(call->json, NULL, subject->versions[i].number);
+    json_end(call->json);
 }
 
 /* Returns the version named in the path, or NULL after failing the call. */
@@ -168,21 +164,21 @@ void schemas_routes_version(struct schemas_call *call)
  * Python client percent-encodes both twice, so a second decoding is tried too. */
 static bool has_properties(struct schemas_call *call, const struct schemas_schema *schema)
 {
-    struct schemas_json *metadata = NULL;
+    struct json_node *metadata = NULL;
     struct slice keys = call->request->query;
     struct slice values = keys;
     struct slice key;
     if (schema->metadata.data &&
-        schemas_json_parse(schema->metadata, call->arena, &metadata) == ERR_NO_MEMORY)
+        json_parse(schema->metadata, JSON_TREE_UNIQUE, call->arena, &metadata) == ERR_NO_MEMORY)
         call->out->failed = true;
-    const struct schemas_json *properties = schemas_json_get(metadata, "properties");
-    if (!schemas_json_is(properties, SCHEMAS_JSON_OBJECT))
+    const struct json_node *properties = json_get(metadata, "properties");
+    if (!json_is(properties, JSON_OBJECT))
         return false;
     while ((key = schemas_call_query_next(call, &keys, "key")).data) {
         struct slice value = schemas_call_query_next(call, &values, "value");
         struct slice plain_key = schemas_call_decode(call, key);
         struct slice plain_value = schemas_call_decode(call, value);
-        const struct schemas_json *one = value.data ? properties->first : NULL;
+        const struct json_node *one = value.data ? properties->first : NULL;
         while (one && !(slice_equal(one->key, key) && slice_equal(one->text, value)) &&
                !(slice_equal(one->key, plain_key) && slice_equal(one->text, plain_value)))
             one = one->next;
@@ -230,18 +226,18 @@ static bool refers_to(struct schemas_call *call, const struct schemas_schema *sc
                       struct slice subject, int32_t version)
 {
     struct arena arena;
-    struct schemas_json *list;
+    struct json_node *list;
     bool is_found = false;
     if (!schema->references.data ||
         !memmem(schema->references.data, schema->references.size, subject.data, subject.size))
         return false;
     arena_init(&arena, 0);
-    if (schemas_json_parse(schema->references, &arena, &list) != ERR_OK)
+    if (json_parse(schema->references, JSON_TREE_UNIQUE, &arena, &list) != ERR_OK)
         list = NULL;
-    for (const struct schemas_json *one = list ? list->first : NULL; one; one = one->next) {
+    for (const struct json_node *one = list ? list->first : NULL; one; one = one->next) {
         int64_t number = 0;
-        (void)!schemas_json_read_i64(schemas_json_get(one, "version"), &number);
-        is_found |= slice_equal(slice_or_empty(schemas_json_get_text(one, "subject")), subject) &&
+        (void)!json_to_int(json_get(one, "version"), &number);
+        is_found |= slice_equal(slice_or_empty(json_get_string(one, "subject")), subject) &&
                     (version < 0 || number == version);
     }
     arena_deinit(&arena);
@@ -251,7 +247,7 @@ static bool refers_to(struct schemas_call *call, const struct schemas_schema *sc
 /* Counts the live versions that refer to this version (-1: any version of the subject). Writes
  * their schema ids to `out` unless it is NULL. */
 static size_t users_find(struct schemas_call *call, struct slice subject, int32_t version,
-                         struct text *out)
+                         struct json_writer *out)
 {
     const struct schemas_subject *one;
     size_t position = 0;
@@ -262,7 +258,7 @@ static size_t users_find(struct schemas_call *call, struct slice subject, int32_
             if (one->versions[i].is_deleted || !refers_to(call, schema, subject, version))
                 continue;
             if (out)
-                text_add_format(out, "%s%d", count > 0 ? "," : "", schema->id);
+                json_int(out, NULL, schema->id);
             count++;
         }
     return count;
@@ -274,9 +270,9 @@ void schemas_routes_version_referenced_by(struct schemas_call *call)
     const struct schemas_version *version = version_find(call, true, &subject);
     if (!version)
         return;
-    text_add_text(call->out, "[");
-    (void)users_find(call, subject->name, version->number, call->out);
-    text_add_text(call->out, "]");
+    json_array(call->json, NULL);
+    (void)users_find(call, subject->name, version->number, call->json);
+    json_end(call->json);
 }
 
 /* --- deletion --------------------------------------------------------------------------------- */
@@ -299,11 +295,12 @@ static bool may_delete(struct schemas_call *call, struct slice subject, int32_t 
 static void subject_delete_softly(struct schemas_call *call, const struct schemas_subject *subject)
 {
     struct text value;
+    struct json_writer *w = JSON_WRITER(&value, JSON_JAVA);
     text_init(&value);
-    text_add_text(&value, "{");
-    schemas_json_write_member(&value, "subject", subject->name);
-    schemas_json_write_number(&value, "version", schemas_state_latest(subject)->number);
-    text_add_text(&value, "}");
+    json_object(w, NULL);
+    json_string(w, "subject", subject->name);
+    json_int(w, "version", schemas_state_latest(subject)->number);
+    json_end(w);
     call->out->failed |= value.failed;
     schemas_call_write_key(call, "DELETE_SUBJECT", subject->name, text_slice(&value));
     text_deinit(&value);
@@ -313,7 +310,6 @@ void schemas_routes_subject_delete(struct schemas_call *call)
 {
     bool is_permanent = schemas_call_flag(call, "permanent");
     const struct schemas_subject *subject = schemas_routes_subject_find(call, true);
-    size_t count = 0;
     if (!subject)
         return;
     bool is_there = schemas_state_latest(subject) != NULL;
@@ -331,15 +327,15 @@ void schemas_routes_subject_delete(struct schemas_call *call)
     }
     if (!may_delete(call, subject->name, -1))
         return;
-    text_add_text(call->out, "[");
+    json_array(call->json, NULL);
     for (size_t i = 0; i < subject->count; i++) {
         if (!is_permanent && subject->versions[i].is_deleted)
             continue;
-        text_add_format(call->out, "%s%d", count++ > 0 ? "," : "", subject->versions[i].number);
+        json_int(call->json, NULL, subject->versions[i].number);
         if (is_permanent)
             schemas_call_tombstone_version(call, subject->name, &subject->versions[i]);
     }
-    text_add_text(call->out, "]");
+    json_end(call->json);
     if (!is_permanent)
         subject_delete_softly(call, subject);
 }

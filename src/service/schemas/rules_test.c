@@ -26,11 +26,11 @@ static bool message_is_there(const struct schemas_diffs *diffs, struct slice wan
     return false;
 }
 
-static void complain(const struct schemas_json *recorded, const struct schemas_diffs *diffs)
+static void complain(const struct json_node *recorded, const struct schemas_diffs *diffs)
 {
     struct text text;
     text_init(&text);
-    schemas_json_write(&text, recorded, SCHEMAS_JSON_AS_DECIMAL);
+    schemas_json_write(JSON_WRITER(&text, JSON_JAVA), NULL, recorded, SCHEMAS_JSON_AS_DECIMAL);
     print_error("%s\nfaults:", text.data);
     for (const struct schemas_diff *diff = diffs->first; diff; diff = diff->next)
         print_error(" %s %.*s", schemas_diffs_name(diff->kind), (int)diff->path.size,
@@ -41,7 +41,7 @@ static void complain(const struct schemas_json *recorded, const struct schemas_d
 
 /* Checks the newest version first, as the registry does, and stops at the first incompatible
  * one. */
-static void versions_check(const struct schemas_check *check, const struct schemas_json *old,
+static void versions_check(const struct schemas_check *check, const struct json_node *old,
                            struct schemas_diffs *diffs)
 {
     if (!old)
@@ -59,27 +59,27 @@ static void versions_check(const struct schemas_check *check, const struct schem
 static bool case_is_right(struct slice line)
 {
     struct arena arena;
-    struct schemas_json *recorded;
+    struct json_node *recorded;
     struct schemas_check check = {0};
     struct diag diag = {0};
     arena_init(&arena, 0);
-    assert_int_equal(schemas_json_parse(line, &arena, &recorded), ERR_OK);
-    assert_true(schemas_parsed_type_read(schemas_json_get_text(recorded, "type"), &check.type));
+    assert_int_equal(json_parse(line, JSON_TREE_UNIQUE, &arena, &recorded), ERR_OK);
+    assert_true(schemas_parsed_type_read(json_get_string(recorded, "type"), &check.type));
     const struct schemas_source source = {.type = check.type,
-                                          .text = schemas_json_get_text(recorded, "new")};
-    assert_true(schemas_rules_level_read(schemas_json_get_text(recorded, "level"), &check.level));
+                                          .text = json_get_string(recorded, "new")};
+    assert_true(schemas_rules_level_read(json_get_string(recorded, "level"), &check.level));
     struct schemas_parsed *parsed = NULL;
     if (schemas_parsed_create(&source, false, &arena, &parsed, &diag) != ERR_OK)
         fail_msg("%s: %.*s", diag.text, (int)source.text.size, (const char *)source.text.data);
     check.parsed = parsed;
     struct schemas_diffs diffs;
     schemas_diffs_init(&diffs, &arena);
-    versions_check(&check, schemas_json_get(recorded, "old")->first, &diffs);
+    versions_check(&check, json_get(recorded, "old")->first, &diffs);
     assert_false(diffs.failed);
-    bool is_compatible = schemas_json_get(recorded, "compatible")->kind == SCHEMAS_JSON_TRUE;
-    const struct schemas_json *messages = schemas_json_get(recorded, "messages");
+    bool is_compatible = json_get(recorded, "compatible")->kind == JSON_TRUE;
+    const struct json_node *messages = json_get(recorded, "messages");
     bool is_right = (diffs.count == 0) == is_compatible && diffs.count == messages->count;
-    for (const struct schemas_json *one = messages->first; one; one = one->next)
+    for (const struct json_node *one = messages->first; one; one = one->next)
         is_right &= message_is_there(&diffs, one->text);
     if (!is_right)
         complain(recorded, &diffs);

@@ -60,10 +60,7 @@ static void finish(struct schemas *schemas)
 static void fail(struct schemas *schemas, int code, const char *message)
 {
     struct schemas_response *response = &schemas->response;
-    text_clear(&response->body);
-    text_add_format(&response->body, "{\"error_code\":%d", code);
-    schemas_json_write_member(&response->body, "message", slice_text(message));
-    text_add_text(&response->body, "}");
+    schemas_json_write_error(&response->body, code, slice_text(message));
     response->status = code / 100;
     finish(schemas);
 }

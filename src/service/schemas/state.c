@@ -41,16 +41,16 @@ static void digest_add(EVP_MD_CTX *context, struct slice bytes)
 static void digest_add_references(EVP_MD_CTX *context, struct slice references)
 {
     struct arena arena;
-    struct schemas_json *list;
+    struct json_node *list;
     arena_init(&arena, 0);
-    if (references.data && schemas_json_parse(references, &arena, &list) == ERR_OK)
-        for (const struct schemas_json *one = list->first; one; one = one->next) {
+    if (references.data && json_parse(references, JSON_TREE_UNIQUE, &arena, &list) == ERR_OK)
+        for (const struct json_node *one = list->first; one; one = one->next) {
             int64_t version = 0;
             uint8_t number[4];
-            (void)!schemas_json_read_i64(schemas_json_get(one, "version"), &version);
+            (void)!json_to_int(json_get(one, "version"), &version);
             be32_put(number, (uint32_t)version);
-            digest_add(context, schemas_json_get_text(one, "name"));
-            digest_add(context, schemas_json_get_text(one, "subject"));
+            digest_add(context, json_get_string(one, "name"));
+            digest_add(context, json_get_string(one, "subject"));
             digest_add(context, slice_make(number, sizeof(number)));
         }
     arena_deinit(&arena);
@@ -333,21 +333,20 @@ struct change {
     struct schemas_state *state;
     struct arena *arena;
     struct slice raw_key;
-    const struct schemas_json *key;
-    const struct schemas_json *value; /* NULL for a tombstone */
+    const struct json_node *key;
+    const struct json_node *value; /* NULL for a tombstone */
     struct slice subject;
     int64_t timestamp_ms;
 };
 
-static struct slice part_text(struct arena *arena, const struct schemas_json *value,
-                              const char *name)
+static struct slice part_text(struct arena *arena, const struct json_node *value, const char *name)
 {
-    const struct schemas_json *part = schemas_json_get(value, name);
+    const struct json_node *part = json_get(value, name);
     struct text text;
-    if (!part || part->kind == SCHEMAS_JSON_NULL || part->count == 0)
+    if (!part || part->kind == JSON_NULL || part->count == 0)
         return SLICE_NULL;
     text_init(&text);
-    schemas_json_write(&text, part, SCHEMAS_JSON_AS_DECIMAL);
+    schemas_json_write(JSON_WRITER(&text, JSON_JAVA), NULL, part, SCHEMAS_JSON_AS_DECIMAL);
     struct slice out = text.failed ? SLICE_NULL : arena_copy(arena, text_slice(&text));
     text_deinit(&text);
     return out;
@@ -358,10 +357,7 @@ static bool key_keep(struct schemas_version *version, const struct change *chang
 {
     struct text canonical;
     text_init(&canonical);
-    text_add_text(&canonical, "{\"keytype\":\"SCHEMA\"");
-    schemas_json_write_member(&canonical, "subject", change->subject);
-    schemas_json_write_number(&canonical, "version", version->number);
-    text_add_text(&canonical, ",\"magic\":1}");
+    schemas_json_write_version_key(&canonical, change->subject, version->number);
     bool is_canonical = slice_equal(text_slice(&canonical), change->raw_key);
     text_deinit(&canonical);
     if (is_canonical)
@@ -399,8 +395,7 @@ static enum err version_put(struct change *change, int32_t number, int32_t id,
         schema_unref(change->state, version->schema);
     version->schema = schema;
     version->timestamp_ms = change->timestamp_ms;
-    version->is_deleted =
-        schemas_json_is(schemas_json_get(change->value, "deleted"), SCHEMAS_JSON_TRUE);
+    version->is_deleted = json_is(json_get(change->value, "deleted"), JSON_TRUE);
     if (!version->is_deleted && version == &subject->versions[subject->count - 1])
         subject->lost_max = 0; /* this version was registered after the lost ones */
     if (id > subject->context->id_max)
@@ -412,7 +407,7 @@ static enum err schema_apply(struct change *change)
 {
     int64_t number = 0;
     int64_t id = 0;
-    if (!schemas_json_read_i64(schemas_json_get(change->key, "version"), &number) || number < 1 ||
+    if (!json_to_int(json_get(change->key, "version"), &number) || number < 1 ||
         number > INT32_MAX || change->subject.size == 0)
         return ERR_INVALID;
     if (!change->value) {
@@ -423,16 +418,15 @@ static enum err schema_apply(struct change *change)
             version_remove(change->state, subject, version);
         return ERR_OK;
     }
-    struct slice type = schemas_json_get_text(change->value, "schemaType");
+    struct slice type = json_get_string(change->value, "schemaType");
     struct schemas_content content = {
-        .text = schemas_json_get_text(change->value, "schema"),
+        .text = json_get_string(change->value, "schema"),
         .references = part_text(change->arena, change->value, "references"),
         .metadata = part_text(change->arena, change->value, "metadata"),
         .rules = part_text(change->arena, change->value, "ruleSet"),
     };
-    if (!schemas_json_read_i64(schemas_json_get(change->value, "id"), &id) || id < 0 ||
-        id > INT32_MAX || !content.text.data ||
-        (type.data && !schemas_parsed_type_read(type, &content.type)))
+    if (!json_to_int(json_get(change->value, "id"), &id) || id < 0 || id > INT32_MAX ||
+        !content.text.data || (type.data && !schemas_parsed_type_read(type, &content.type)))
         return ERR_INVALID;
     return version_put(change, (int32_t)number, (int32_t)id, &content);
 }
@@ -445,17 +439,17 @@ static enum err config_apply(struct change *change)
     if (!subject)
         return ERR_NO_MEMORY;
     if (change->value) {
-        const struct schemas_json *normalize = schemas_json_get(change->value, "normalize");
-        struct slice level = schemas_json_get_text(change->value, "compatibilityLevel");
-        struct slice policy = schemas_json_get_text(change->value, "compatibilityPolicy");
+        const struct json_node *normalize = json_get(change->value, "normalize");
+        struct slice level = json_get_string(change->value, "compatibilityLevel");
+        struct slice policy = json_get_string(change->value, "compatibilityPolicy");
         config.has_level = level.data && schemas_rules_level_read(level, &config.level);
         config.has_policy = policy.data != NULL;
         config.allows_properties = slice_equal_text(policy, "LENIENT");
-        config.has_normalize = schemas_json_is(normalize, SCHEMAS_JSON_TRUE) ||
-                               schemas_json_is(normalize, SCHEMAS_JSON_FALSE);
-        config.normalize = schemas_json_is(normalize, SCHEMAS_JSON_TRUE);
+        config.has_normalize = json_is(normalize, JSON_TRUE) || json_is(normalize, JSON_FALSE);
+        config.normalize = json_is(normalize, JSON_TRUE);
         text_init(&text);
-        schemas_json_write(&text, change->value, SCHEMAS_JSON_AS_DECIMAL);
+        schemas_json_write(JSON_WRITER(&text, JSON_JAVA), NULL, change->value,
+                           SCHEMAS_JSON_AS_DECIMAL);
         if (text.failed) {
             text_deinit(&text);
             return ERR_NO_MEMORY;
@@ -473,8 +467,7 @@ static enum err mode_apply(struct change *change)
     enum schemas_mode mode = SCHEMAS_MODE_UNSET;
     if (!subject)
         return ERR_NO_MEMORY;
-    if (change->value &&
-        !schemas_state_mode_read(schemas_json_get_text(change->value, "mode"), &mode))
+    if (change->value && !schemas_state_mode_read(json_get_string(change->value, "mode"), &mode))
         return ERR_INVALID;
     subject->mode = mode;
     return ERR_OK;
@@ -486,7 +479,7 @@ static enum err deletion_apply(struct change *change)
     int64_t last = 0;
     if (!subject || !change->value)
         return ERR_OK;
-    if (!schemas_json_read_i64(schemas_json_get(change->value, "version"), &last))
+    if (!json_to_int(json_get(change->value, "version"), &last))
         return ERR_INVALID;
     for (size_t i = 0; i < subject->count; i++)
         if (subject->versions[i].number <= last)
@@ -505,7 +498,7 @@ static enum err clearing_apply(struct change *change)
 
 static enum err context_apply(struct change *change)
 {
-    struct slice name = schemas_json_get_text(change->key, "context");
+    struct slice name = json_get_string(change->key, "context");
     if (!name.data)
         return ERR_INVALID;
     return !change->value || context_ensure(change->state, name) ? ERR_OK : ERR_NO_MEMORY;
@@ -522,7 +515,7 @@ static enum err change_apply(struct change *change)
                  {"DELETE_SUBJECT", deletion_apply},
                  {"CLEAR_SUBJECT", clearing_apply},
                  {"CONTEXT", context_apply}};
-    struct slice type = schemas_json_get_text(change->key, "keytype");
+    struct slice type = json_get_string(change->key, "keytype");
     for (size_t i = 0; i < COUNT_OF(types); i++)
         if (type.data && slice_equal_text(type, types[i].type))
             return types[i].apply(change);
@@ -533,20 +526,20 @@ enum err schemas_state_apply(struct schemas_state *state, struct slice key, stru
                              int64_t timestamp_ms)
 {
     struct arena arena;
-    struct schemas_json *key_json;
-    struct schemas_json *value_json = NULL;
+    struct json_node *key_json;
+    struct json_node *value_json = NULL;
     arena_init(&arena, 0);
-    enum err err = key.data ? schemas_json_parse(key, &arena, &key_json) : ERR_INVALID;
+    enum err err = key.data ? json_parse(key, JSON_TREE_UNIQUE, &arena, &key_json) : ERR_INVALID;
     if (!err && value.data)
-        err = schemas_json_parse(value, &arena, &value_json);
+        err = json_parse(value, JSON_TREE_UNIQUE, &arena, &value_json);
     if (!err) {
         struct change change = {
             .state = state,
             .arena = &arena,
             .raw_key = key,
             .key = key_json,
-            .value = schemas_json_is(value_json, SCHEMAS_JSON_NULL) ? NULL : value_json,
-            .subject = slice_or_empty(schemas_json_get_text(key_json, "subject")),
+            .value = json_is(value_json, JSON_NULL) ? NULL : value_json,
+            .subject = slice_or_empty(json_get_string(key_json, "subject")),
             .timestamp_ms = timestamp_ms,
         };
         err = change_apply(&change);
